@@ -64,8 +64,8 @@ func (s *Store) Close() {
 func (s *Store) Written() int64 { return s.written.Load() }
 
 // Image returns an image of the machine. If payloads are being moved to a new file, Image waits until the
-// move is complete. The image therefore refers to all live payloads of each of its files. A caller needs
-// that guarantee before it frees parts of a file.
+// move is complete. Otherwise the image could refer to only some of the payloads in the new file, and a
+// caller that frees the unreferenced parts of files would destroy the rest.
 func (s *Store) Image(m Machine) *fsm.Image {
 	s.moving.Lock()
 	defer s.moving.Unlock()
@@ -82,9 +82,9 @@ func (s *Store) Keep(f *Files) { s.kept.Store(f) }
 // Full reports whether a machine is over the memory limit, and should spill payloads to disk.
 func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most }
 
-// Swamped reports whether a machine is over the hard limit, and must spill payloads before it
-// continues. This happens if payloads arrive faster than the disk takes them, for example while
-// a node catches up.
+// Swamped reports whether a machine is over the hard limit of 1.5 times the memory limit, and must spill
+// payloads before it continues. This happens if payloads arrive faster than the disk can store them, for
+// example while a node catches up. Swamped reports false if the last spill failed.
 func (s *Store) Swamped(m Machine) bool {
 	return m.PayloadSizes().InMemory/3*2 > s.most && !s.failed.Load()
 }

@@ -9,10 +9,10 @@ import (
 // Pool is an amount of memory that requests in progress share. It is safe for concurrent use. A nil Pool
 // is unlimited.
 //
-// Each request has an owner. An owner's share is the size that was passed to [NewPool]. The pool holds
-// another half share in reserve, so that other owners can still work when one owner has used its whole
-// share. To be admitted, a request never needs more than half a share to be free, so even a request that
-// is larger than the pool succeeds. Only one reservation at a time may grow beyond half a share.
+// Each request has an owner. An owner may use one share, which is the size that was passed to [NewPool].
+// The pool has another half share in reserve, so that other owners can still work when one owner has used
+// its whole share. Even a request that is larger than the pool can succeed, because the pool admits any
+// request once half a share is free. Only one reservation at a time may grow beyond half a share.
 //
 // A request may take its memory in steps. The pool grants a step only if it could grant all the memory
 // that the request may need. The request that received the latest grant can therefore always finish, so
@@ -23,8 +23,8 @@ type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the reservation that has grown beyond half a share or beyond a full pool, or nil
-	taken     int64        // the bytes that all accounts hold, counting at most size for each account
+	oversized *Reservation // the one reservation that has grown beyond half a share, or has called Exceed on a full pool; may be nil
+	taken     int64        // the bytes that all accounts hold, counting at most one share for each account
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
 
@@ -70,16 +70,16 @@ type Reservation struct {
 // Bytes returns the size of the reservation.
 func (r *Reservation) Bytes() int64 { return r.bytes }
 
-// Grow adds bytes to the reservation, and waits until the pool can grant them. The caller promises that
-// the reservation will never exceed total. If the timeout ends first, or the pool has interrupted the
-// transfer, Grow adds nothing and returns false.
+// Grow adds bytes to the reservation, and waits until the pool can grant them. The second argument is the
+// largest size that the reservation will ever reach. Grow adds nothing and returns false if the timeout
+// ends first, or if the pool has interrupted the reservation's transfer (see [Reservation.BeginTransfer]).
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	return r.grow(bytes, total, false, timeout)
 }
 
-// Exceed is like Grow, for bytes beyond the total that the request declared. The pool has not planned for
-// such bytes, so requests that wait for them could deadlock. To prevent that, one request at a time gets
-// them even if the pool is full.
+// Exceed is like Grow, but adds bytes beyond the total that the caller declared to Grow. The pool has not
+// set such bytes aside, so requests that wait for them could deadlock. To prevent that, the pool grants
+// them to one request at a time even if it is full.
 func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
 	return r.Grow(bytes, r.bytes+bytes, 0) || r.grow(bytes, 0, true, timeout)
 }
@@ -101,8 +101,9 @@ func (r *Reservation) grow(bytes, total int64, oversized bool, timeout time.Dura
 	return true
 }
 
-// Set changes the size of the reservation without waiting, even if the pool is full. It also ends
-// a transfer, and reports whether the pool had interrupted it.
+// Set changes the size of the reservation without waiting, even if the pool is full. It also ends the
+// transfer that [Reservation.BeginTransfer] began, if any, and reports whether the pool had interrupted
+// that transfer.
 func (r *Reservation) Set(bytes int64) (interrupted bool) {
 	held := r.bytes
 	r.bytes = bytes
@@ -228,7 +229,7 @@ func (p *Pool) wouldBeSecondOversized(r *request) bool {
 }
 
 // fitsShare reports whether r fits into its owner's share, beside the owner's other requests. It also
-// reports false if granting r would make a second reservation oversized.
+// reports false if r would make its reservation oversized while another one is; see p.oversized.
 func (p *Pool) fitsShare(a *account, r *request) bool {
 	return !p.wouldBeSecondOversized(r) && a.held-r.held+r.need <= p.size
 }

@@ -70,8 +70,8 @@ func (s *ReplicatedStore) Release(ctx context.Context, c Claim) error {
 	return s.end(ctx, command(fsm.OpReleaseClaim, c, 0))
 }
 
-// end applies a settlement or a release. The claim counts as lost if its channel has been
-// deleted.
+// end settles or releases a claim. It returns ErrClaimLost if the state machine rejects the command, which
+// includes the case that the channel has been deleted.
 func (s *ReplicatedStore) end(ctx context.Context, cmd *fsm.Command) error {
 	r, err := s.proposer.Do(ctx, cmd)
 	switch {

@@ -125,8 +125,7 @@ func (q *fakeQueue) gate(message int) chan struct{} {
 	return q.finished[message]
 }
 
-// finish lets the handlers of count messages return, one after another, starting with message number
-// first.
+// finish lets the handlers of the messages numbered first to first+count-1 return, one after another.
 func (q *fakeQueue) finish(first, count int) {
 	for n := range count {
 		close(q.gate(first + n))
@@ -174,8 +173,8 @@ func TestOneReceiveFillsTheFreeSlots(t *testing.T) {
 	}
 }
 
-// No virtual time passes in this test, which proves that the consumer does not wait for a timer to free a
-// slot.
+// The consumer receives the next message as soon as a settlement frees a worker. No virtual time passes in
+// this test, which proves that no timer is involved.
 func TestSlotIsFreeOnceItsMessageIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := consumeFakeQueue(t, 10)
@@ -197,7 +196,7 @@ func TestSharedSettlementsHaveTheirOwnOutcomes(t *testing.T) {
 		close(first.statuses)
 		shared := q.wantRequests(10)[0]
 		shared.statuses <- map[string]int{"12": http.StatusGone, "17": http.StatusServiceUnavailable}
-		q.wantLeased(workers + 1 + 9) // Only the settlement that is retried keeps its slot.
+		q.wantLeased(workers + 1 + 9) // The worker whose settlement is being retried gets no new message.
 
 		retry := q.wantRequests(1)[0]
 		if retry.node == shared.node {

@@ -69,7 +69,8 @@ func TestAbandonAfter(t *testing.T) {
 	go func() {
 		defer close(defaultPassed)
 		<-cancelled
-		// Wait until another consumer has timed out and abandoned the handler of a second message.
+		// Let the default AbandonAfter pass, by waiting until a second consumer with that default has abandoned a
+		// handler.
 		_ = s.consumeOne(client.Consumer{Timeout: time.Millisecond, Handle: func(context.Context, *client.Delivery) error {
 			<-defaultPassed
 			return nil

@@ -28,16 +28,18 @@ const (
 	// avoidFor is how long searches skip an address at which the shortcut has failed. A node that fails
 	// requests may still respond to probes, so a search could otherwise choose it again.
 	avoidFor = 30 * time.Second
-	// shortcutTimeout is the timeout of a probe, and of a retriable request that takes the shortcut. It is
-	// longer than the other nodes need to replace a hung leader.
+	// shortcutTimeout is the timeout of a probe, and of a retriable request that goes directly to the leader.
+	// It exceeds the time that the other nodes need to replace a hung leader.
 	shortcutTimeout = 3 * time.Second
-	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only
-	// if the leader has responded within this time. A follower takes longer than that to notice a hung
-	// leader, so the shortcut adds no risk.
+	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only if the
+	// leader has responded within this time. The write could still reach a leader that has just hung. A
+	// follower would have forwarded it to the same leader, because followers take longer than freshFor to
+	// notice a hang.
 	freshFor = time.Second
 )
 
-// shortcut is the state of a client's preference for the leader.
+// shortcut holds the state that lets a client send writes directly to the leader instead of through a
+// follower.
 type shortcut struct {
 	mu        sync.Mutex
 	off       bool
@@ -69,8 +71,8 @@ func endsSoon(ctx context.Context) bool {
 	return ok && time.Until(deadline) < 2*shortcutTimeout
 }
 
-// address returns the leader's address, or "" if a write must not take the shortcut. The argument says
-// whether the write can be retried.
+// address returns the leader's address, or "" if a write must not go directly to the leader. The argument
+// says whether the write can be retried.
 func (s *shortcut) address(retriable bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,15 +82,15 @@ func (s *shortcut) address(retriable bool) string {
 	return s.leader
 }
 
-// stop disables the shortcut permanently.
+// stop permanently stops sending writes directly to the leader.
 func (s *shortcut) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.off = true
 }
 
-// failed notes that a request to an address has failed. If the shortcut leads to that address, failed
-// drops the shortcut and makes searches avoid the address.
+// failed notes that a request to an address has failed. If that address is the known leader's, the client
+// forgets the leader, and searches skip the address for a while.
 func (s *shortcut) failed(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -119,8 +119,8 @@ type Counts struct {
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
 
-	// QuietSince is the time since which some tenant has had a deliverable message but no leased message. A
-	// time long ago means that the queue has too few consumers. QuietSince is zero in a queue without named
+	// QuietSince is the time since which some tenant has had a deliverable message but no leased message. If
+	// that time is long ago, the queue has too few consumers. QuietSince is zero in a queue without named
 	// tenants.
 	QuietSince time.Time `json:"quietSince,omitzero"`
 }
@@ -243,8 +243,9 @@ func (c *Client) deleteQueue(ctx context.Context, queue, uid, mode string) error
 	return err
 }
 
-// onceWith returns the effect of a deletion request, given the unique id of its target or "". A deletion
-// is idempotent only if it names its target by an id that is never reused.
+// onceWith classifies a deletion request as idempotent or not. The argument is the unique id of the
+// target, or "" if the request has none. A deletion is idempotent only if it names its target by an id
+// that is never reused.
 func onceWith(name string) effect {
 	if name == "" {
 		return everyTime

@@ -59,7 +59,7 @@ type Message struct {
 	Traceparent string
 
 	Delay  time.Duration // how long the message stays invisible, rounded up to whole seconds
-	Handle bool          // whether to request a handle
+	Handle bool          // whether to request a handle, which is a token for inspecting or cancelling the message
 
 	// Attributes are up to 32 named strings that are delivered with the payload. They count toward the
 	// payload's size limit. [Client.AckAndSend] accepts at most 32 KiB of attributes, measured as JSON.
@@ -191,5 +191,5 @@ func setDelay(h http.Header, delay time.Duration) {
 	}
 }
 
-// wholeSeconds rounds up, so that a delay is never shorter than asked for.
+// wholeSeconds converts d to seconds. It rounds up, so that a delay is never shorter than requested.
 func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }

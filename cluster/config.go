@@ -39,7 +39,7 @@ type Config struct {
 	// nil, the node trusts the network. Either all members have credentials or none do.
 	Credentials Credentials
 
-	// Clock supplies log time and is not used for timeouts. It defaults to time.Now.
+	// Clock supplies the timestamps of log entries, and is not used for timeouts. It defaults to time.Now.
 	Clock func() time.Time
 
 	Expect   int    // the number of initial members; used only at the first start
@@ -87,15 +87,15 @@ type tuning struct {
 	pingInterval   time.Duration // how often a node pings each peer
 	peerTimeout    time.Duration // how long a connection may be silent before it is closed
 	confirmTimeout time.Duration // the timeout of one leadership check
-	turnTimeout    time.Duration // how long a woken long poll has priority for a message
+	turnTimeout    time.Duration // how long a message is reserved for a woken long poll before another long poll is woken
 
 	goneAfter    time.Duration // how long a member may be silent before it is reported and can be replaced
 	promoteAfter time.Duration // how long a new node has to keep up before it votes
 
 	minFreeBytes  uint64        // the free disk space below which the leader rejects all writes
 	snapshotBytes int64         // the minimum growth of the log between snapshots
-	clockLimit    time.Duration // the largest tolerated clock step, or offset from the quorum
-	version       fsm.Version   // the last log version that this node reports as supported
+	clockLimit    time.Duration // the largest tolerated clock jump, and the largest tolerated offset from the quorum's clocks
+	version       fsm.Version   // the highest log version that this node reports as supported
 
 	storage.Tuning
 
@@ -106,8 +106,8 @@ type tuning struct {
 }
 
 // maxLeaderSilence is how long a follower waits before it considers a silent leader lost. The value lies
-// between Raft's leader lease and its heartbeat timeout. The leader's lease has therefore ended by then,
-// and Raft has not begun its own election.
+// between Raft's leader lease timeout and its heartbeat timeout. By then the leader's lease has therefore
+// ended, but Raft has not yet started an election.
 func (t *tuning) maxLeaderSilence() time.Duration { return (t.lease + t.heartbeat) / 2 }
 
 // useHooks installs the simulator's hooks. h is nil unless the simulator has started the node.

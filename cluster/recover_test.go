@@ -111,8 +111,7 @@ func TestRecover(t *testing.T) {
 				t.Error("a lease of the old cluster is one of the new")
 			}
 
-			// With their old directories, the other nodes form the old cluster and stay out of
-			// the new one.
+			// With their old directories, the other nodes form the old cluster again and do not join the new one.
 			for _, other := range lost {
 				c.start(other)
 			}

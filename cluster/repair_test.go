@@ -24,7 +24,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// smallMemory keeps few payloads in memory and little log, and does not scrub.
+// smallMemory configures a node to keep few payloads in memory, to use small log segments, and not to
+// scrub its files.
 func smallMemory(name string, cfg *Config) {
 	inMemory(64<<10)(name, cfg)
 	cfg.tuning.Segment, cfg.ScrubRate = 64<<10, -1
@@ -122,7 +123,8 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 	drain(t, c, 0, 1000)
 }
 
-// The test replaces a payload file with a directory, which even root can neither read nor write as a file.
+// The cluster's status warns about a node that can neither read nor repair a payload file. To cause that,
+// the test replaces the file with a directory, which even root cannot read or write as a file.
 func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -145,8 +147,8 @@ func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
 		})
 	}
 
-	// Rename a symbolic link to a directory over the file. This replaces the file in one step, so the node
-	// never sees the file as missing.
+	// Create a symbolic link to a directory, and rename the link to the file's path. This replaces the file in
+	// one step, so the node never sees the file as missing.
 	link := filepath.Join(follower.cfg.DataDir, "link")
 	if err := errors.Join(os.Symlink(t.TempDir(), link), os.Rename(link, path)); err != nil {
 		t.Fatal(err)
@@ -203,8 +205,9 @@ func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 	awaitComplete(t, c.start(name(n)))
 }
 
-// A payload that only an unreachable member may have is not declared lost. Its message uses up no retry
-// and blocks no other message. The unreachable member cannot be removed in the meantime.
+// If only an unreachable member may have a good copy of a payload, the payload is not declared lost. While
+// the cluster waits for that member, the message's retry count does not grow, and other messages are still
+// delivered. The member cannot be removed in the meantime.
 func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
@@ -260,7 +263,7 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 			t.Fatalf("the first delivery is %.30q", got.Payload)
 		}
 		await.Until(t, "the message has failed and is named", func() bool {
-			receiveOne(t, c.leader()) // If a member was slow to respond, the message was only delayed.
+			receiveOne(t, c.leader()) // Keep receiving, because a slow response from a member only delays the message instead of failing it.
 			return stats(t, c.leader(), "q").Failed == 1 && strings.Contains(strings.Join(c.leader().Overview(within(t)).Warnings, ""), "no node has a good copy of the payload of message 1-1 in")
 		})
 		for _, n := range c.nodes {

@@ -20,8 +20,8 @@ import (
 
 const lastCopyMessages = 600
 
-// lastCopy returns a one-node cluster whose snapshot refers to payload files, and the file that
-// holds the payload of the first message.
+// lastCopy returns a one-node cluster whose snapshot refers to payload files. It also returns the file
+// that holds the only remaining copy of the first message's payload.
 func lastCopy(t *testing.T) (c *testCluster, file string) {
 	t.Helper()
 	c = newCluster(t, 1, inMemory(64<<10))
@@ -91,7 +91,7 @@ func TestADamagedLastCopy(t *testing.T) {
 	}
 }
 
-// No tool may discard a payload that it only temporarily cannot read.
+// A payload that is only temporarily unreadable must not be discarded as damaged.
 func TestAnIOErrorIsNotDamage(t *testing.T) {
 	t.Parallel()
 	c, file := lastCopy(t)

@@ -25,7 +25,7 @@ type Status struct {
 	CommitIndex        uint64
 	LastIndex          uint64
 	Hash               uint64   // the state's digest at AppliedIndex
-	NowMs              int64    // log time
+	NowMs              int64    // the state machine's clock, which log entries advance
 	Voters             []string // the voters' node ids
 	DiskFull           bool
 }
@@ -135,5 +135,5 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// Leads reports whether this node is the serving leader, which forwards no requests.
+// Leads reports whether this node is the leader and is ready to serve requests itself.
 func (n *Node) Leads() bool { return n.raft.Serving() }

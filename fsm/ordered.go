@@ -9,7 +9,7 @@ type OrderedSends struct{ Sends []Command }
 // Sent is an accepted item of an [OpSendInOrder].
 type Sent struct {
 	ID        MessageID
-	Duplicate bool // the deduplication key was already known, and ID identifies the original message
+	Duplicate bool // the deduplication key had already been used, and ID identifies the original message
 }
 
 // SendInOrder returns a command that applies sends in order and stops at the first one that is refused, so

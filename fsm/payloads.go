@@ -46,18 +46,20 @@ func (x stored) front() uint32 {
 // text returns the length of the whole stored text.
 func (x stored) text() uint32 { return x.front() + x.size() }
 
-// The limits of a run. A single payload may exceed runBytes.
+// These are the limits of a [run] of payloads. A single payload may exceed runBytes.
 const (
 	runMessages = 256
 	runBytes    = 1 << 20
 )
 
-// payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds the
-// texts of consecutive messages. A run is either wholly in memory or wholly in a [Place]. An image may share a
-// run of an earlier epoch, so such a run is copied before it changes.
+// payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds
+// the texts of consecutive messages. A run is either wholly in memory or wholly on disk, in a [Place].
+//
+// Runs are copy-on-write. A run whose epoch is older than that of the payloads struct may be shared with
+// an [Image], so it is copied before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all runs but the last, keyed by their first numbers
+	full  ascending[run] // all runs but the last, keyed by the number of their first message
 	last  *run           // in memory; the only run that can be empty
 	size  PayloadSizes
 }
@@ -70,7 +72,7 @@ type run struct {
 	epoch uint64
 	first uint64   // the number of the first message
 	atMs  int64    // when the first message was created
-	after []uint16 // the message numbers as offsets from the field first; may include removed messages
+	after []uint16 // each message's number minus run.first; may include removed messages
 	left  int      // how many of the messages still exist
 	bytes uint64   // the size of the remaining payloads
 
@@ -91,7 +93,7 @@ func newPayloads(epoch uint64) payloads {
 	return payloads{epoch: epoch, last: noRun}
 }
 
-// fork returns a copy that can change while p stays as it is.
+// fork returns a copy of p. Changes to the copy do not affect p.
 func (p *payloads) fork(epoch uint64) payloads {
 	c := *p
 	c.epoch, c.full = epoch, p.full.fork()
@@ -158,9 +160,9 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 	}
 }
 
-// thinned returns a copy of r without the entries of removed messages. Without this step, a message that
-// outlives its neighbors would keep all their entries in memory. [Machine.Reserve] does not account for
-// that memory.
+// thinned returns a copy of r without the entries of removed messages. Otherwise one long-lived message
+// would keep the entries of all its removed neighbors in memory, which [Machine.Reserve] does not account
+// for.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil
@@ -221,7 +223,7 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	return "", &placed
 }
 
-// placed returns the location of the i-th payload of a placed run.
+// placed returns the location of the i-th payload of a run that is on disk.
 func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }

@@ -81,8 +81,8 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// markFields fills in the command's mark fields. They usually name the source's current reader, and an
-// offset at or near the mark.
+// markFields fills in the fields of a command that advances a mark (a stored read position). They usually
+// name the source's current reader, and an offset at or near the mark.
 func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	c.Source = oneOf(t, "source", keys[:2]...)
 	generation, next := a.preview.Mark(c.Name, c.Source)

@@ -52,11 +52,11 @@ type topic struct {
 	requireMatch   bool
 	unrouted       uint64
 	lastRevision   uint64         // the latest revision that a subscription was given
-	filterRevision uint64         // see [TopicStats]
+	filterRevision uint64         // changes whenever a filter is added, changed or removed; 0 while no subscription has a filter
 	subscriptions  []subscription // sorted by queue name
 }
 
-// fork returns a copy that can change while t stays as it is. It returns nil for nil.
+// fork returns a copy of t whose changes do not affect t. It returns nil if t is nil.
 func (t *topic) fork() *topic {
 	if t == nil {
 		return nil

@@ -254,7 +254,8 @@ func (b *fakeBroker) asked() (proposals, all int) {
 	return len(b.commands), len(b.commands) + len(b.queries) + len(b.histories) + b.receives
 }
 
-// proposed returns the only command, for tests that expect one.
+// proposed returns the command that the broker received. It returns the zero value unless there was
+// exactly one.
 func (b *fakeBroker) proposed() fsm.Command {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -37,7 +37,7 @@ type Channels interface {
 	// its deliveries.
 	Degraded() map[string]string
 	// OwnCall reports whether a request comes from one of this cluster's own channels and must be rejected.
-	// The mark is the header value by which channels identify their requests.
+	// The argument is the value of the header by which channels identify their requests.
 	OwnCall(mark string) bool
 	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError.
@@ -139,7 +139,7 @@ func putDocument(c *request) *problem {
 	}
 	if getDocument(c) != nil {
 		// The change was applied, but reading it back failed. Do not send the read's own error response, because
-		// that says that nothing was changed.
+		// it would tell the client that nothing was changed.
 		return problemUnconfirmed
 	}
 	return nil

@@ -40,8 +40,8 @@ func (p *problem) label() string {
 	return cmp.Or(p.outcome, p.kind)
 }
 
-// These are the fixed error responses. The text of each says what happened, what became of the message
-// that the client sent, and what the client should do.
+// These are the fixed error responses. The text of each says what happened, whether the request had any
+// effect, and what the client should do.
 var (
 	problemUnauthorized = &problem{status: 401, kind: "unauthenticated",
 		message: "The API key is missing or unknown. Nothing was changed. Send a valid API key in the header Authorization: Bearer KEY."}
@@ -151,8 +151,8 @@ func problemInvalidConfig(e *channel.ConfigError) *problem {
 // documentWords are the names of the document kinds in error responses.
 var documentWords = map[fsm.DocumentKind]string{fsm.ChannelDocument: "channel", fsm.ConnectorDocument: "connector"}
 
-// problemOfDocument returns the response to a code that concerns only documents, or nil for any
-// other code.
+// problemOfDocument returns the response to an error code that is specific to channel and connector
+// documents. It returns nil for any other code.
 func problemOfDocument(code fsm.Code, kind fsm.DocumentKind, limit uint64) *problem {
 	what := documentWords[kind]
 	switch code {
@@ -277,7 +277,7 @@ func problemRateLimited(retryAfterMs int64) *problem {
 // quotaNames are the names of a spool's quotas in responses.
 var quotaNames = [...]string{fsm.CapMessages: "messages", fsm.CapDataBytes: "dataBytes", fsm.CapDedupKeys: "dedupKeys"}
 
-// quotaName returns the name of a quota in responses, or "" for a quota that only a later version knows.
+// quotaName returns the name of a quota in responses, or "" for a quota that a later version introduced.
 func quotaName(quota fsm.CapKind) string {
 	if int(quota) < len(quotaNames) {
 		return quotaNames[quota]
@@ -335,8 +335,8 @@ func unreadable(err error) *problem {
 	return p
 }
 
-// problemOfError returns the response to a failed proposal. It is a 503 only if the command
-// provably entered no log.
+// problemOfError returns the response to a failed proposal. It is a 503 only if the command certainly was
+// not appended to any node's log, and so can never be applied.
 func problemOfError(err error) *problem {
 	if p := problemOfBehind(err); p != nil {
 		return p

@@ -31,7 +31,7 @@ type statsJSON struct {
 	OldestCreatedAt string `json:"oldestCreatedAt,omitempty"` // omitted if there are no messages
 	SampledAt       string `json:"sampledAt,omitempty"`       // omitted if the leader runs an earlier version
 	StartedAt       string `json:"startedAt,omitempty"`
-	AsOf            string `json:"asOf,omitempty"` // only for a queue; see formatPoint
+	AsOf            string `json:"asOf,omitempty"` // a token for the current moment in a queue's history (see formatPoint); omitted for a spool
 
 	DeadLetteredTotal uint64 `json:"deadLetteredTotal,omitempty"`
 	Groups            uint64 `json:"groups,omitempty"`
@@ -85,8 +85,8 @@ type messageJSON struct {
 	Handle         string         `json:"handle,omitempty"`
 }
 
-// pageOf converts the results of a query to a page. If more results exist, it calls the function last
-// on the final result to get the cursor for the next page.
+// pageOf converts the results of a query to a page. If more results exist, it calls last() on the final
+// result to get the cursor for the next page.
 func pageOf[F, T any](found []F, more bool, item func(*F) T, last func(*F) string) page[T] {
 	out := page[T]{Items: make([]T, len(found))}
 	for i := range found {

@@ -36,8 +36,8 @@ func (c *request) store(command *fsm.Command) *problem {
 	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
-	// Count the requests whose deduplication key was already known. CodeDuplicate means that only for a send.
-	// For an ack-and-send, it means that the settlement was repeated.
+	// Count the requests whose deduplication key had already been used. CodeDuplicate indicates this only for
+	// a plain send. For an ack-and-send, CodeDuplicate means that the whole request was a retry.
 	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
 		c.s.metrics.dedupHits.Inc()
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // wanderer sends a message to the queue "first", and then moves the message between queues in every
-// possible way. After each move, it calls the callback moved with the name of the queue that now holds the
+// possible way. After each move, it calls the callback with the name of the queue that now holds the
 // message.
 func wanderer(t testing.TB, rules fsm.Version, moved func(m *fsm.Machine, queue string)) *fsm.Machine {
 	f := newFeeder(t)
@@ -46,8 +46,9 @@ func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }
 
-// The record of where and when a message was first stored survives every move and every snapshot.
-// Before log version 28, a message records only its last failure.
+// A message's birth is the record of where and when it was first stored. The birth survives every move and
+// every snapshot. Before log version 28, a message records only the queue where it last failed, so its
+// birth is lost after some moves.
 func TestABirthOutlastsEveryMove(t *testing.T) {
 	want := fsm.Birth{ID: fsm.MessageID{Queue: 2, Message: 1}, AtMs: startMs}
 	for rules, moves := range map[fsm.Version]int{fsm.PayloadIdentity: 5, fsm.DeliveryOptions: 3} {

@@ -80,7 +80,7 @@ func (f *feeder) settle(op fsm.Op, lease fsm.Token) {
 	f.apply(fsm.Command{Op: op, Spool: fsm.DefaultSpool, Token: lease})
 }
 
-// smallMachine returns a state machine with an example of everything that version 1 can hold.
+// smallMachine returns a state machine with an example of everything that snapshot format 1 can hold.
 func smallMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.Command{Op: fsm.OpSetCaps, Spool: fsm.DefaultSpool, Caps: fsm.Caps{
@@ -280,7 +280,7 @@ func TestTheLowestVersionIsWritten(t *testing.T) {
 	}
 }
 
-// API keys are saved after the connectors.
+// API keys survive a snapshot of a state that also has channels and connectors.
 func TestAPIKeysAreSaved(t *testing.T) {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 9_000}
 	f.index = f.m.AppliedIndex()

@@ -122,9 +122,9 @@ func (tr *traffic) flow(t *testing.T, n int) {
 	await.Until(t, "deliveries continue", func() bool { now, _ := tr.progress(); return now >= before+n })
 }
 
-// TestAReplicaIsPromotedUnderLoad checks what docs/guides/channels.md says about a Redis failover. Under
-// both policies, a delivery runs a second time if Redis had confirmed its key but not replicated it. No
-// other delivery runs twice.
+// TestAReplicaIsPromotedUnderLoad checks what docs/guides/channels.md says about a Redis failover. A
+// repeated delivery runs a second time if Redis had confirmed its key but not yet replicated it. This
+// happens whether the channel allows or denies deliveries while Redis is down.
 func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	for _, policy := range []string{"allow", "deny"} {
 		t.Run(policy, func(t *testing.T) {
@@ -181,7 +181,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			tr.flow(t, 100)
 			stop()
 
-			if policy == "allow" { // keys that ran unchecked reach the new primary in the background
+			if policy == "allow" { // keys that were not checked during the outage are written to the new primary in the background
 				await.Until(t, "the unchecked keys are stored", func() bool {
 					return stored(t, admin, "outage") && !slices.ContainsFunc(tr.keys[killed:], func(key string) bool { return !stored(t, admin, key) })
 				})
@@ -197,8 +197,9 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	}
 }
 
-// repeatAll repeats every delivery. A key may run twice only if its first delivery overlapped the
-// time between the replica's last synchronization and the primary's death.
+// repeatAll repeats every delivery, and checks which keys run a second time. A key may do so only if its
+// first delivery was in progress at some point between the replica's last synchronization and the
+// primary's death.
 func (tr *traffic) repeatAll(r *rig, replicated map[string]string, killed int) {
 	var rejected, twice int
 	for i, key := range tr.keys {

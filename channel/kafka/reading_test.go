@@ -54,7 +54,7 @@ func (q *queue) do(c fsm.Command) fsm.Result {
 	return q.m.Apply(q.m.AppliedIndex()+1, fsm.Batch{NowMs: time.Now().UnixMilli(), Commands: []fsm.Command{c}})[0]
 }
 
-// adopt makes the cluster adopt the latest log version, which supports marks.
+// adopt makes the cluster adopt the latest log version, which can store read positions in the Raft log.
 func (q *queue) adopt() *queue { q.do(fsm.AdoptRules(fsm.LastVersion, false)); return q }
 
 func (q *queue) rules() fsm.Version {
@@ -256,7 +256,8 @@ func TestARecreatedTopicIsStoredFromItsBeginning(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// Until the cluster supports marks, records are delivered one by one.
+// Until the cluster can store read positions in its Raft log, records are delivered one by one. Reading
+// must continue without a gap or a repeat after the upgrade.
 func TestAnUpgradedClusterContinues(t *testing.T) {
 	q := newQueue(newWorld(t, 1))
 	q.produce(0, "a", "b")
@@ -268,7 +269,8 @@ func TestAnUpgradedClusterContinues(t *testing.T) {
 	q.awaitCommitted(0, 4)
 }
 
-// The node must store none of the records that belong to the partition's next reader.
+// A node that has lost its partition without noticing must not store any more of its records, because
+// another node now reads them.
 func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	q.produce(0, "a", "b")
@@ -289,7 +291,8 @@ func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 	q.awaitStored("a b c")
 }
 
-// The test runs both before and after the cluster supports marks.
+// With the Envelope option, a message holds the record's key, headers and value. The test runs both before
+// and after the cluster has adopted the latest log version.
 func TestAWholeRecordGoesIntoTheQueue(t *testing.T) {
 	for name, adopt := range map[string]func(*queue) *queue{"before": func(q *queue) *queue { return q }, "since": (*queue).adopt} {
 		t.Run(name, func(t *testing.T) {

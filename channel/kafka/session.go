@@ -53,7 +53,7 @@ type session struct {
 	mu         sync.Mutex
 	partitions map[place]*partition // the partitions that are assigned to this node
 	topicIDs   map[string]kadm.TopicID
-	dropped    map[place]bool     // the partitions that failed before the Kafka client passed them to [session.assigned]
+	dropped    map[place]bool     // the partitions whose fetch failed before the Kafka client passed them to [session.assigned]
 	wake       context.CancelFunc // interrupts a poll
 }
 
@@ -128,7 +128,8 @@ func (s *session) leave(ctx context.Context) {
 	s.forget(everyPartition)
 }
 
-// poll fetches records and starts a run for each partition's records, until the session ends.
+// poll fetches records until the session ends. For each partition with new records, it starts a background
+// task (a [run]) that processes them.
 func (s *session) poll() {
 	reported, since, rules := map[string]bool{}, time.Now(), s.in.Rules()
 	for s.active.Err() == nil {
@@ -136,7 +137,7 @@ func (s *session) poll() {
 		fetches := s.member.PollFetches(ctx)
 		cancel()
 		s.dispatch(fetches)
-		if now := s.in.Rules(); now != rules { // locate the partitions again, because a newer log version stores more about each position
+		if now := s.in.Rules(); now != rules { // choose each partition's position again, because a newer log version stores more about each position
 			rules = now
 			s.relocateAll()
 		}
@@ -149,8 +150,8 @@ func (s *session) poll() {
 	}
 }
 
-// nextPoll returns the context for one poll. It ends early if a partition must be moved to a
-// new position.
+// nextPoll returns the context for one poll. The context ends early if a partition must be moved to a new
+// position.
 func (s *session) nextPoll() (context.Context, context.CancelFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,7 +165,8 @@ func (s *session) nextPoll() (context.Context, context.CancelFunc) {
 	return ctx, s.wake
 }
 
-// dispatch begins a run for each partition that has records or whose log has changed.
+// dispatch starts a background task (a [run]) for each partition that has new records, or whose records
+// Kafka has deleted or lost.
 func (s *session) dispatch(fetches kgo.Fetches) {
 	batches := map[place][]*kgo.Record{}
 	changed, ends := map[place]error{}, map[place]int64{}
@@ -228,7 +230,7 @@ func (s *session) relocateAll() {
 	}
 }
 
-// report logs each fetch error that is not in the reported set, and adds the error to that set.
+// report logs each fetch error that is not in the given set yet, and adds the error to that set.
 func (s *session) report(fetches kgo.Fetches, reported map[string]bool) {
 	for _, e := range fetches.Errors() {
 		text := e.Topic + " " + e.Err.Error()
@@ -249,8 +251,8 @@ func pollEnded(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// seek moves the Kafka client to the positions of the newly located partitions, and resumes fetching them.
-// The client allows seeking only between a poll and the next rebalance.
+// seek moves the Kafka client to the positions that [session.locate] has chosen, and resumes fetching
+// those partitions. The client allows seeking only between a poll and the next rebalance.
 func (s *session) seek() {
 	offsets, located := map[string]map[int32]position{}, map[string][]int32{}
 	s.mu.Lock()
@@ -319,7 +321,8 @@ func among(partitions map[string][]int32) func(*partition) bool {
 	return func(p *partition) bool { return slices.Contains(partitions[p.at.topic], p.at.partition) }
 }
 
-// stopRuns ends the runs of the selected partitions. Their deliveries may continue until ctx ends.
+// stopRuns stops the background tasks of the selected partitions. Deliveries in progress may continue
+// until ctx ends.
 func (s *session) stopRuns(ctx context.Context, selected func(*partition) bool) {
 	var runs []*run
 	s.mu.Lock()

@@ -84,7 +84,7 @@ func (t *tokens) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Co
 }
 
 // ask requests a token with the client credentials grant of RFC 6749, section 4.4. If the response gives
-// no lifetime, the returned duration is 0, so the token is used only once.
+// no lifetime, ask returns a lifetime of 0, so the token is used only once.
 func (t *tokens) ask(ctx context.Context) (token string, lasts time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()

@@ -74,7 +74,7 @@ func TestWakesAsManyAsThereAreMessages(t *testing.T) {
 	if woken.Load() != 3 {
 		t.Errorf("%d woken, although the other two have their turn", woken.Load())
 	}
-	w.End(ws[1]) // This waiter leaves without receiving.
+	w.End(ws[1]) // This waiter was woken, but ends its long poll without receiving.
 	if woken.Load() != 4 {
 		t.Errorf("%d woken, although a turn is free", woken.Load())
 	}
@@ -164,7 +164,7 @@ func TestWakeByClockAndByTurn(t *testing.T) {
 		if woken.Load() != 1 {
 			t.Errorf("%d woken when one was due", woken.Load())
 		}
-		time.Sleep(time.Second) // The turn expires while the message is still visible.
+		time.Sleep(time.Second) // The woken waiter's time to receive runs out while the message is still visible.
 		synctest.Wait()
 		if woken.Load() != 2 {
 			t.Errorf("%d woken after the turn was over", woken.Load())

@@ -14,10 +14,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// devStarted launches dev and waits for its startup message.
+// devStarted launches "spoolraft dev" and waits for its startup message.
 func devStarted(t *testing.T, env []string, args ...string) *process {
 	t.Helper()
-	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // A killed dev leaves its data in TMPDIR.
+	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // If the process is killed, it leaves its data in TMPDIR.
 	p := launch(t, env, append([]string{"dev", "--listen", "127.0.0.1:0"}, args...)...)
 	await.UntilState(t, "dev is ready", func() (bool, string) {
 		if !p.running() {
@@ -34,8 +34,8 @@ var (
 	nodeLine   = regexp.MustCompile(`(?m)^  (http://\S+)$`)
 )
 
-// TestDev runs the example commands that dev prints, and uses the printed environment variables
-// with the CLI.
+// TestDev runs the example commands that "spoolraft dev" prints, and uses the printed environment
+// variables with the CLI.
 func TestDev(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -79,8 +79,8 @@ func TestDev(t *testing.T) {
 	}
 }
 
-// pasteCurl runs the curl commands that dev has printed. They create a queue, send a message, and repeat
-// that send.
+// pasteCurl runs the curl commands that "spoolraft dev" has printed. They create a queue, send a message,
+// and repeat that send.
 func pasteCurl(t *testing.T, printed string, env []string) {
 	t.Helper()
 	env = append(env, "PATH="+os.Getenv("PATH")+":"+testtool.Dir(t, testtool.Curl))
@@ -145,7 +145,7 @@ func TestDevPortInUse(t *testing.T) {
 	}
 }
 
-// dev creates the queues in its queue files before it reports ready, and does not change
+// "spoolraft dev" creates the queues in its queue files before it reports ready, and does not change
 // existing queues.
 func TestDevCreatesQueuesFromFiles(t *testing.T) {
 	needsProcesses(t)
@@ -165,8 +165,8 @@ func TestDevCreatesQueuesFromFiles(t *testing.T) {
 	}
 }
 
-// dev creates topics and subscriptions after the queues that they refer to. If one queue is missing, the
-// other queues are still subscribed. A restart does not change existing subscriptions.
+// "spoolraft dev" creates topics and subscriptions after the queues that they refer to. If one queue is
+// missing, the other queues are still subscribed. A restart does not change existing subscriptions.
 func TestDevCreatesTopicsFromFiles(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// mark holds the next offset of a source, and the generation that may read it.
+// mark is the read position in a source, such as a Kafka partition. It holds the next offset, and the
+// generation number of the only reader that may advance it.
 type mark struct {
 	source           fsm.Fingerprint
 	generation, next uint64
@@ -22,7 +23,8 @@ func (d *document) markOf(source fsm.Fingerprint) *mark {
 	return &d.marks[i]
 }
 
-// Mark returns the generation that reads a source, or 0, and the source's next offset.
+// Mark returns the generation number of a source's current reader, and the source's next offset. The
+// generation is 0 if the source has had no reader.
 func (m *Model) Mark(channel string, source fsm.Fingerprint) (generation, next uint64) {
 	if d := m.documentNamed(fsm.ChannelDocument, channel); d != nil {
 		x := d.markOf(source)

@@ -202,8 +202,8 @@ func targetOf(r *http.Request) target {
 	return target{}
 }
 
-// attempt is one receive, or one operation on a lease. A worker decides by itself whether to send an
-// attempt as a single request or in a batch, so rules treat both forms alike.
+// attempt is one receive, or one operation on a lease. A worker may send it as a single request or as part
+// of a batch. Fault rules match attempts so that they apply to both forms.
 type attempt struct {
 	operation string // the name that the operation has when it is not part of a batch
 	key       string // the receive key or the lease, which is the same in every retry; may be empty

@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
 	"jepsen":   {"test", "internal"}, // The harness's tests use test/await.
 	"test":     {"internal"},
-	"internal": nil, // These packages are test helpers, except for those listed in the variable libraries.
+	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 }
 

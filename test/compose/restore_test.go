@@ -66,7 +66,7 @@ func TestRestoreInImage(t *testing.T) {
 		t.Errorf("the first payload has %d bytes: %.40q", len(got), got)
 	}
 	p.mustRun("docker", "stop", restored)
-	const logBytes = 33 << 20 // one preallocated segment
+	const logBytes = 33 << 20 // the size of one preallocated segment of the Raft log
 	taken := p.volumeBytes(restored)
 	p.log("the restored node takes %d MiB for %d MiB of payloads", taken>>20, *backupMiB)
 	if taken > int64(*backupMiB)<<20*12/10+logBytes {

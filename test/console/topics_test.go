@@ -23,7 +23,7 @@ func TestTopicsAndTenants(t *testing.T) {
 }
 
 // skippedSubscription checks that a topic's page does not render filters as markup. The page must also
-// name a subscription that publishes skip because its queue was deleted.
+// point out a subscription that gets no messages because its queue was deleted.
 func skippedSubscription(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
 	must(t, err)

@@ -220,8 +220,8 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 	return response
 }
 
-// objection returns the reason why a node cannot join now, or "". The result warn is true if waiting will
-// not remove that reason.
+// objection returns the reason why a node cannot join now, or "". The second result is true if waiting
+// will not help, so that the operator must be warned.
 func (m *Manager) objection(id member.ID, current *raftview.Leadership) (why string, warn bool) {
 	members, replaces := m.cfg.Raft.Members(), false
 	for _, old := range members {

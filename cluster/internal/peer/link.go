@@ -41,7 +41,7 @@ type Link struct {
 // Process is what the process at the other end has reported about itself. It is valid only for this
 // link, because the member may restart with an older version.
 type Process struct {
-	Started    int64 // see [Preamble]
+	Started    int64 // identifies the process, and grows with every start
 	LastFrame  FrameType
 	LogVersion fsm.Version
 }
@@ -80,7 +80,8 @@ func (l *Link) Request(typ FrameType, payload []byte, respond ResponseFunc) (id 
 	l.nextID++
 	id = l.nextID
 	l.pending[id] = respond
-	// The lock is still held, so that Close finds every pending request either queued or written.
+	// Queue the frame before unlocking. Otherwise Close could find a pending request whose frame is neither
+	// queued nor written.
 	l.w.put(Frame{typ, id, payload})
 	l.mu.Unlock()
 	return id

@@ -11,15 +11,16 @@ type commandQueue struct {
 	items     []*Item
 	commands  int // the number of commands, counting each command of a bundle separately
 	bytes     int
-	copyBytes int // how much of the byte count is due to [Item.Charge]
+	copyBytes int // the part of the bytes field that [Item.Charge] added for copies of published messages
 	small     int // the number of small items
 }
 
 // fits reports whether the queue can take an item. An empty queue takes any item.
 //
-// A publish to a topic is charged for copying its message to further queues (see [Item.Charge]). These
-// charges have their own limit of maxBytes, which the last publish may exceed. A publish to many queues
-// therefore neither displaces other commands nor has to wait for an empty queue.
+// The size of a publish includes the extra copies that it stores in subscribed queues (see [Item.Charge]).
+// The bytes of such copies are counted against a separate limit of maxBytes, which the last accepted
+// publish may exceed. A publish with many copies therefore neither displaces other commands nor has to
+// wait until this queue is empty.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
 		return false
@@ -43,7 +44,8 @@ func (q *commandQueue) count(i *Item, sign int) {
 	}
 }
 
-// drain empties the queue and returns its items. It does not call [Item.take] on them.
+// drain empties the queue and returns its items. It does not claim them with [Item.take], so they may
+// include withdrawn items.
 func (q *commandQueue) drain() []*Item {
 	items := q.items
 	*q = commandQueue{}

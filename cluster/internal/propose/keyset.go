@@ -77,10 +77,10 @@ type heldKeys struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys as in flight, and reports whether it did. It fails if another call has one
-// of the keys in flight, unless the second argument is true. It never fails for an ordered send or a
-// repeatable ack-and-send, because only the state machine can tell which of their messages are already
-// stored.
+// enter records the item's keys as in flight, and reports whether it did. It fails if an item from another
+// call has one of the keys in flight. It skips that check if the second argument is true. It also skips
+// the check for an ordered send or a repeatable ack-and-send, because only the state machine can tell
+// which of their messages are already stored.
 func (s *keySet) enter(i *Item, always bool) bool {
 	keys := appendKeys(i.held.single[:0], i.cmd)
 	if len(keys) == 0 {
@@ -89,7 +89,7 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var inherited []flightKey // keys of withdrawn items, which i takes over only if none of its keys is rejected
+	var inherited []flightKey // keys that withdrawn items hold; i takes them over only if enter succeeds
 	for n, k := range keys {
 		f, taken := s.keys[k]
 		switch {

@@ -16,9 +16,9 @@ type ReceiverConfig struct {
 	Tracer trace.Tracer // nil disables tracing
 
 	Respond     func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
-	PeerVersion func() fsm.Version                                  // returns the last log version that the follower knows
+	PeerVersion func() fsm.Version                                  // returns the highest log version that the follower supports
 	Received    func(commands int)                                  // is called for each frame
-	Accept      func(...*Item)                                      // passes items to package admission
+	Accept      func(...*Item)                                      // submits items to the leader's admission control
 	Complete    func(*fsm.Outcome)                                  // loads the payloads of an outcome; it may block
 }
 
@@ -34,18 +34,19 @@ func NewReceiver(cfg ReceiverConfig) *Receiver { return &Receiver{cfg: cfg} }
 // Idle reports whether every frame has had its response.
 func (r *Receiver) Idle() bool { return r.open.Load() == 0 }
 
-// forwarded is the sink of a batch that a follower forwarded.
+// forwarded collects the outcomes of the commands that a follower forwarded in one frame. It implements
+// [sink].
 type forwarded struct {
 	from  *Receiver
 	id    uint64
-	frame []byte // the frame's buffer, which the commands' payloads point into until all are settled
+	frame []byte // the frame's buffer; the commands' payloads point into it until every command has its outcome
 	mu    sync.Mutex
 	left  int
 	*frameBuffers
 }
 
 // frameBuffers holds the decoded commands of a frame and their outcomes. They take several times as much
-// memory as the frame, so the buffers are pooled and reused once all commands are settled.
+// memory as the frame, so the buffers are pooled and reused once every command has its outcome.
 type frameBuffers struct {
 	batch fsm.Batch
 	outs  []fsm.Outcome
@@ -53,8 +54,8 @@ type frameBuffers struct {
 
 var spareBuffers = sync.Pool{New: func() any { return new(frameBuffers) }}
 
-// Handle accepts the commands of a frame, and responds when all are settled. It returns an error
-// if the frame is malformed.
+// Handle accepts the commands of a frame, and responds once every command has its outcome. It returns an
+// error if the frame is malformed.
 func (r *Receiver) Handle(f peer.Frame) error {
 	var ts Traces
 	var err error
@@ -103,7 +104,7 @@ func (fw *forwarded) settle(slot int, r fsm.Result, err error) {
 	switch {
 	case !done:
 	case slices.ContainsFunc(fw.outs, func(o fsm.Outcome) bool { return !o.Result.Loaded() }):
-		go func() { // Load payloads in a new goroutine, because the one that settles commands must not wait for the disk.
+		go func() { // Load payloads in a new goroutine, because the goroutine that delivers outcomes must not wait for the disk.
 			for i := range fw.outs {
 				fw.from.cfg.Complete(&fw.outs[i])
 			}

@@ -13,7 +13,7 @@ import (
 //
 // onResponse and onApplied return true only from the call that settles the last command.
 type sentFrame struct {
-	batch          // An item is set to nil once it is settled.
+	batch          // An item is set to nil once it has its result.
 	id      uint64 // guarded by the forwarder's lock
 	leaders int    // the forwarder's count of leader changes when the frame was sent
 	payload []byte
@@ -84,9 +84,9 @@ func (f *sentFrame) settle(slot int, r fsm.Result, err error) {
 	}
 }
 
-// recycleIfComplete releases the frame's buffer for reuse if all commands are settled, and reports whether
-// they are. Call it only after a result has arrived, because only a result proves that the link no longer
-// needs the buffer.
+// recycleIfComplete releases the frame's buffer for reuse if all commands have their results, and reports
+// whether they do. Call it only after a result has arrived, because only a result proves that the link has
+// finished sending the buffer.
 func (f *sentFrame) recycleIfComplete() bool {
 	if f.left == 0 {
 		peer.Recycle(f.payload)

@@ -8,8 +8,9 @@ import (
 // LeaderRetry is the shortest pause before another attempt that needs a serving leader.
 const LeaderRetry = 20 * time.Millisecond
 
-// Backoff paces the retries of a rejected request. A leader change usually ends the wait, so
-// thousands of waiting requests need not poll often.
+// Backoff paces the retries of a rejected request. Most such requests are waiting for a new leader, and
+// are woken as soon as the leader changes. The pause can therefore grow, so that thousands of waiting
+// requests do not poll often.
 type Backoff struct{ pause time.Duration }
 
 // NewBackoff returns the backoff for a request that has not been retried yet.
@@ -17,8 +18,8 @@ func NewBackoff() Backoff { return Backoff{pause: LeaderRetry} }
 
 const maxRetryPause = 500 * time.Millisecond
 
-// Wait blocks until changed is closed or the pause has passed, and doubles the pause if nothing
-// changed. It reports false if ctx ends first.
+// Wait blocks until the given channel is closed or the pause has passed. In the latter case it doubles the
+// next pause. It reports false if ctx ends first.
 func (r *Backoff) Wait(ctx context.Context, changed <-chan struct{}) bool {
 	timer := time.NewTimer(r.pause)
 	defer timer.Stop()

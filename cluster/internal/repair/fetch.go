@@ -22,19 +22,19 @@ import (
 
 // This file implements the client and the server side of a request for payloads.
 
-// The response has one of these bytes for each payload.
+// A response contains one of these status bytes for each requested payload.
 const (
 	copyFollows = 0 // the payload follows
 	copyBad     = 1 // the member has the message, but its payload is damaged or missing
-	copyGone    = 2 // the member is not behind the requester, and the message no longer exists
-	copyUnknown = 3 // the member is behind the requester, and may not have reached the message yet
+	copyGone    = 2 // the member has applied at least as much of the log as the requester, and the message no longer exists
+	copyUnknown = 3 // the member's log is behind the requester's, so it may not have applied the message yet
 	copyFailed  = 4 // the member has met an I/O error
-	copyGuessed = 5 // a guess follows (see [backlog.Reread]); only for a requester that knows [fsm.PayloadIdentity]
+	copyGuessed = 5 // unconfirmed bytes with the right checksum follow (see [backlog.Reread]); sent only if the requester supports [fsm.PayloadIdentity]
 )
 
 const (
 	fetchTimeout     = 10 * time.Second
-	slowestFetchRate = 128 << 10 // bytes per second, by which the timeout is extended
+	slowestFetchRate = 128 << 10 // in bytes per second; the timeout is extended by the transfer time at this rate
 )
 
 func appendFetch(dst []byte, applied uint64, want []fsm.Stored) []byte {
@@ -48,7 +48,8 @@ func appendFetch(dst []byte, applied uint64, want []fsm.Stored) []byte {
 	return dst
 }
 
-// decodeFetch rejects a request whose response would not fit into a frame.
+// decodeFetch decodes a request for payloads. It rejects a request whose response would not fit into a
+// frame.
 func decodeFetch(data []byte) (applied uint64, want []fsm.Stored, err error) {
 	next := func(limit uint64) uint64 {
 		v, n := binary.Uvarint(data)
@@ -86,8 +87,9 @@ func storedBytes(all []fsm.Stored) (bytes int) {
 	return bytes
 }
 
-// Serve handles a member's request for payloads in the background, and passes the response to
-// respond. Any member serves them, from its own state. It returns an error if the request is malformed.
+// Serve handles a member's request for payloads in the background, and passes the response to the
+// callback. Followers serve such requests too, from their own state. Serve returns an error if the request
+// is malformed.
 func (r *Repairer) Serve(from member.ID, request []byte, respond func([]byte)) error {
 	applied, want, err := decodeFetch(request)
 	if err == nil {
@@ -97,8 +99,8 @@ func (r *Repairer) Serve(from member.ID, request []byte, respond func([]byte)) e
 	return err
 }
 
-// copies looks up the payloads that a peer has requested. If this node's copy of one is bad, copies also
-// schedules its repair.
+// copies looks up the payloads that a peer has requested. If this node's copy of a payload is damaged or
+// missing, it also schedules a repair of that copy.
 func (r *Repairer) copies(applied uint64, want []fsm.Stored) []copyResponse {
 	responses, places := r.held(applied, want)
 	var from fsm.PlaceReader
@@ -179,7 +181,7 @@ type fetcher struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh
 	applied func() uint64
-	spares  func([]fsm.Stored) []copyResponse // looks in this node's log for copies or guesses; see [Repairer.spares]
+	spares  func([]fsm.Stored) []copyResponse // looks for the payloads in this node's log; see [Repairer.spares]
 
 	mu    sync.Mutex
 	links map[member.ID]*peer.Link // nil once closed
@@ -208,9 +210,9 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.LeaderID()
-	// This node's configuration may come from a snapshot whose members have all been replaced since. A
-	// configuration without the leader is certainly outdated, so the responses of its members cannot prove
-	// that a payload is lost.
+	// Declare a payload lost only if the member list is plausible. This node's Raft configuration may come
+	// from an old snapshot, and list members that have all been replaced since. A configuration without the
+	// leader is certainly outdated, so the responses of its members prove nothing.
 	knowsMembers := slices.Contains(f.raft.Members(), leader)
 	for i := range want {
 		open[i] = i
@@ -358,8 +360,8 @@ func (f *fetcher) close() {
 }
 
 // held looks up payloads in the state machine. It returns a complete response for each payload that is
-// absent or in memory, and a location for each payload that must be read from disk. applied is the
-// requester's applied index.
+// absent or in memory, and a location for each payload that must be read from disk. The first argument is
+// the index of the last entry that the requester has applied.
 func (r *Repairer) held(applied uint64, want []fsm.Stored) ([]copyResponse, []*fsm.Placed) {
 	responses, places := make([]copyResponse, len(want)), make([]*fsm.Placed, len(want))
 	payloads, index := r.cfg.Replica.FindPayloads(want)

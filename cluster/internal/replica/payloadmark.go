@@ -3,24 +3,26 @@ package replica
 import "github.com/spoolraft/spoolraft/fsm"
 
 // MinRewriteBytes is the threshold for postponing a snapshot. Postponing is worthwhile only if the
-// snapshot would write at least this many bytes of payloads again.
+// snapshot would contain at least this many bytes of payloads that were recently written to the log.
 const MinRewriteBytes = 32 << 20
 
-// PayloadMark describes a node's payloads at one moment.
+// PayloadMark records a node's payload counters at one moment.
 type PayloadMark struct {
 	inMemory int64
 	applied  int64 // the total bytes of the payloads applied so far
 }
 
-// PayloadMark describes the payloads as they are now.
+// PayloadMark returns the current payload counters.
 func (r *Replica) PayloadMark() PayloadMark {
 	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.payloadBytes.Load()}
 }
 
-// RewrittenSince estimates how many of the bytes appended to the log since the mark earlier are payloads
-// that are still in memory. These bytes do not count toward the next snapshot, for two reasons. A snapshot
-// would write them again instead of freeing them, and a restart reads them as fast from the log as from a
-// snapshot.
+// RewrittenSince estimates how many of the bytes that were appended to the log since an earlier mark are
+// payloads that are still in memory. It returns 0 if the estimate is below MinRewriteBytes.
+//
+// These bytes do not count toward the log growth that triggers a snapshot, because a snapshot would gain
+// nothing. It would write the payloads again instead of freeing their space, and a restart reads them as
+// fast from the log as from a snapshot.
 func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 	if bytes := min(m.inMemory-earlier.inMemory, m.applied-earlier.applied); bytes >= MinRewriteBytes {
 		return bytes

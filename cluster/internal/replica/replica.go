@@ -30,13 +30,13 @@ type Config struct {
 	ClusterID  func() string          // may be called under the lock
 	Clock      func() time.Time       // returns log time; may be called under the lock
 	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
-	Elected    func(term uint64) bool // reports whether this node is the leader and its current term is later than term
-	Crowded    func() bool            // reports whether two states would not fit in memory together
+	Elected    func(term uint64) bool // reports whether this node is the leader, in a term later than the given one
+	Crowded    func() bool            // reports whether the current state and a restored one would not fit in memory together
 
 	Fatal      func(error)                           // receives the error after which nothing more is applied
 	OnVersion  func(fsm.Version)                     // is called before each batch with the version that the batch needs
 	OnApplied  func(*fsm.Batch, *Applied)            // is called after each batch
-	OnResults  func(*raft.Log, *Applied)             // is called after OnApplied, to settle the batch's commands
+	OnResults  func(*raft.Log, *Applied)             // is called after OnApplied, to pass the results to the commands' callers
 	OnSnapshot func(bytes int64, took time.Duration) // is called after each snapshot that was written
 }
 
@@ -62,7 +62,7 @@ type Replica struct {
 	batch   fsm.Batch    // a buffer for the decoded commands
 	results []fsm.Result // a buffer for their results
 	entries sharedEntries
-	late    bool // whether Config.Elected was true for the last batch
+	late    bool // whether this node was the leader when it applied the last batch, and that batch was from an earlier term
 }
 
 // New returns a replica with an empty state.
@@ -78,7 +78,7 @@ type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether the previous batch is from a term before this leader's, so its commit may have been delayed until now
+	AfterLate   bool         // whether this node is the leader and the previous batch is from an earlier term; that batch may have been committed only now
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// This file is the part of the ledger that knows which machines have a message.
+// This file is the part of the ledger that tracks which machines have a copy of each message.
 
 // copies records which machines have a message.
 type copies struct {
@@ -53,7 +53,8 @@ func (l *ledger) fsynced(machine string, names []string) {
 }
 
 // stored records that a machine has written an entry with the named messages. It ignores messages that
-// were or may have been sent twice, because the entry may be a repeat that stores nothing.
+// were or may have been sent twice, because the entry may then be a duplicate that the state machine
+// drops.
 func (l *ledger) stored(machine string, index uint64, names []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,10 +109,10 @@ func (l *ledger) wiped(machine string) {
 	}
 }
 
-// giveUp records that a machine's payload files no longer have the named messages. Each unacked
-// message must survive elsewhere: as a good copy on a machine listed in others, or in the log of a
-// machine listed in loggers. If a message would not survive, giveUp changes nothing and reports
-// false.
+// giveUp records that a machine's payload files no longer have the named messages, provided that each
+// unacked message survives elsewhere. A message survives if one of the machines in the slice "others" has
+// a good copy, or if one of the machines in "loggers" has it in its log. If a message would not survive,
+// giveUp changes nothing and reports false.
 func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

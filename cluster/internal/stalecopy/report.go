@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's directory lacks log entries or a start that the member is known to have had.
+	Stale             // The process's directory lacks log entries or a restart that this node has recorded for the member.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -50,16 +50,17 @@ type Record struct {
 	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.
 }
 
-// lacks reports whether the process started on a directory that is older than known, this node's record of
-// the member. It uses the last log index at the start of the process and not the current one, because a
+// lacks reports whether the process started on a directory that is older than the given record of its
+// member. It compares the last log index at the start of the process and not the current one, because a
 // stale copy can reach any index by writing entries of its own.
 func (r Report) lacks(known Record) bool {
 	switch {
 	case len(r.Starts) == 0, r.Start == known.Start:
 		return false
 	case r.latestStart() == known.Start:
-		// The process could not save its start, so the record may include this very process's
-		// progress. Compare its current log instead.
+		// The process could not write its start number to disk, so it is indistinguishable from the recorded
+		// process. The record may therefore include progress that this process made after it started. Compare its
+		// current log instead of its log at the start.
 		return r.Last < known.Applied
 	}
 	missedStart := known.Start >= r.Starts[0] && !slices.Contains(r.Starts, known.Start)

@@ -35,7 +35,8 @@ type Encoding interface {
 	DecodeSettlements(body string) ([]Settlement, error)
 	EncodeResults(results []Result) []byte
 	// EncodeDeliveries encodes the response to a batch receive. If the response can be much larger than the
-	// messages, it first calls reserve with the size that it needs, and returns nil if reserve returns false.
+	// messages, it first asks for the memory by calling reserve(size). It returns nil if that call returns
+	// false.
 	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
 }
 

@@ -46,8 +46,8 @@ func TestMemoryIsReservedBeforeNotificationsAreBuilt(t *testing.T) {
 	}
 }
 
-// FuzzNotification checks that a notification is text that both protocols can carry, and that it
-// unwraps to the message.
+// FuzzNotification checks that an SNS notification is text that both the JSON and the XML protocol can
+// carry. Decoding the notification must give the original message.
 func FuzzNotification(f *testing.F) {
 	f.Add("\x00\"\\\uFFFE<é", "\uFFFF\n")
 	f.Add("\xff", "x")

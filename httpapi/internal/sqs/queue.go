@@ -104,9 +104,9 @@ func (c *Call) readStats() (queue, *wire.Error) {
 	return c.queueOf(&answer), nil
 }
 
-// plan calls the function prepare with the call's queue from this node's local state. The local state may
-// be stale. If the queue is missing there or prepare returns false, plan therefore reads the queue
-// linearizably and calls prepare with the result.
+// plan calls prepare() with the call's queue from this node's local state. That state may be stale. If the
+// queue is missing there or prepare() returns false, plan therefore reads the queue linearizably and calls
+// prepare() with the result.
 func (c *Call) plan(prepare func(queue) (accepted bool)) *wire.Error {
 	return c.planFor(c.Queue, prepare)
 }
@@ -124,9 +124,9 @@ func (c *Call) planFor(name string, prepare func(queue) (accepted bool)) *wire.E
 	return err
 }
 
-// update calls the function change to modify the metadata and settings of the call's queue, and proposes
-// the result. If another request changes the metadata or replaces the queue in the meantime, update reads
-// the queue again and starts over.
+// update calls change() to modify the metadata and settings of the call's queue, and proposes the result.
+// If another request changes the metadata or replaces the queue in the meantime, update reads the queue
+// again and starts over.
 func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error) *wire.Error {
 	for c.hasTime() {
 		q, err := c.readQueue(c.Queue)
@@ -142,8 +142,9 @@ func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error)
 		}
 		result, err := c.do(&command)
 		if result.FullNode() != nil && next.sameButForTime(q.meta) {
-			// A full node rejects new metadata. Only ModifiedAtMs has changed in it, so retry without the metadata. An
-			// operator can then still free space by shortening the retention.
+			// A node that is out of memory or disk space rejects any update that carries metadata. Only ModifiedAtMs
+			// has changed in the metadata, so retry without it. An operator can then still free space by shortening
+			// the retention.
 			command.Metadata = nil
 			result, err = c.do(&command)
 		}

@@ -14,9 +14,9 @@ type story struct{ h *history.History }
 // began is the start time of every story.
 var began = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// newStory returns a history with two queues, which are drained at the end. The queue "q" has
-// 5-second leases, 2 retries and a window of one hour. The queue "short" has a window of 3
-// seconds.
+// newStory returns a history with the queues "q", "short" and "target", which are drained at the end. Each
+// has 5-second leases and 2 retries. The deduplication window is 3 seconds for "short", and one hour for
+// the other two.
 func newStory() *story {
 	s := &story{&history.History{Header: history.Header{StartedAt: began, Nodes: []string{"n1", "n2", "n3"}}}}
 	for name, window := range map[string]int{"q": 3600, "short": 3, "target": 3600} {
@@ -81,7 +81,7 @@ func (s *story) settle(start, end int64, lease *history.Op, kind history.Kind, s
 	return o
 }
 
-// byHandle adds an operation that uses the handle returned by issuer.
+// byHandle adds an operation that uses the handle that an earlier operation, issuer, returned.
 func (s *story) byHandle(start, end int64, issuer *history.Op, id string, kind history.Kind, status int) *history.Op {
 	return s.add(history.Op{Kind: kind, Queue: "q", TokenOp: issuer.ID, TokenMessage: id, ByHandle: true, Status: status}, start, end)
 }
@@ -102,7 +102,7 @@ func (s *story) stats(start, end int64, added, acked int64) *history.Op {
 	}}, start, end)
 }
 
-// window adds a read of the queue's window, followed by a change of the window by the same
+// window adds a read of the queue's deduplication window, followed by a change of that window by the same
 // client.
 func (s *story) window(start, end int64, from, to int, status int) *history.Op {
 	s.add(history.Op{Kind: history.QueueGet, Client: 3, Queue: "q", Status: 200, Settings: &history.Settings{DedupWindowSeconds: &from}}, start-2, start-1)

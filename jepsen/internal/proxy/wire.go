@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// bufferBytes is how much data a wire buffers while a slow receiver or a cut blocks it.
+// bufferBytes is how much data a wire buffers while a slow receiver or a network partition blocks it.
 const bufferBytes = 4 << 20
 
 // chunk holds the bytes of one read, and the time at which they are due at the receiver.
@@ -14,8 +14,8 @@ type chunk struct {
 	due  time.Time
 }
 
-// wire holds the chunks in transit in one direction of a connection. Chunks that are not yet
-// due take no buffer space, so latency does not limit bandwidth.
+// wire holds the chunks in transit in one direction of a connection. The buffer limit applies only while
+// the oldest chunk is overdue, so simulated latency does not limit bandwidth.
 type wire struct {
 	mu      sync.Mutex
 	changed sync.Cond

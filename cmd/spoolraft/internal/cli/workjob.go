@@ -54,7 +54,7 @@ type workJob struct {
 	linger         time.Duration
 	lingerIsSet    bool
 	log            *slog.Logger
-	aborted        context.Context // canceled by the second signal
+	aborted        context.Context // canceled by the second stop signal that the worker receives
 }
 
 // run runs the command for one message, and waits for all processes that the command started. It returns a
@@ -220,7 +220,7 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 }
 
 // awaitEnd waits up to stderrWait for the command's standard error to close. Time spent writing to a slow
-// log does not count toward that limit, unless the function hurry reports true.
+// log does not count toward that limit, unless hurry() returns true.
 func (t *stderrTail) awaitEnd(hurry func() bool) {
 	const step = stderrWait / 20
 	for left := stderrWait; left > 0; {

@@ -31,14 +31,14 @@ type Response struct {
 
 // Name holds the names that a list or map has in the different protocols.
 type Name struct {
-	JSON    string // the name in the [JSON] protocol; [SNSQuery] uses this name too, and no other field
+	JSON    string // the name in the [JSON] protocol; [SNSQuery] also uses this name, and ignores the other fields
 	Element string // the element that the [Query] protocol repeats for each item
 	AsJSON  string // the name in the [QueryAsJSON] protocol, if it differs from Element
 	Key     string // the element that holds the key of a map item in the [Query] protocol
 }
 
-// Begin starts the response. In the query protocol, the response has a result element only if the
-// parameter result is true.
+// Begin starts the response. Every protocol except [JSON] wraps the members in a result element, but only
+// if the last argument is true.
 func (w *Response) Begin(p Protocol, action string, result bool) {
 	*w = Response{protocol: p, action: action, result: result}
 	if p == JSON {
@@ -135,7 +135,7 @@ func (w *Response) Texts(name Name, texts []string) {
 	})
 }
 
-// Objects writes a list of n objects. It calls the function item to write the members of each object.
+// Objects writes a list of n objects. It calls item(i) to write the members of the i-th object.
 func (w *Response) Objects(name Name, n int, item func(i int)) {
 	if w.protocol == SNSQuery {
 		w.wrapped(name.JSON, "member", n, item)
@@ -295,8 +295,8 @@ func appendXMLText(b []byte, text string) []byte {
 	}
 }
 
-// ValidText reports whether both protocols can carry a string. They can if it contains only characters
-// that XML 1.0 allows.
+// ValidText reports whether both the JSON and the XML protocols can carry a string. They can if it
+// contains only characters that XML 1.0 allows.
 func ValidText(text string) bool {
 	for i := 0; i < len(text); {
 		c := text[i]

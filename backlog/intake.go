@@ -23,11 +23,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //     the copy in the file.
 //   - A payload that is in the incoming snapshot, in this node's memory or in its log is written once.
 //   - For any other payload, the intake reserves an offset in a planned file, which a [Repairer] fills
-//     later. Until then, that offset may hold a guess (see guess.go).
+//     later. Until then, that offset may hold a guess: a local payload with the same length and checksum
+//     (see guess.go).
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
-	locator  *fsm.Locator // finds messages in the have image
+	locator  *fsm.Locator // finds messages in the node's current state
 	kept     *Files       // the files of this node's snapshot
 	reader   fsm.PlaceReader
 	needed   neededBlocks
@@ -35,7 +36,7 @@ type Intake struct {
 
 	log              Log
 	fromMs, toMs     int64  // the earliest and latest birth times of the messages in the log
-	shapes           shapes // used for guesses; empty if the node's state has adopted [fsm.PayloadIdentity]
+	shapes           shapes // the length and checksum of each local payload, for guesses; empty if the state has adopted [fsm.PayloadIdentity]
 	fromLog, guesses carry
 
 	planned *file
@@ -49,7 +50,7 @@ type Intake struct {
 	err            error    // the error of the first failed write; once it is set, nothing more is written
 }
 
-// NewIntake returns an intake. The have argument is the node's current state, and must come from
+// NewIntake returns an intake. Its argument is the node's current state, which must come from
 // [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
 	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), guesses: carry{mask: guessMask}}
@@ -149,7 +150,7 @@ func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	}
 }
 
-// plan reserves a position for p at the end of last, which is a file that is not written yet. If last is
+// plan reserves a position for p at the end of the given file, which is not written yet. If that file is
 // nil or full, plan starts a new file instead. It returns the file that it used.
 func (in *Intake) plan(last *file, p *fsm.Placed) *file {
 	if last == nil || last.bytes >= fileBytes {

@@ -15,7 +15,7 @@ const (
 	fullPercent     = 70
 	resumePercent   = 65 // a full process stops being full below this level
 	criticalPercent = 85
-	stepPercent     = 5 // at least this much may be added before Add forces another garbage collection
+	stepPercent     = 5 // Add forces a garbage collection only after at least this share has been added
 )
 
 const (
@@ -73,7 +73,8 @@ func (m *Memory) Limit() int64 {
 	return m.limit
 }
 
-// Share returns limit/part, capped at the second argument.
+// Share returns the memory limit divided by part, capped at the second argument. If there is no limit, it
+// returns the second argument.
 func (m *Memory) Share(part, most int64) int64 {
 	if m == nil {
 		return most
@@ -95,9 +96,9 @@ func (m *Memory) Full() bool { return m != nil && m.full.Load() }
 // Critical reports whether almost no memory is left, even if reservations are not counted.
 func (m *Memory) Critical() bool { return m != nil && IsCritical(m.heap.Load(), m.limit) }
 
-// IsFull is like [Memory.Full] for another process, given that process's usage and limit. The was argument
-// says whether the process was full before. If it was, its usage must fall below a lower level before it
-// stops being full.
+// IsFull is like [Memory.Full] for another process, given that process's usage and limit. The last
+// argument says whether the process was full before. A full process stays full until its usage falls below
+// resumePercent of the limit.
 func IsFull(used, limit int64, was bool) bool {
 	return used > limit/100*fullPercent || was && used >= limit/100*resumePercent
 }
@@ -132,7 +133,7 @@ func (m *Memory) Reserve(bytes int64) {
 	}
 }
 
-// Look updates the usage from the last garbage collection.
+// Look updates the usage figures with the result of the last garbage collection.
 func (m *Memory) Look() {
 	m.added.Store(0)
 	m.heap.Store(m.live())

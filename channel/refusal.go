@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Refusal describes why a delivery did not succeed. Its message is shown to the client, and
-// never contains the key or an address. If the status is 503, 507 or below 500, the workflow
-// did not run and never will for this delivery. With any other status, it may have run in part.
+// Refusal describes why a delivery did not succeed. Its message is shown to the client, and never contains
+// the key or an address. If the status is 503, 507 or below 500, the channel's steps did not run and never
+// will for this delivery. With any other status, some of them may have run.
 type Refusal struct {
 	Status     int
 	Kind       string
@@ -117,8 +117,8 @@ func rejectedBefore(status int) *Refusal {
 	}
 }
 
-// longestInFlight caps the Retry-After for a key that another delivery holds. The time until that claim
-// lapses would be too long, because the other delivery usually ends much sooner.
+// longestInFlight caps the Retry-After for a key that another delivery has claimed. Waiting until that
+// claim lapses would take too long, because the other delivery usually ends much sooner.
 const longestInFlight = 2 * time.Second
 
 func inFlight(wait time.Duration) *Refusal {

@@ -42,7 +42,7 @@ type call struct {
 	wait   time.Duration // how long the server may hold the request, as in a long poll
 	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // limits one attempt, not counting the wait field; 0 selects the timeout of the [pace]
+	timeout  time.Duration   // limits one attempt, in addition to the time in wait; 0 selects the default from [pace]
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 	fallback *call           // a simpler request to send if the cluster does not support this one
 
@@ -64,7 +64,7 @@ type response struct {
 	body     []byte
 	stream   io.ReadCloser // used instead of the body field if [call.stream] is set
 	attempts int
-	legacy   bool // whether this is the response to the call's fallback
+	legacy   bool // whether this is the response to the request in [call.fallback]
 	// failOver is set by the call's read function if items of a batch might succeed on another node.
 	failOver bool
 }
@@ -150,9 +150,9 @@ func (c *Client) newPace() *pace {
 	return &pace{c: c, start: time.Now(), timeout: min(c.firstTimeout, c.config.Timeout), pause: firstPause, attempts: 1}
 }
 
-// next waits until the next attempt is due, and reports false if the client must give up instead. There is
-// no pause before failing over to a node that has not been tried in this round. After a full round over
-// the nodes, next pauses. If retries are off, there is only one round.
+// next waits until the next attempt is due, and reports false if the client must give up instead. A round
+// consists of one attempt at each node. The client fails over within a round without a pause, and pauses
+// between rounds. If retries are off, there is only one round.
 func (p *pace) next(ctx context.Context, e *Error) bool {
 	var wait time.Duration
 	tried := p.attempts
@@ -255,9 +255,9 @@ func (c *Client) attempt(ctx context.Context, p *pace, k call) (*response, *Erro
 func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response, *Error) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout+k.wait)
 	defer cancel()
-	// Track whether the transport tried to get a connection and whether it got one. Only if it tried and
-	// failed is it certain that the request reached no server. A custom transport may not report these events,
-	// so their absence proves nothing.
+	// Track whether the transport tried to get a connection and whether it got one. A request certainly
+	// reached no server only if the transport tried and failed. A custom transport may not report these
+	// events, so their absence proves nothing.
 	var asked, connected atomic.Bool
 	_, reportsConnections := c.config.Transport.(*http.Transport)
 	asked.Store(reportsConnections)

@@ -2,14 +2,14 @@
 //
 // It keeps these promises, whatever fails between the program and the cluster:
 //
-//   - A message with a deduplication key is retried with that key until its outcome is
-//     known, and is stored once.
-//   - A request that could take effect twice, such as a send without a key, is retried
-//     only if it certainly had no effect.
-//   - A retried receive returns the same leases, and a retried settlement reports the
-//     original result, if the cluster supports that.
-//   - Every error says what became of the requested change: see [Outcome].
+//   - A message with a deduplication key is retried with that key until its outcome is known, and is
+//     stored once.
+//   - A request that could take effect twice, such as a send without a key, is retried only if it
+//     certainly had no effect.
+//   - A retried receive returns the same leases, and a retried settlement reports the original result, if
+//     the cluster supports that.
+//   - Every error says whether the requested change may have taken effect: see [Outcome].
 //
-// A [Client] fails over to another node when one fails. A [Consumer] receives messages,
-// renews their leases while a handler runs, and settles them.
+// A [Client] fails over to another node when one fails. A [Consumer] receives messages, renews their
+// leases while a handler runs, and settles them.
 package client

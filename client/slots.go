@@ -35,8 +35,8 @@ func newSlots(c *Client, total int) *slots {
 	return s
 }
 
-// limits returns how many slots one receive may fill, and how many receives may run at a time. A legacy
-// cluster delivers one message at a time; see [consumerRun.poll].
+// limits returns how many slots one receive may fill, and how many receives may run at a time. On a legacy
+// cluster, each receive gets only one message; see [consumerRun.poll].
 func (s *slots) limits() (messages, receives int) {
 	if s.client.isLegacy() {
 		return 1, s.total
@@ -53,7 +53,7 @@ func (s *slots) beginReceive(ctx context.Context) int {
 		s.changed.Wait()
 	}
 	s.mu.Unlock()
-	runtime.Gosched() // Yield, so that the other settlements of a shared request can free their slots first.
+	runtime.Gosched() // Yield, so that other messages that were settled in the same request can free their slots first.
 	s.mu.Lock()
 	if ctx.Err() != nil {
 		return 0
@@ -72,7 +72,7 @@ func (s *slots) endReceive(taken, filled int, limited bool) {
 	switch _, receives := s.limits(); {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
-	case !s.limited: // A message that had to wait for the rate limit does not indicate that more are available.
+	case !s.limited: // Do not widen the window after a rate limit. A message that arrives then does not show that more are available.
 		s.window = min(s.window+1, receives)
 	}
 	s.limited = limited

@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// worker is the node whose work backlogLife records. It compacts payload files, repairs payloads and
-// receives a backlog from the other nodes.
+// worker is the name of the node whose disk operations backlogLife records as episodes. That node compacts
+// payload files, repairs payloads and receives a backlog from the other nodes.
 const worker = "c"
 
 // episode is a range of operations on a recorded disk during which the worker did one thing.
@@ -27,7 +27,7 @@ type episode struct {
 	from, to int
 	messages int  // the number of messages in the queue "q"
 	damaged  int  // the number of payloads that may be bad in a complete file
-	filling  bool // files may be absent or partial
+	filling  bool // whether payload files may be absent or partial
 }
 
 // onRoot configures the nodes to keep their data below the directory root, and to keep few payloads in
@@ -186,8 +186,8 @@ func (e episode) checkPayloads(dataDir string) error {
 	return nil
 }
 
-// checkRecovery starts the cluster. The worker must finish what was interrupted and leave no
-// debris, and every node must have every message intact.
+// checkRecovery starts the cluster after a crash. The worker must finish the interrupted work and leave no
+// partial files behind, and every node must have every message intact.
 func (e episode) checkRecovery(t *testing.T, root string) {
 	c := newCluster(t, 3, onRoot(root, 1<<30))
 	c.settled()
@@ -233,7 +233,7 @@ func TestCrashPointsOfTheBacklog(t *testing.T) {
 			if i >= restarts {
 				continue
 			}
-			if err := d.leave(c, root); err != nil { // Opening the directory may have changed it.
+			if err := d.leave(c, root); err != nil { // Recreate the crashed directory, because opening it may have changed it.
 				t.Fatal(err)
 			}
 			t.Run(fmt.Sprint(e.name, " ", c), func(t *testing.T) { e.checkRecovery(t, root) })

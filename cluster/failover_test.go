@@ -71,7 +71,8 @@ func (f gatedFSM) Apply(l *raft.Log) any {
 }
 
 // The test elects a node that has stored acknowledged entries but has not applied them. The node must not
-// serve until it has applied them, because until then it knows neither the message nor its key.
+// serve until it has applied them, because until then its state lacks an acknowledged message and that
+// message's deduplication key.
 func TestANewLeaderFirstAppliesTheLog(t *testing.T) {
 	t.Parallel()
 	var applying applyGate
@@ -158,8 +159,8 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	c.settled()
 }
 
-// A node replays what happened while it was down: a key was reused for another message after
-// its window, and a queue was recreated.
+// A restarted node must correctly replay two events that happened while it was down. A deduplication key
+// was reused for another message after its window had ended, and a queue was recreated.
 func TestANodeThatSleptThroughAWindow(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

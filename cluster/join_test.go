@@ -103,7 +103,7 @@ func TestNewNodeJoins(t *testing.T) {
 			t.Fatalf("send %d: %+v", i, r)
 		}
 	}
-	// It is still a member after a restart.
+	// The new node is still a member after a restart.
 	c.stop("d")
 	n = c.start("d")
 	ready(t, n)
@@ -135,7 +135,8 @@ func TestAFullCluster(t *testing.T) {
 	}
 }
 
-// A node stops after it has adopted the cluster's id, but before the leader has added it.
+// A node stops after it has adopted the cluster's id, but before the leader has added it. After a restart,
+// it must finish joining.
 func TestJoiningIsResumed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -226,7 +227,8 @@ func TestWipedNodeIsReplaced(t *testing.T) {
 	retryUntilKnown(t, n, keyed("q", "last", ""))
 }
 
-// A second node starts with the name of a running member.
+// A second node starts with the name of a running member. It must be rejected, and the member must keep
+// working.
 func TestSecondNodeWithTheSameName(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -261,7 +263,7 @@ func TestASilentNodeIsNotGone(t *testing.T) {
 	await.Until(t, "it is missed", func() bool {
 		leader := c.leader("b")
 		alive := leader.mesh.Alive(silent.self)
-		if leader.membership.Gone(silent.self, &raftview.Leadership{}) { // The zero leadership began infinitely long ago.
+		if leader.membership.Gone(silent.self, &raftview.Leadership{}) { // A zero Leadership acts as if the node had been the leader forever.
 			t.Fatal("it is gone as soon as it is missed")
 		}
 		return !alive

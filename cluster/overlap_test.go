@@ -44,7 +44,7 @@ func (c *testCluster) overlapAt(t *testing.T, n *Node) *overlapping {
 	o := &overlapping{t: t, n: n}
 	o.now.Store(n.replica.NowMs())
 	c.slow.Store(name(n), o)
-	n.batcher.Advance() // Propose an empty entry, because the batcher reads the new round-trip time only when an entry ends.
+	n.batcher.Advance() // Propose an empty entry, because the batcher reads the new round-trip time only after an entry has been applied or has failed.
 	await.Until(t, "the empty entry has ended", n.batcher.Idle)
 	c.settled()
 	return o
@@ -110,8 +110,8 @@ func TestKeysOfAllEntriesInFlightSurviveAnOutage(t *testing.T) {
 	c.settled()
 }
 
-// TestLeadershipLostWithSeveralEntriesInFlight expects an unknown outcome for each entry, and a
-// rejection only for the command that is in no log.
+// TestLeadershipLostWithSeveralEntriesInFlight expects an unknown outcome for each entry in flight. Only
+// the command that was still queued, and so is in no log, may be reported as not applied.
 func TestLeadershipLostWithSeveralEntriesInFlight(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -149,8 +149,9 @@ func TestLeadershipLostWithSeveralEntriesInFlight(t *testing.T) {
 	c.settled()
 }
 
-// TestAnEntryWaitsForTheFsyncOfTheOneBefore hangs the leader's fsync. The log can repair only its
-// last write after a power cut, so the next entry must not be written yet.
+// TestAnEntryWaitsForTheFsyncOfTheOneBefore hangs the leader's fsync, and checks that the next entry is
+// not written meanwhile. After a power cut, the log can recover only if its last write is the only torn
+// one.
 func TestAnEntryWaitsForTheFsyncOfTheOneBefore(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestPayloadsAreRarelyCopied counts what three nodes allocate for each byte of payload, including
-// the request's body. It must not run in parallel with other tests.
+// TestPayloadsAreRarelyCopied measures how many bytes three nodes allocate for each byte of payload,
+// including the request's body. It must not run in parallel with other tests.
 func TestPayloadsAreRarelyCopied(t *testing.T) {
 	const size, senders, each = 64 << 10, 12, 50
 	c := newCluster(t, 3, func(_ string, cfg *Config) {

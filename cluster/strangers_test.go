@@ -55,7 +55,8 @@ func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 	}
 }
 
-// Two operators have each recovered a different node, which creates two clusters.
+// Two operators have each recovered a different node, which creates two clusters. A node must warn if it
+// discovers a node of the other cluster that has the same name.
 func TestAMemberOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

@@ -40,7 +40,8 @@ func TestTopicMetrics(t *testing.T) {
 	}
 }
 
-// Subscriptions that skip publishes are reported first, even if their topic is the last in the list.
+// A subscription that has missed published messages is reported first, even if its topic is the last in
+// the list.
 func TestSkippingSubscriptionsAreReportedFirst(t *testing.T) {
 	t.Parallel()
 	subscription := func(queue string, state fsm.SubscriptionState, skipped uint64) fsm.SubscriptionInfo {

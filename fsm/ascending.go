@@ -76,7 +76,7 @@ func (a *ascending[T]) remove(number uint64) {
 	a.own()
 	switch i, ok := a.find(number); {
 	case !ok:
-	case i <= len(a.entries)/2: // Shift the shorter front part. Consumers remove near the front of lists with millions of messages.
+	case i <= len(a.entries)/2: // Shift the front part, which is shorter. Consumers usually remove entries near the front of long lists.
 		copy(a.entries[1:], a.entries[:i])
 		a.entries[0].value = nil // Let the garbage collector free the value.
 		a.entries = a.entries[1:]

@@ -6,9 +6,9 @@ import "iter"
 // gives the message a new id but keeps its birth. The birth therefore identifies the message's payload for
 // its whole life.
 //
-// Before the log version [PayloadIdentity], a move recorded only the [Origin]. A message that was moved in
-// that way counts as born in the queue where it last failed. If no such queue is recorded, it counts as
-// born in the queue that it was moved to.
+// Before the log version [PayloadIdentity], a move recorded only the [Origin]. The birth of a message that
+// was moved in that way is its id and creation time in the queue where it last failed. If no such queue is
+// recorded, the birth is its id and creation time in the queue that it was moved to.
 type Birth struct {
 	ID   MessageID
 	AtMs int64
@@ -82,7 +82,7 @@ func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 	return q.birth(id.Message, &x), true
 }
 
-// Locator finds the messages of an image by the ids that they were born with.
+// Locator finds the messages of an image by the ids that they got when they were first sent.
 type Locator struct {
 	image *Image
 	// moved indexes the messages that have been moved. It has one table for each queue that such messages were

@@ -54,10 +54,10 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle}, true
 }
 
-// bundlesWith reports whether c may be in the same bundle as the command first. Other code must be able to
-// tell, without decoding a bundle, which queue it changes and how much memory it adds. Commands that would
-// prevent that are excluded. [Command.Needs] does not look inside a bundle either, so any option that
-// needs a later version than [Bundles] must be excluded here too.
+// bundlesWith reports whether c may be in the same bundle as the command in the parameter first. Other
+// code must be able to tell, without decoding a bundle, which queue the bundle changes and how much memory
+// it adds. Commands that would prevent that are excluded. [Command.Needs] does not look inside a bundle
+// either, so any option that needs a later version than [Bundles] must be excluded here too.
 func (c *Command) bundlesWith(first *Command) bool {
 	switch {
 	case c.Op != first.Op || c.Spool != first.Spool:

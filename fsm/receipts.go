@@ -15,9 +15,9 @@ type receipts struct {
 	sent    tree[sentReceipt] // the messages that ack-and-sends appended
 	content uint64            // sum of the digests of the entries in the sent tree
 
-	// unpaid counts the receipts whose memory has not been offset by freed memory. It rises by one for each
-	// new receipt, and falls by one for each ack, discard or expired receipt. Only [Machine.Ration] reads it.
-	// It is not replicated, and begins at 0 after a restore.
+	// unpaid counts the receipts whose memory is not yet balanced by memory that was freed. It rises by one
+	// for each new receipt, and falls by one for each ack, discard or expired receipt. Only [Machine.Ration]
+	// reads it. It is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 

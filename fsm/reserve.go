@@ -1,14 +1,15 @@
 package fsm
 
-// A message needs more memory once it is received, delayed or failed. The machine cannot refuse those
-// changes, because refusing them would stop the consumers that free memory. Each message is therefore
-// counted at its largest size from the start. TestReserveCoversEveryState measures the sizes below.
+// A message needs more memory once it is received, delayed or failed. The machine cannot reject those
+// changes for lack of memory, because that would stop the consumers that free memory. Each message is
+// therefore counted at its largest size from the start. TestReserveCoversEveryState measures the sizes
+// below.
 const (
-	chargedBytes   = 64 // the record and index entries of a message
-	untouchedBytes = 14 // the size of that record and those entries before the message first changes
+	chargedBytes   = 64 // the largest size of a message's record and index entries
+	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
 	groupedBytes   = 24 // extra for a grouped message, which leaves gaps in the columns when it is removed
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
-	tenantRowBytes = 48 // the record and turn of a tenant, without its name
+	tenantRowBytes = 48 // a tenant's record and its entry in the delivery order, without its name
 
 	// The tables of a small queue allocate leaves that stay mostly empty. To cover those leaves, each queue is
 	// charged queueBytes, plus startBytes for each of its first startMessages messages.
@@ -38,14 +39,14 @@ func (q *queue) reserve() int64 {
 // [Machine.Reserve] does not cover.
 const (
 	spareReceipts = 50_000
-	spareMessages = 10_000 // shared by all queues, for keyed leases and for moves
+	spareMessages = 10_000 // the allowance for keyed leases and moved messages, shared by all queues
 	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
 // Ration returns how many messages a command may handle while a node is almost out of memory. If it
-// returns 0, the command must wait. Some commands add state that [Machine.Reserve] does not cover. They
-// get a small, bounded allowance, so that consumers can keep working until memory is free. Plain receives
-// and settlements are never limited. For sends, see [Machine.Grows].
+// returns 0, the command must wait. The limit applies to commands that add state which [Machine.Reserve]
+// does not cover. Such commands get a small allowance, so that consumers can keep working until memory is
+// free. Plain receives and settlements are never limited. For sends, see [Machine.Grows].
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
@@ -83,7 +84,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		if c.Envelope.Tenant() != "" {
 			return m.spare(q.tenants.len())
 		}
-	case OpDeadLetter, OpWork: // A move needs memory for the origin, and can split a group or a run of payloads.
+	case OpDeadLetter, OpWork: // A move needs memory to record the message's origin. It can also split a group or a sequence of adjacent payloads.
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {
 			return m.spare(to.messages.len())
 		}

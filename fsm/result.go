@@ -68,11 +68,12 @@ func (e *BehindError) Unwrap() error { return ErrNotApplied }
 type Code uint8
 
 // The result codes. CodeQueueNotFound and all later codes are rejections. A rejected command changes
-// nothing, with two exceptions. The items that [Result.Sent] lists were stored, and a collision of attempt
-// numbers is still recorded.
+// nothing, with two exceptions. A rejected OpSendInOrder has stored the items that [Result.Sent] lists. A
+// rejected send with an attempt number still records that a different call has used the same key (see
+// [Command.Attempt]).
 const (
 	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // The command repeats a keyed send (ID is the original message), a settled claim, the opening of a job, or a settlement.
+	CodeDuplicate      Code = 1 // The command is a repeat of a keyed send, a settled claim, a job's opening or a settlement. For a send, ID is the original message.
 	CodeEmpty          Code = 2 // a receive found no visible message, or no job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
@@ -83,8 +84,9 @@ const (
 	CodeNotFailed      Code = 16
 	CodeDedupDisabled  Code = 17
 	CodeDedupInFlight  Code = 18 // from the leader's batcher, never from the machine
-	// CodeDedupClaimed has two causes. An ack-and-send used a key that is already remembered, and ID is that
-	// key's message. Or a channel's key is already settled for a different body.
+	// CodeDedupClaimed has two causes. The first is an ack-and-send with a deduplication key that is already
+	// in use; ID is then that key's message. The second is a channel's key that is already settled for a
+	// different body.
 	CodeDedupClaimed   Code = 19
 	CodeStaleToken     Code = 20
 	CodeInvalidToken   Code = 21
@@ -93,16 +95,17 @@ const (
 	CodeRetentionLimit Code = 24 // Max is set
 	CodeQueueLimit     Code = 25 // Max is set
 	CodeInvalidCommand Code = 26 // a field is out of bounds; handlers normally reject this before they propose
-	CodeNotInitialised Code = 27 // no OpInit yet
+	CodeNotInitialised Code = 27 // no OpInit has been applied yet
 
-	CodeDocumentNotFound Code = 28 // for claims: the channel does not exist
-	// With CodeVersionConflict, [Result.Version] is the current version of the document or metadata, or 0 if
-	// none exists. For a command on marks, the code means that the mark is not at the expected position.
+	CodeDocumentNotFound Code = 28 // the document does not exist; for a claim, the channel does not exist
+	// CodeVersionConflict means that a document or metadata does not have the expected version.
+	// [Result.Version] is then the current version, or 0 if none exists. For a command on a mark (a stored
+	// read position), the code means that the mark is not at the expected position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses
 	// CodeClaimLost means that the owner has no claim on the key, or that its claim cannot be released. For a
-	// command on marks, it means that another reader has taken over the source.
+	// command on a mark (a stored read position), it means that another reader has taken over the source.
 	CodeClaimLost   Code = 32
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
@@ -125,7 +128,7 @@ const (
 	CodeTopicLimit           Code = 51 // Max is set
 	CodeSubscriptionNotFound Code = 52
 	CodeSubscriptionLimit    Code = 53 // Max is set
-	CodeNoSubscription       Code = 54 // see [TopicSettings]
+	CodeNoSubscription       Code = 54 // a publish would store no copy, and the topic has RequireMatch set
 	CodeCopiesTooLarge       Code = 55 // Max is set
 	CodeStaleRoute           Code = 56 // the topic's filters have changed since the [Route] was computed
 )
@@ -155,13 +158,13 @@ type MessageID struct {
 type Result struct {
 	Code             Code
 	Cap              CapKind
-	Stored           bool      // for CodeStaleToken: the message is still in its queue; set since [DeliveryOptions]
-	Collision        bool      // a send was stored although its key is remembered; see [Command.Attempt]
-	ID               MessageID // OpMarkAndSend: zero if the record was already handled
+	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from version [DeliveryOptions] on
+	Collision        bool      // a send was stored although its key was already in use; see [Command.Attempt]
+	ID               MessageID // the message's id; for OpMarkAndSend, zero if the record was already handled
 	Moves            uint32    // the message's count of state changes, needed to build its handle after a send or its lease after a receive
-	Retries          uint32    // OpSendMany: how many of its sends were duplicates
+	Retries          uint32    // the message's retry count; for OpSendMany, the number of sends that were duplicates
 	LeaseExpiresAtMs int64     // 0 if the lease never expires; for OpClaim, when the claim lapses
-	CreatedAtMs      int64     // when a received message was created; 0 before [MessageTimes]
+	CreatedAtMs      int64     // when a received message was created; 0 before version [MessageTimes]
 	RetryAfterMs     int64
 	Max              uint64       // the limit that caused a rejection; for a takeover by OpMoveMark, the mark's position
 	Version          uint64       // OpPutDocument, OpSubscribe: the new version; for a takeover by OpMoveMark, the new generation
@@ -171,16 +174,16 @@ type Result struct {
 	Deliveries       []Delivery   // OpReceiveMany: at least one if Code is CodeOK
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
-	// These are set since [DeliveryOptions].
+	// These fields are set from version [DeliveryOptions] on.
 	AtMs     int64    // log time of a successful receive, replay or renewal
-	Backoff  bool     // a successful receive or replay: the queue has a RetryBackoff
+	Backoff  bool     // for a successful receive or its replay: whether the queue has a RetryBackoff
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin
 	Sent     []Sent // OpSendInOrder: the accepted items; Code belongs to the first refused item
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner of the key that is settled or in flight
 
-	// These are set since [Topics].
+	// These fields are set from version [Topics] on.
 	Topic       *TopicInfo   // OpCreateTopic, OpUpdateTopic; for CodeTopicReplaced, the current topic
 	Targets     []uint64     // for a publish: the numbers of the queues that got a copy, without duplicates
 	Publication *Publication // OpReceive: see [Delivery]
@@ -191,12 +194,12 @@ type Result struct {
 // Delivery is one of the messages that a command leased.
 type Delivery struct {
 	ID                MessageID
-	StableID          StableID // since [StableIDs]
-	Moves             uint32   // needed to build its lease token
+	StableID          StableID // set from version [StableIDs] on
+	Moves             uint32   // the message's count of state changes, needed to build its lease token
 	Retries           uint32
 	LeaseExpiresAtMs  int64 // 0 if the lease never expires
-	CreatedAtMs       int64 // see [Result]
-	FirstReceivedAtMs int64 // when the message was first received from this queue; set since [DeliveryOptions]
+	CreatedAtMs       int64 // when the message was created; 0 before version [MessageTimes]
+	FirstReceivedAtMs int64 // when the message was first received from this queue; set from version [DeliveryOptions] on
 	Trace             TraceContext
 	Payload           string
 	Envelope          Envelope     // like Payload, it may need [Result.Load]

@@ -40,9 +40,9 @@ func CleanReason(s string) string {
 
 func validReason(s string) bool { return len(s) <= MaxReasonBytes && utf8.ValidString(s) }
 
-// retried returns x after an unsuccessful delivery that ended at atMs. It uses the retry policy that was
-// copied into the message when the message was leased. The message fails if it has no retry left. The
-// message also fails if its retention would end during the backoff, so that it can be dead-lettered
+// retried returns x as it is after an unsuccessful delivery that ended at atMs. It uses the retry policy
+// that was copied into the message when the message was leased. The message fails if it has no retry left.
+// The message also fails if its retention would end during the backoff, so that it can be dead-lettered
 // instead of being deleted.
 func (q *queue) retried(x message, atMs int64, why Failure) message {
 	dueMs := atMs + int64(x.backoffMs)

@@ -88,7 +88,7 @@ const (
 	testDelivery = testChannel + "/deliver"
 )
 
-// put configures the test channel with one HTTP step.
+// put configures the test channel with one HTTP step. The parameter more holds additional JSON members.
 func (c *channelServer) put(t *testing.T, more string) {
 	t.Helper()
 	wantStatus(t, do(c, "PUT", testChannel, `{"deduplication": {"header": "Idempotency-Key"}, "steps": [{"http": {"url": "`+c.steps+`"}}]`+more+`}`), 200)

@@ -126,8 +126,8 @@ func isSpoolerHeader(name string) bool {
 	return name[end] == '-' || name[end] == '_' && headerBit(http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))) != 0
 }
 
-// rejectUnknownHeaders rejects Spooler headers that the operation does not accept. It names the
-// alphabetically first one, so that the response does not depend on map order.
+// rejectUnknownHeaders rejects Spooler headers that the operation does not accept. The error names the
+// alphabetically first such header, so that the response does not depend on map order.
 func (c *request) rejectUnknownHeaders(takes headerSet) *problem {
 	unknown := ""
 	for name := range c.r.Header {

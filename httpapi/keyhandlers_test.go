@@ -304,8 +304,8 @@ func TestInvalidKeyRequests(t *testing.T) {
 	}
 }
 
-// TestUnknownKeysWithoutALeader expects 503, because only the leader knows whether the key was
-// just created.
+// TestUnknownKeysWithoutALeader expects 503 for an unknown key while there is no leader, because only the
+// leader can tell whether the key was just created.
 func TestUnknownKeysWithoutALeader(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{err: fsm.ErrNotApplied}, withKeys(t))
 	wantProblem(t, do(s, "GET", testQueue, "", "Authorization", "Bearer nobody"), 503, "")

@@ -16,8 +16,7 @@ func arnOf(queue string) string { return "arn:aws:sqs:us-east-1:000000000000:" +
 
 func urlOf(queue string) string { return `"QueueUrl":"` + queue + `"` }
 
-// policyTo returns the JSON member Attributes, with a RedrivePolicy that names the given dead-letter
-// queue.
+// policyTo returns a JSON member "Attributes" whose RedrivePolicy names the given dead-letter queue.
 func policyTo(arn string, receives int) string {
 	return fmt.Sprintf(`"Attributes":{"RedrivePolicy":%q}`, fmt.Sprintf(`{"deadLetterTargetArn":%q,"maxReceiveCount":%d}`, arn, receives))
 }
@@ -70,7 +69,7 @@ func (r *sqsRig) wantCounts(queue string, want ...int) {
 	}
 }
 
-// lead applies the commands that a leader would now propose by itself.
+// lead applies the background commands that a leader would propose at this time.
 func (r *sqsRig) lead() {
 	b := r.broker
 	// Any log entry makes the state machine remove what has expired.
@@ -168,8 +167,8 @@ func (w *sqsWalk) act(step int) {
 	}
 }
 
-// receiveElsewhere receives from every queue except the deleted queue whose name is given. The deleted
-// queue may be the dead-letter queue of the others.
+// receiveElsewhere receives from every queue except the one named by missing, which has been deleted. The
+// deleted queue may be the dead-letter queue of the other queues.
 func (w *sqsWalk) receiveElsewhere(missing string) {
 	for _, name := range w.queues {
 		if name != missing {

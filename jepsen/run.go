@@ -114,8 +114,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 	return o, nil
 }
 
-// maxDelay is the upper limit of --link-delay and --fsync-delay. At this limit, a few round trips and
-// fsyncs still take far less time than the checkers allow a healthy cluster for a request.
+// maxDelay is the upper limit of --link-delay and --fsync-delay. Even at this limit, a request's few round
+// trips and fsyncs take far less time than the checkers allow for a request to a healthy cluster.
 const maxDelay = 100 * time.Millisecond
 
 // lyingDisk is a bug that is planted in the simulated disk instead of the server: fsync

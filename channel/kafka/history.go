@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// keepInHistory checks whether Kafka has truncated the log below a position. If so, it returns the
-// position of the truncation instead. New records reuse the lost offsets, so continuing at the old
-// position would skip them.
+// keepInHistory checks whether Kafka has truncated the partition's log below the position at. If so, it
+// returns the position of the truncation, and otherwise the position at itself. New records reuse the lost
+// offsets, so continuing at the old position would skip those records.
 func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
 	if at.Offset <= 0 || at.Epoch < 0 || log.leaderEpoch < 0 {
 		return at, nil
@@ -19,7 +19,7 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	if err != nil || end.Offset < 0 || end.Offset >= at.Offset {
 		return at, err
 	}
-	if at.Epoch == log.leaderEpoch { // end is only the log's current end, and the truncation may have happened at an earlier offset
+	if at.Epoch == log.leaderEpoch { // For the current epoch, end is just the log's current end. The truncation may have happened at an earlier offset.
 		return i.restart(log, at), nil
 	}
 	i.warn(fmt.Errorf("%v was truncated from offset %d or later to %d", log.at, at.Offset, end.Offset),
@@ -27,8 +27,8 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	return end, nil
 }
 
-// restart logs that Kafka has lost records, starting at an unknown offset. It returns [nowhere], which
-// means the beginning of the partition, because any later position could skip records.
+// restart logs that Kafka has lost records from an unknown offset on. It returns [nowhere], which makes
+// reading start at the beginning of the partition, because any later position could skip records.
 func (i *ingress) restart(log *partitionLog, at position) position {
 	i.warn(fmt.Errorf("%v ends before offset %d", log.at, at.Offset),
 		"Kafka lost records and cannot say from which offset; reading the partition again from its beginning", "topic", log.at.topic, "partition", log.at.partition)
@@ -37,7 +37,7 @@ func (i *ingress) restart(log *partitionLog, at position) position {
 
 // anchor returns a position that lies inside the log and has a leader epoch. A position outside the log
 // becomes the position of the log's first record. The end of the log is checked only if checkEnd is set.
-// Every located position passes through anchor before it is stored or used.
+// Every newly chosen read position passes through anchor before it is stored or used.
 func (i *ingress) anchor(ctx context.Context, log *partitionLog, at position, checkEnd bool) (position, error) {
 	if checkEnd {
 		end, err := log.offset(ctx, logEnd)

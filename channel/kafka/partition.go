@@ -22,20 +22,20 @@ type partition struct {
 	at place
 
 	// The session's mutex guards these fields. Only the partition's current [run] writes the position field.
-	position   position // equal to [nowhere] until the partition is located
+	position   position // where reading continues; [nowhere] until the partition is located, that is, until its starting position is chosen
 	committed  position
 	run        *run // nil while the partition waits for records
-	mustLocate bool // the partition must be located before it is fetched again
+	mustLocate bool // the position must be chosen again before the next fetch
 	seeking    bool // the Kafka client must still seek to the position field's offset
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
 	fetchFailed bool  // no records have arrived since a fetch failed
-	rechecked   int64 // the offset at which a decreasing leader epoch last caused the partition to be located again
+	rechecked   int64 // the last offset at which the leader epoch went backward and the position was chosen again
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
-	unlocated  atomic.Bool // the last attempt to locate the partition failed
+	unlocated  atomic.Bool // the last attempt to choose the partition's position failed
 
 	// Only the current run uses these fields.
 	mark         *mark // nil if the spoolraft cluster or Kafka does not support marks
@@ -44,8 +44,9 @@ type partition struct {
 
 func (p *partition) moved() bool { return p.position != p.committed }
 
-// run is a background task for one partition. It processes the records of one poll, locates the partition,
-// or does both. The Kafka client does not fetch the partition during a run.
+// run is a background task for one partition. It processes the records of one poll, or locates the
+// partition (chooses the position at which reading continues), or does both. The Kafka client does not
+// fetch the partition during a run.
 type run struct {
 	*partition
 	working    context.Context // when it ends, the run starts no further record and stops waiting
@@ -73,8 +74,8 @@ func (s *session) begin(p *partition, records []*kgo.Record) {
 	}()
 }
 
-// conclude ends a run and arranges for its partition to be fetched again. It reports false, and
-// leaves the run active, if the partition must be located first.
+// conclude ends a run and arranges for its partition to be fetched again. If the partition's read position
+// must be chosen again first, conclude reports false and leaves the run active.
 func (s *session) conclude(r *run, finished, located bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,16 +94,16 @@ func (s *session) conclude(r *run, finished, located bool) bool {
 	return true
 }
 
-// relocate causes a partition to be located again, after its current run if it has one. The
-// caller holds the session's mutex.
+// relocate causes the partition's read position to be chosen again. If the partition has an active run,
+// that happens when the run ends. The caller holds the session's mutex.
 func (s *session) relocate(p *partition) {
 	if p.mustLocate = true; p.run == nil {
 		s.begin(p, nil)
 	}
 }
 
-// processAll processes a batch of records. It reports whether every record reached an outcome and the
-// position was stored, so that reading can continue after the batch.
+// processAll processes a batch of records. It reports whether reading can continue after the batch. That
+// requires that every record was delivered, skipped or dead-lettered, and that the position was stored.
 func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 	for saved := time.Now(); len(batch) > 0; {
 		n, finished := s.processSome(r, batch)
@@ -112,8 +113,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// Only an exactly-once enqueue moves the mark as part of the delivery. For all other
-		// records, including dead letters and transaction markers, the mark is moved here.
+		// Store the position in the Raft log (the mark). An exactly-once enqueue does that as part of the
+		// delivery. All other records, including dead letters and transaction markers, depend on this write.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false
@@ -125,7 +126,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 }
 
 // processSome processes one or more records from the start of a batch. The result n is the number of
-// records that reached an outcome. The result finished is false if a record that it tried reached none.
+// records that were delivered, skipped or dead-lettered. The result finished is false if processing
+// stopped at a record that must be tried again.
 func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool) {
 	if batch[0].Attrs.IsControl() || batch[0].Offset < r.position.Offset {
 		return 1, true

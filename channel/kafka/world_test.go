@@ -118,7 +118,7 @@ func (w *world) produce(partition int32, keys ...string) {
 // deliver is the function that stands in for a channel in tests.
 type deliver = func(ctx context.Context, d *channel.Delivery) ([]byte, error)
 
-// consume starts a node's consumer, whose backoffs take a millisecond.
+// consume starts a node's consumer. Each of the consumer's backoffs is shortened to a millisecond.
 func (w *world) consume(d deliver) (*ingress, *clock) {
 	w.Helper()
 	c := &clock{}

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A node crashes and immediately returns with other ports, while its peers still consider it
-// alive.
+// A node crashes and immediately returns with other ports, while its peers still consider it alive. The
+// peers must learn the new address.
 func TestGossipLearnsANewAddress(t *testing.T) {
 	t.Parallel()
 	self := func(id, address string, started int64) Peer {

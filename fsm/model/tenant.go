@@ -10,7 +10,7 @@ import (
 
 var tenantName = regexp.MustCompile(`^[!-~]{1,128}$`)
 
-// tenant returns the name of the message's tenant, which is empty for the unnamed one.
+// tenant returns the name of the message's tenant, or "" if the message has no tenant.
 func (msg *message) tenant() string { return msg.envelope.Tenant() }
 
 // load returns the number of leases that a tenant holds.
@@ -27,8 +27,8 @@ func (q *queue) limited(tenant string) bool {
 	return q.settings.TenantConcurrency > 0 && q.load(tenant) >= int(q.settings.TenantConcurrency)
 }
 
-// noteGrant records the time of a tenant's last grant. Unlike the machine, the model never forgets that
-// time.
+// noteGrant records when a tenant was last granted a lease. Unlike the real state machine, the model never
+// forgets that time.
 func (m *Model) noteGrant(q *queue, msg *message) {
 	if m.rules >= 28 {
 		q.lastGrantMs[msg.tenant()] = m.nowMs

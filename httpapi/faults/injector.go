@@ -26,7 +26,7 @@ type Injector struct {
 	mu     sync.Mutex
 	rules  []*rule // in the order in which they were added
 	lastID uint64
-	latest map[string]*plan // the latest plan of each send in progress, by [plan.send]
+	latest map[string]*plan // the latest plan of each send in progress, keyed by [plan.send]
 }
 
 // New returns an injector without rules.
@@ -37,8 +37,8 @@ func New(logger *slog.Logger) *Injector {
 }
 
 // Wrap returns a handler that applies the rules to requests under /v1, manages the rules under /faults,
-// and passes all other requests to api. The ports are the node's listeners. The fault "refuse" closes them
-// temporarily.
+// and passes all other requests to api. The parameter ports lists the node's listeners, which the fault
+// "refuse" closes temporarily.
 func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.Path; {

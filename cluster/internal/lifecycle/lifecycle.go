@@ -44,7 +44,7 @@ func (l *Lifecycle) Tasks() *Tasks { return &l.tasks }
 // Failed yields the first fatal error.
 func (l *Lifecycle) Failed() <-chan error { return l.failed }
 
-// HasFailed reports whether the node has halted.
+// HasFailed reports whether a fatal error has halted the node.
 func (l *Lifecycle) HasFailed() bool { return l.hasFailed.Load() }
 
 // UnlessEnded calls the given function and returns its error. After [Lifecycle.End], it returns

@@ -114,8 +114,8 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 }
 
 // TestADeposedLeaderSendsNoNotice sends a request of an earlier term after this node has followed another
-// leader. The configuration may have shrunk since that term, so the node cannot prove that it had a
-// quorum, and must send no notice.
+// leader. The set of voters may have shrunk since that term, so the node cannot prove that the entry
+// reached a quorum. It must therefore send no commit notice.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))
@@ -134,8 +134,8 @@ func TestANoticeDoesNotWaitForLaterEntries(t *testing.T) {
 	}
 }
 
-// A rejection retracts the notices that were sent after the rejected request. It keeps the earlier
-// notices, because the follower may have acted on them.
+// If a follower rejects a request, the leader retracts the commit notices that it sent after that request.
+// It keeps the earlier notices, because the follower may have acted on them.
 func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s := newNoticeStream(t, threeVoters, nil)
 	s.mustSend(t, appendAfter(6, 1))
@@ -173,7 +173,8 @@ func TestALostConnectionRetractsNoNotice(t *testing.T) {
 	}
 }
 
-// The leader keeps writing before it reads the rejection.
+// The leader may keep writing requests before it reads a rejection, so the follower must keep reading
+// them.
 func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	leader, follower := net.Pipe()
 	defer leader.Close()

@@ -90,8 +90,8 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 	})
 	var reported backlog.Health
 	lifecycle.Every(r.cfg.Interval, stop, func() {
-		// Scrub only after the log is applied. Until then, the state may have messages that
-		// were removed before their payloads were fetched.
+		// Start scrubbing only after the log has been applied. Until then, the state may still contain messages
+		// that later entries remove, and whose payloads were therefore never fetched.
 		if r.cfg.ScrubRate > 0 && r.cfg.Ready() == nil {
 			scrub()
 		}
@@ -193,7 +193,7 @@ func (r *Repairer) name(t backlog.Tally) string {
 	return text
 }
 
-// Status returns which payloads this node lacks, for its peers.
+// Status describes the payloads that this node lacks. The node reports this status to its peers.
 func (r *Repairer) Status() mesh.PayloadStatus {
 	h := r.cfg.Replica.Payloads().Health()
 	return mesh.PayloadStatus{
@@ -228,7 +228,8 @@ func (r *Repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[
 			copies[id] = c.Bytes
 			continue
 		}
-		// An I/O error may be temporary, and never proves that this node's copy is bad.
+		// No peer supplied the payload, so read this node's own copy again. An I/O error leaves the outcome
+		// pending, because such an error may be temporary and does not prove that the copy is bad.
 		if b, err := own.Check(&want[i].Placed); err == nil {
 			copies[id] = slices.Clone(b)
 		} else if errors.Is(err, fsm.ErrBadCopy) {

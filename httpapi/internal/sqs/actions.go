@@ -18,8 +18,9 @@ const (
 	Look                  // requires the read, send or receive scope
 	Admin                 // requires the admin scope
 	// EnsureTopic and EnsureSubscription require the admin scope only if the action has to create something,
-	// because frameworks repeat these actions at every start. If the topic already exists, the send or receive
-	// scope is enough. If the subscription already exists, the receive scope is enough.
+	// because messaging frameworks repeat these actions whenever an application starts. If the topic already
+	// exists, the send or receive scope is enough. If the subscription already exists, the receive scope is
+	// enough.
 	EnsureTopic
 	EnsureSubscription
 )

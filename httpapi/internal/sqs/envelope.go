@@ -62,8 +62,9 @@ func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Er
 	for i := range e.MessageAttributes {
 		a := &e.MessageAttributes[i]
 		native[a.Name] = cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString([]byte(a.BinaryValue)))
-		// The type String is normally not stored. It is stored for a published value that looks like a number,
-		// because filters would treat an untyped "5" as both a string and a number.
+		// The type String is the default, so it is normally not stored. The exception is a value that is published
+		// to a topic and looks like a number, because filters would treat an untyped "5" as both a string and a
+		// number.
 		if a.DataType != typeString || c.Topic != "" && strings.IndexAny(a.StringValue, "-0123456789") == 0 {
 			data = appendTagged(data, tagType, a.Name+" "+a.DataType)
 		}
@@ -116,7 +117,7 @@ func parseProtocolData(text string) (d protocolData) {
 func (d *protocolData) attributeOf(name, value string) (wire.Attribute, bool) {
 	a := wire.Attribute{Name: name, DataType: cmp.Or(d.types[name], typeString), StringValue: value}
 	if baseType(a.DataType) == typeBinary {
-		raw, _ := base64.StdEncoding.DecodeString(value) // envelopeOf encoded it, so it is valid.
+		raw, _ := base64.StdEncoding.DecodeString(value) // The value is valid base64, because envelopeOf encoded it.
 		a.StringValue, a.BinaryValue = "", string(raw)
 	}
 	return a, validAttributeName(name) && value != "" && wire.ValidText(value)

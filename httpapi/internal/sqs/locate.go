@@ -113,10 +113,10 @@ func (c *Call) locateARN(arn string) (err *wire.Error) {
 	return err
 }
 
-// ownerOf returns the spool that holds a queue, given the account from an ARN or a request. Programs often
-// use a made-up account, so an unknown account selects the call's spool. The account of the default spool,
-// defaultAccount, is also the most common made-up account. It therefore selects the default spool only if
-// the queue exists there.
+// ownerOf returns the spool that holds a queue, given the AWS account id from an ARN or a request.
+// Programs often use a made-up account id, so an unknown id selects the call's spool. The default spool's
+// id, defaultAccount, is also the most common made-up id. That id therefore selects the default spool only
+// if the queue exists there.
 func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	switch {
 	case IsAccountOf(c.Spool, account):
@@ -146,8 +146,8 @@ func (c *Call) queueOfARN(arn string) (string, *wire.Error) {
 	return native, nil
 }
 
-// enterAccount sets c.Spool to the spool that account identifies. A queue URL may contain either the
-// spool's account or the spool's name, so account may be either.
+// enterAccount sets c.Spool to the spool that a queue URL identifies. The parameter account comes from
+// that URL, and may be either the spool's AWS account id or the spool's name.
 func (c *Call) enterAccount(account string) (err *wire.Error) {
 	switch {
 	case !fsm.ValidName(account):

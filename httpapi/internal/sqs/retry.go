@@ -12,8 +12,8 @@ import (
 )
 
 // retryDomain is the first field of the input that is hashed into a retry key. The field's length prefix
-// contains zero bytes, which a native deduplication string cannot contain. A retry key therefore never
-// collides with the key of such a string.
+// contains zero bytes, which the native API does not allow in a deduplication string. A retry key
+// therefore never collides with the hash of a deduplication string.
 const retryDomain = "sqs retry"
 
 // invocationOf returns the id that an SDK gives to all attempts of a call, and the number of

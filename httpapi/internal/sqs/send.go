@@ -107,8 +107,9 @@ func (c *Call) store(items []item, commands []fsm.Command) (keyed bool) {
 }
 
 // proposeSends proposes the sends and returns their outcomes. For a FIFO queue or topic, it combines them
-// into one command. This prevents the cluster from rejecting one message but storing the next. It also
-// ensures that, of several messages with the same deduplication id, the cluster keeps the first.
+// into one command, so that the cluster cannot reject one message and then store the next. The single
+// command also ensures that if several messages have the same deduplication id, the cluster keeps the
+// first.
 func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	if !c.fifo() || len(sends) < 2 {
 		return c.propose(sends)
@@ -119,8 +120,8 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 		// The sends after a rejected one get the same error.
 		outcomes[i] = fsm.Outcome{Result: whole.Result.Item(min(i, len(whole.Result.Sent))), Err: whole.Err}
 	}
-	// These two errors concern only the rejected message, so the later messages are proposed again. A batch
-	// continues in the same way after an invalid entry.
+	// These two errors concern only the rejected message, so propose the later messages again. That matches
+	// how a batch treats an invalid entry, which does not stop the entries after it either.
 	if code := whole.Result.Code; whole.Err == nil && (code == fsm.CodeNoSubscription || code == fsm.CodeCopiesTooLarge) {
 		next := len(whole.Result.Sent) + 1
 		copy(outcomes[next:], c.proposeSends(sends[next:]))
@@ -128,9 +129,9 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// identify sets the stable id of each message that was sent. If q had no id space when the sends were
-// planned, identify reads the queue again, because the cluster may have adopted stable ids in the
-// meantime.
+// identify sets the stable id of each message that was sent. The parameter q is the queue as it was read
+// before the sends. If q has no [fsm.IDSpace], identify reads the queue again, because the cluster may
+// have adopted stable ids in the meantime.
 func (c *Call) identify(items []item, q queue) {
 	var err *wire.Error
 	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {
@@ -147,10 +148,10 @@ func (c *Call) identify(items []item, q queue) {
 	}
 }
 
-// stableID returns the stable id of a message, given the id space and the number of the queue or
-// topic for which its send was planned.
+// stableID returns the stable id of a message that was just sent. The parameters ids and number describe
+// the queue or topic as it was read before the send.
 func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
-	if id.Queue != number { // Another request has replaced the queue or topic since the send was planned.
+	if id.Queue != number { // Another request has replaced the queue or topic since it was read.
 		ids = fsm.IDSpace{Offset: ids.Offset}
 	}
 	return ids.Of(id)

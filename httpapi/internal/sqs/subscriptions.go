@@ -22,8 +22,8 @@ const (
 	scopeBody       = "MessageBody"
 )
 
-// subscriptionSettings lists the attributes of a subscription that can be written. The first three
-// are fields of the native subscription, and the others have no effect.
+// subscriptionSettings lists the writable attributes of a subscription. The first three are fields of the
+// native subscription, and the others have no effect.
 var subscriptionSettings = map[string]syntax{
 	attrRaw:               boolean,
 	attrFilter:            anyText, // subscribeCommand validates the filter together with its scope.
@@ -41,7 +41,7 @@ func givenSubscriptionAttributes(attributes []wire.Pair) (map[string]string, *wi
 	})
 }
 
-// settingsOf returns the attributes of a subscription that can be written.
+// settingsOf returns a subscription's writable attributes.
 func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
 	all := make(map[string]string)
 	_ = json.Unmarshal([]byte(s.Metadata), &all) // A subscription from the native API has no metadata.
@@ -55,8 +55,8 @@ func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
 	return all
 }
 
-// subscribeCommand returns a command that replaces all attributes of the subscription of the call's queue
-// to t. The command succeeds only if the subscription still has the given revision.
+// subscribeCommand returns a command that subscribes the call's queue to t, replacing all attributes of
+// any existing subscription. The command succeeds only if the subscription still has the given revision.
 func subscribeCommand(t topic, revision uint64, attributes map[string]string) (*fsm.Command, *wire.Error) {
 	s := &fsm.Subscription{Filter: attributes[attrFilter], FilterOnPayload: attributes[attrFilterScope] == scopeBody, SNSEnvelope: attributes[attrRaw] != "true"}
 	on := filter.OnAttributes

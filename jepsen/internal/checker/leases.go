@@ -162,7 +162,8 @@ func (m *message) mayBeRecovered(after, before int64) bool {
 	return false
 }
 
-// recvGrace is how long an abandoned receive may still be granted a lease.
+// recvGrace is how long the cluster may still grant a lease to a receive after the client has given up on
+// it.
 const recvGrace = int64(20 * time.Second)
 
 // checkRetries verifies the retry counts of two consecutive deliveries, a and b. The increase must match

@@ -52,7 +52,8 @@ func readText(stdin io.Reader, path string) (textfile.Text, error) {
 	return textfile.Decode(in.name, data)
 }
 
-// readJSON reads one JSON value from the named file. If the slice file is empty, it reads standard input.
+// readJSON reads one JSON value. The parameter file holds the file's name, or is empty to select standard
+// input.
 func readJSON(stdin io.Reader, file []string) (json.RawMessage, error) {
 	text, err := readText(stdin, cmp.Or(file...))
 	if err == nil {

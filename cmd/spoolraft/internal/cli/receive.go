@@ -45,7 +45,7 @@ type receiver struct {
 
 	queue          string
 	stdout, stderr io.Writer
-	first          *client.Client // makes the first attempt of each receive; it does not retry unless --follow is set
+	first          *client.Client // makes the first attempt of each receive; this client retries only if --follow is set
 	patient        *client.Client // a retrying client, for requests about a message that may be leased
 	printed        int
 	grouped        bool // whether any printed message belongs to an ordered group
@@ -134,8 +134,8 @@ func (r *receiver) check(c *cobra.Command) error {
 }
 
 // run receives messages until it has enough or is interrupted. After a first signal, run stops waiting for
-// messages and has stopGrace to finish the current message. After a second signal, it has only one second
-// to release that message.
+// messages, and may spend up to stopGrace finishing the current message. After a second signal, it may
+// spend only one second releasing that message.
 func (r *receiver) run(ctx context.Context) error {
 	forced, force := context.WithCancel(context.Background())
 	defer force()
@@ -250,8 +250,8 @@ func (r *receiver) requestOnce(ctx context.Context, api *client.Client, key stri
 }
 
 // handle prints the deliveries in order, and acknowledges each if r.ack is set. It releases the messages
-// that it does not print. Once ctx is canceled, handle starts no further message. Once the second context,
-// finishing, is canceled, handle also abandons the current message.
+// that it does not print. Once ctx is canceled, handle starts no further message. Once the context named
+// finishing is canceled, handle also abandons the current message.
 func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.Delivery) error {
 	defer func() { r.release(deliveries) }()
 	for len(deliveries) > 0 && ctx.Err() == nil {

@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Usage is the sum over the nodes of a cluster.
+// Usage is the total resource usage of a cluster's nodes.
 type Usage struct {
 	CPU       time.Duration
 	Written   int64 // the bytes that the nodes gave the kernel to write to disk
-	Snapshots int   // only spoolraft's are counted
+	Snapshots int   // the number of snapshots taken; counted only for spoolraft
 }
 
 // usage asks the kernel about the nodes' processes.

@@ -23,8 +23,8 @@ type Files struct {
 	used  map[string]*file
 }
 
-// Name implements snapshot.Places. It also records that the snapshot which is being written needs
-// the file.
+// Name implements snapshot.Places. It also records that the snapshot being written refers to the file, so
+// that the file is kept.
 func (f *Files) Name(of fsm.Place) string {
 	x := of.(*file)
 	name := filepath.Base(x.path)
@@ -86,8 +86,8 @@ func (f *Files) DropUnused() {
 	f.found = nil
 }
 
-// Left returns the files that a stopped node has left in a store's directory. It never deletes
-// them.
+// Left returns the payload files that a stopped node has left in a store's directory. The returned set
+// never deletes its files.
 func Left(dir string) (*Files, error) { return find(dir, nil) }
 
 func find(dir string, store *Store) (*Files, error) {

@@ -18,8 +18,8 @@ type forgotten struct{}
 
 func (forgotten) ReadAt([]byte, int64) (int, error) { return 0, errForgotten }
 
-// Forget drops a machine's payloads from memory once there are many, without storing them. The
-// machine keeps their lengths and checksums, so its results and its hash do not change.
+// Forget drops a machine's payloads from memory once they total at least fileBytes, without storing them.
+// The machine keeps their lengths and checksums, so its results and its hash do not change.
 func Forget(m *fsm.Machine) {
 	if m.PayloadSizes().InMemory < fileBytes {
 		return

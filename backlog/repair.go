@@ -27,15 +27,16 @@ const (
 
 const (
 	repairWorkers = 4 // how many files are repaired concurrently, so that network and disk I/O overlap
-	// Each round of repairs scans all extents of the state, and then repairs roundFiles files. In a large
-	// state it repairs more: one file for every extentsPerFile extents. Fewer rounds are then needed, which
-	// keeps the total time of the scans linear in the size of the state.
+	// Each round of repairs scans all payload extents of the state, and then repairs up to roundFiles files.
+	// In a large state it repairs more: one file for every extentsPerFile extents. Fewer rounds are then
+	// needed, which keeps the total time of the scans linear in the size of the state.
 	roundFiles     = 8 * repairWorkers
 	extentsPerFile = 1 << 15
-	// A partial file is fsynced after this many bytes, so that the Raft log's fsync never waits for much
-	// unwritten data.
+	// A file that is being filled from other nodes is fsynced after every syncBytes bytes, so that an fsync of
+	// the Raft log never has to wait for much of that file's data.
 	syncBytes = 4 << 20
-	// A file with unavailable or lost payloads is tried again after this many times [Repairer.Interval].
+	// The repair of a file with unavailable or lost payloads is retried after recheckIntervals times
+	// [Repairer.Interval].
 	recheckIntervals = 10
 )
 
@@ -118,7 +119,7 @@ const (
 // round attempts to repair some of the files that are due.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
-		runtime.GC() // Collecting garbage deletes the files that only the previous state needed, which frees space for new ones.
+		runtime.GC() // A payload file is deleted when its handle is collected. This frees the disk space of the files that only the replaced state needed.
 	}
 	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {
@@ -185,7 +186,7 @@ func (r *Repairer) due(unsound []*file, most int) []*file {
 
 // repair checks every payload of a file and fetches the bad ones. It reports whether it made progress
 // without an error. Progress means that this was the file's first attempt, that a payload was written, or
-// that the file is now sound.
+// that the file now has no missing or damaged payload.
 func (r *Repairer) repair(ctx context.Context, f *file, payloads iter.Seq[fsm.Stored]) bool {
 	first := f.verdict.Load() == nil
 	f.suspect.Store(false) // A read that fails after this point sets the flag again, which causes another attempt.
@@ -251,8 +252,8 @@ func (a *attempt) run(ctx context.Context, payloads iter.Seq[fsm.Stored]) error 
 	return a.complete()
 }
 
-// exists reports whether the file may be on disk. If the file is missing, exists marks it as partial, so
-// that the repair writes it under its partial name.
+// exists reports false if the file is known to be missing from the disk. In that case it marks the file as
+// partial, so that the repair writes it under a temporary name that ends in partSuffix.
 func (a *attempt) exists() bool {
 	r, err := a.file.open()
 	if err == nil {

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// storeTimeout bounds each wait of a delivery for its store.
+	// storeTimeout limits each wait of a delivery for the store of deduplication keys.
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxPendingEnds limits the settlements and releases that wait for a channel's store to recover. Beyond
-	// the limit, a settlement or release is dropped, so its claim lapses and its key is forgotten.
+	// maxPendingEnds limits how many requests to settle or release a claimed key may wait for a channel's
+	// store to recover. Further requests are dropped, so their claims expire and the store forgets their keys.
 	maxPendingEnds  = 10_000
 	maxRetryWorkers = 8 // the number of goroutines per channel that retry pending settlements and releases
 )
@@ -54,9 +54,10 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	return nil
 }
 
-// processUnchecked runs the workflow without a duplicate check, because the store has failed. If the
-// workflow succeeds, its key is settled as soon as the store recovers, so that repeats can run only during
-// the outage. The mayHold argument says whether the failed claim may have reached the store.
+// processUnchecked runs the workflow without a duplicate check, because the attempt to claim the key in
+// the store has failed. If the workflow succeeds, the key is recorded as soon as the store recovers, so
+// that duplicates can run only during the outage. The mayHold argument says whether the store may have
+// recorded the claim despite the failure.
 func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, l *load) error {
 	ch.observe(EventUnchecked)
 	done := false
@@ -73,9 +74,9 @@ func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, 
 	return err
 }
 
-// claim claims the key. If the outcome is unknown, usually because a leader has just died, it tries once
-// more. The retry is safe because it uses the same owner. After an error, mayHold reports whether the
-// store may have recorded the claim.
+// claim claims the delivery's key in the store. If the outcome is unknown, usually because a leader has
+// just died, it tries once more. The retry is safe because it has the same owner id, so it cannot conflict
+// with the first attempt. After an error, mayHold reports whether the store may have recorded the claim.
 func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -105,8 +106,8 @@ const (
 )
 
 // end settles or releases a claim, even if the delivery's timeout has passed. Both operations are
-// idempotent, so end retries them while the store fails, for example during an election. Once the duration
-// in the within argument has passed, end returns and the retries continue in the background.
+// idempotent, so end retries them while the store fails, for example during an election. The argument
+// within limits how long end blocks. After that time, the retries continue in the background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -118,7 +119,7 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			return err
 		case over:
 			return nil
-		case errors.Is(err, ErrClaimLost) && as == settled: // the work is done, so claim the key again
+		case errors.Is(err, ErrClaimLost) && as == settled: // the workflow has succeeded but its claim is gone, so claim the key again in order to settle it
 			ch.observe(EventLost)
 			as = remembered
 			continue
@@ -182,9 +183,9 @@ type pendingEnd struct {
 	until time.Time // after this time, the claim or key would have expired anyway
 }
 
-// endLater retries a settlement or release in the background. It skips the release of a Kafka
-// record's claim, because the record's next attempt has the same owner, and a late release would
-// free that attempt's key.
+// endLater retries a settlement or release in the background. It does not retry the release of a Kafka
+// record's claim. The record's next attempt claims the key with the same owner id, so a late release would
+// cancel that new claim.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
@@ -236,8 +237,8 @@ func (ch *Channel) retryEnds(ctx context.Context) {
 
 // retryEnd makes one attempt to settle or release a claim, and reports whether no further attempt is
 // needed. The configuration may have changed since the delivery, so retryEnd uses the channel's current
-// store, which is where repeats are checked. If that store fails, retryEnd settles the key of a successful
-// delivery in the replicated store.
+// store, in which later deliveries look for duplicates. If that store fails and the delivery succeeded,
+// retryEnd may settle the key in the replicated store instead.
 func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {

@@ -40,8 +40,9 @@ type KafkaIngress struct {
 	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic
 	Attempts   int    // the number of attempts before a record becomes a dead letter
 
-	// FailOnNoResponse applies if an http step gets no response from its server. If it is set, that counts as
-	// one of the record's failed attempts. Otherwise the record is retried without using up an attempt.
+	// FailOnNoResponse decides what happens if an http step gets no response from its server. If the field is
+	// true, the missing response counts as one of the record's failed attempts. Otherwise the record is
+	// retried without using up an attempt.
 	FailOnNoResponse bool
 }
 
@@ -104,7 +105,7 @@ type KafkaStatus struct {
 	ForbiddenTopics   []string // topics that the Kafka user may not access
 	BrokersAway       int
 
-	DeadLetters        uint64 // this counter and the following ones start when the channel is loaded
+	DeadLetters        uint64 // dead letters since the channel was loaded; the counts below cover the same period
 	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
 	LostUpdates        uint64 // records that were skipped because their Kafka key was a duplicate, although their value differed

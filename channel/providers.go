@@ -18,8 +18,8 @@ type signatureForm struct {
 	headers []string // headers that can hold the signature; the first one present is used
 	covered []string // headers that are signed along with the body
 	event   []string // headers that describe the event
-	// read parses a signature. Its first value is the signature header, followed by one value for each header
-	// in the covered field.
+	// read parses a signature. values[0] is the value of the signature header. It is followed by the value of
+	// each header that the covered field lists.
 	read          func(values []string) (s signed, ok bool)
 	encodedSecret bool // the secret is whsec_ followed by base64
 	challenges    bool // the provider may verify the endpoint with challengeHeader

@@ -90,11 +90,11 @@ func TestAReadingDetectsDuplicateKeys(t *testing.T) {
 	if !slices.Equal(r.events, want) {
 		t.Errorf("events %v, want %v", r.events, want)
 	}
-	r.m.clock.Advance(time.Hour) // let the window pass
+	r.m.clock.Advance(time.Hour) // let the deduplication window expire
 	r.want(records(0, "a"), 3, channel.Settled)
 }
 
-// The test also checks that a later batch can continue from the record that was not processed.
+// A batch stops at the first record that is not processed. A later batch can continue from that record.
 func TestABatchStopsAtTheFirstUnprocessedRecord(t *testing.T) {
 	t.Run("too large", func(t *testing.T) {
 		r := newReader(t, `"max_body_bytes": 4`)
@@ -156,7 +156,8 @@ func TestANewReadingReplacesThePreviousOne(t *testing.T) {
 	}
 }
 
-// A channel reads exactly once only if all effects of a record fit in one log entry.
+// A channel processes each Kafka record exactly once only if all effects of the record fit in one log
+// entry.
 func TestWhichChannelsReadOnce(t *testing.T) {
 	m := newMachine(t, newClock())
 	beside, elsewhere := channel.NewReplicatedStore(m), channel.NewMemoryStore(m.clock.Now)

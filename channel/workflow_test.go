@@ -122,7 +122,7 @@ func TestFailOnNoResponseBlamesARecordOnlyIfItReachedAServer(t *testing.T) {
 	}
 }
 
-// deadline is a context whose deadline passes when the test says so.
+// deadline is a context whose deadline expires when the test closes its done channel.
 type deadline struct {
 	context.Context
 	done chan struct{}
@@ -204,7 +204,7 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 		if all := slices.Compact(slices.Sorted(slices.Values(append(sent("b"), first...)))); len(all) != 2*c.calls {
 			t.Errorf("%s: two deliveries send the keys %v", c.steps, all)
 		}
-		r.rules = fsm.ChannelSettings // during an upgrade no keys are derived, because older nodes would send the delivery's own key
+		r.rules = fsm.ChannelSettings // during an upgrade every step sends the delivery's own key, as older nodes do
 		if old := slices.Compact(sent("a")); !slices.Equal(old, []string{"a"}) {
 			t.Errorf("%s: during an upgrade the keys are %v", c.steps, old)
 		}

@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A batch is one command in the log, whichever node gets it. Its callers and the metrics still see each item.
+// A batch is one command in the log, whichever node receives it. Callers still get a result for each item,
+// and the metrics still count each item.
 func TestABatchIsOneCommandInTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

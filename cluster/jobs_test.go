@@ -16,8 +16,9 @@ func jobOf(t *testing.T, n *Node, queue, id string) fsm.Job {
 	return a.Jobs[0]
 }
 
-// The leader is partitioned in the middle of a move, and the next leader continues it. Each
-// message ends up in one of the queues, and messages sent in the meantime stay where they are.
+// The leader is partitioned in the middle of a job that moves messages between queues, and the next leader
+// continues the job. Each message ends up in one of the queues, and messages sent in the meantime stay
+// where they are.
 func TestAJobOutlivesItsLeader(t *testing.T) {
 	t.Parallel()
 	const messages = 60 * pieceMessages

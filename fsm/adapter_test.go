@@ -22,7 +22,7 @@ func TestAttemptsAreStoredWhenInDoubt(t *testing.T) {
 	}{
 		{[]uint8{1, 2}, 1, 0}, {[]uint8{2, 1, 16}, 1, 0}, {[]uint8{2}, 1, 0},
 		{[]uint8{1, 1}, 2, 1}, {[]uint8{1, 2, 2}, 2, 1}, {[]uint8{1, 1, 2}, 3, 2},
-		{[]uint8{0, 1}, 2, 0}, // An ordinary key is separate from the key of an attempt.
+		{[]uint8{0, 1}, 2, 0}, // A send without an attempt number never duplicates a send with one, even if their keys are equal.
 	} {
 		r := newDeliveryRig(t, withWindow)
 		collisions := uint64(0)

@@ -10,7 +10,7 @@ import (
 // then shrinks again. Some keys repeat, some have the same 32-bit hash, and some hash to neighboring
 // slots.
 func TestClaimsAreLikeAMap(t *testing.T) {
-	const inverse = 0x0e8b2f51 // the multiplicative inverse of the factor in partOf
+	const inverse = 0x0e8b2f51 // the inverse of the factor in partOf, modulo 2^32, so that the test can make a key with a chosen hash
 	random := rand.New(rand.NewPCG(1, 2))
 	c, newest := newClaims(), map[Fingerprint]uint64{}
 	var keys []Fingerprint

@@ -13,7 +13,7 @@ import (
 // jobCommand draws a command that opens, advances or stops a job.
 func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op = oneOf(t, "job op", fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpOpenJob, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpWork, fsm.OpStopJob, fsm.OpAdoptRules)
-	if c.Op == fsm.OpAdoptRules { // Jobs work only after the cluster has adopted a version.
+	if c.Op == fsm.OpAdoptRules { // Jobs work only after the machine has adopted a log version that supports them.
 		return fsm.AdoptRules(oneOf(t, "rules", fsm.Jobs, fsm.LastVersion), false)
 	}
 	c.Queue = queueName(t)
@@ -92,8 +92,7 @@ func TestMovesAreLikeTheModel(t *testing.T) {
 	})
 }
 
-// The searches cover existing messages, removed ones, and ones that never existed.
-
+// searchesByID returns queries for existing messages, removed ones, and ones that never existed.
 func searchesByID() (queries []fsm.Query) {
 	for _, id := range []fsm.MessageID{{Queue: 1, Message: 1}, {Queue: 1, Message: 3}, {Queue: 2, Message: 1}, {Queue: 1}, {Queue: 99, Message: 1}} {
 		queries = append(queries, fsm.Query{Kind: fsm.QueryFind, Spool: fsm.DefaultSpool, Message: id}, fsm.Query{Kind: fsm.QueryFind, Spool: "other", Message: id})

@@ -97,7 +97,8 @@ func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	case c.Op == OpAck, x.state == StatePending:
 		return true
 	}
-	// A grouped message cannot get its lease back, because it could overtake an earlier message of its group.
+	// A late renewal cannot lease a grouped message again, because the message could then overtake an earlier
+	// message of its group.
 	return x.group == nil && (x.state == StateVisible || x.failure() == FailedByLease)
 }
 

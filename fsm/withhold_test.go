@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Withhold removes a damaged message from a result, together with the rest of its group.
+// Withhold removes a damaged message from the result of a receive, together with the later messages of its
+// group.
 func TestWithhold(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))

@@ -143,10 +143,13 @@ func formatPoint(p fsm.Point) string {
 }
 
 // shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a
-// restore, queue and message numbers have 13 or more digits each, which would leave too few digits for
-// Changes. The token only has to distinguish a queue from earlier queues of the same name, so the
-// remainder of a division is enough. A restore advances the numbers by a multiple of one billion. The
-// divisor is a prime just below one billion, so that a restore changes the remainder.
+// restore, queue and message numbers have 13 or more digits each, which would leave too few digits for the
+// point's Changes field.
+//
+// The token only has to distinguish a queue from earlier queues of the same name, so the remainder of a
+// division is enough. A restore advances the numbers by a multiple of one billion, so a divisor of one
+// billion would give the same remainder before and after a restore. The divisor is therefore a prime just
+// below one billion.
 func shortQueue(number uint64) uint64 { return 1 + (number-1)%999_999_937 }
 
 // lengthBias is added to each length in a packed token, so that the length always has two digits and
@@ -231,7 +234,7 @@ func putJob(c *request) *problem {
 	}
 	job, p := c.findJob()
 	if p != nil {
-		return problemUnconfirmed // The job was started, and repeating the request is safe.
+		return problemUnconfirmed // The job was started but cannot be read back. The client can safely repeat the request.
 	}
 	status := http.StatusCreated
 	if result.Code == fsm.CodeDuplicate {

@@ -34,10 +34,10 @@ var channelSeed = maphash.MakeSeed()
 
 func channelOwner(name string) uint64 { return maphash.String(channelSeed, name) }
 
-// unverified returns the owner id for a request that claims an API key or a channel but has not yet proved
-// that it knows the secret. The parameter named is the owner id of that key or channel. Each client
-// address gets a separate owner id, so that a client without the secret cannot use up the share of a
-// client that has the secret.
+// unverified returns the id to which a request's memory is charged while the request has named an API key
+// or a channel, but has not yet proved that it knows the secret. The parameter named is the id of that key
+// or channel. Each client address gets a separate id, so that a client without the secret cannot use up
+// the share of a client that has the secret.
 func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
 
 // chargeTo sets the owner of the request's memory.

@@ -109,8 +109,8 @@ type queryValues struct {
 	restartRetention bool
 }
 
-// readQuery validates and stores the query parameters. It rejects an unknown or repeated
-// parameter, because the client expects an effect that it would not get.
+// readQuery validates and stores the query parameters. It rejects an unknown or repeated parameter,
+// because ignoring it would silently deny the client an effect that the client expects.
 func (c *request) readQuery() *problem {
 	c.query.waitSeconds, c.query.limit = defaultWaitSeconds, defaultLimit
 	if c.r.URL.RawQuery == "" {
@@ -190,7 +190,8 @@ func (q *queryValues) set(p param, value string) (mistake string) {
 		}
 		q.drain = value == "drain"
 	case paramUID:
-		// An empty uid would match any queue, which defeats its purpose.
+		// Reject an empty uid, because it would match any queue and so disable the check that the client asked
+		// for.
 		if value == "" || len(value) > maxUIDBytes || !input.Printable(value) {
 			return "must be the uid of a queue or a topic"
 		}
@@ -287,7 +288,8 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 		}
 		q.to = value
 	case paramInstance:
-		// An empty instance would match any node of that name, which defeats its purpose.
+		// Reject an empty instance, because it would match any node of that name and so disable the check that the
+		// client asked for.
 		if !validNode(value) {
 			return "must be the instance of a node"
 		}

@@ -59,7 +59,7 @@ func (c *request) respondBody(status int, contentType, body string) error {
 	c.holdWhileWriting(len(body))
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
-	n, err := c.w.Write(input.AsBytes(body)) // WriteString would need a system call for every 4 KiB.
+	n, err := c.w.Write(input.AsBytes(body)) // Use Write, because WriteString would need a system call for every 4 KiB.
 	c.bytesOut = int64(n)
 	return err
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // noTopicID is the topic ID that Kafka before 2.8 reports. Without IDs, a recreated topic cannot be
-// distinguished from the old one, so partitions with this ID get no [mark].
+// distinguished from the old one, so the Raft log stores no read position ([mark]) for partitions with
+// this ID.
 var noTopicID kadm.TopicID
 
 // sourceOf returns the name under which the Raft log stores a consumer group's position in a partition.
@@ -51,9 +52,9 @@ func set(ctx context.Context, r *channel.Reading, value int64) error {
 // part of every backup.
 type mark struct {
 	offset *channel.Reading
-	// origin records what the offset is valid for. Its upper 31 bits identify the spoolraft
-	// cluster that last read the partition, and its lower 32 bits are the leader epoch plus
-	// one. In both parts, zero means unknown.
+	// origin records which cluster and which Kafka leader epoch the offset belongs to. Its upper 31 bits
+	// identify the spoolraft cluster that last read the partition, and its lower 32 bits are the leader epoch
+	// plus one. In both parts, zero means unknown.
 	origin *channel.Reading
 	// self is the value that identifies this cluster in origin.
 	self int64
@@ -72,9 +73,9 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// The origin counter is always taken and written before the offset counter. If another node takes the
-	// origin over, this node can no longer record a new epoch. This node can then move the offset only within
-	// the epoch that it has already recorded.
+	// Always acquire and write the origin counter before the offset counter. If another node then acquires the
+	// origin counter, this node can no longer record a new epoch. It can move the offset only within the epoch
+	// that it has already recorded, so the offset and the epoch stay consistent.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -87,8 +88,8 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// A stored epoch proves that the cluster has adopted epochsSince, even if this node has not
-		// applied that entry yet.
+		// If the mark already has an epoch, the cluster must have adopted epochsSince, even if this node has not
+		// applied the log entry of that adoption yet.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }

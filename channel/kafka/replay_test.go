@@ -62,11 +62,11 @@ func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	w.produce(0, "a", "b", "c")
 	w.awaitCommitted(0, 4)
 
-	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // the letter must wait
+	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // an overloaded channel stops the replay, so this dead letter stays pending
 	m.replays(t, i, "1 0 0 2 true")
 	m.mend([]string{"value of b"}, broken)
 	m.replays(t, i, "1 0 1 0 false")
-	m.replays(t, i, "0 0 1 0 false") // the letter fails again, and the replay still ends
+	m.replays(t, i, "0 0 1 0 false") // the dead letter fails again, and the replay still ends
 	m.mend([]string{"value of b"}, &channel.Refusal{Status: 409, Kind: channel.KindDuplicate})
 	m.replays(t, i, "0 1 0 0 false")
 	m.replays(t, i, "0 0 0 0 false")
@@ -124,8 +124,8 @@ func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	}
 }
 
-// The letters have no keys, so deduplication cannot prevent repeats. Each letter must still be stored only
-// once, although some replays end because a response from the cluster is lost.
+// The dead letters have no keys, so deduplication cannot prevent repeats. Each dead letter must still be
+// stored only once, although some replays end because a response from the cluster is lost.
 func TestADeadLetterIsStoredOnce(t *testing.T) {
 	q := newQueue(newWorld(t, 1)).adopt()
 	letters := q.config.DeadLetterOf(q.topic)
@@ -160,7 +160,7 @@ func TestADeadLetterIsStoredOnce(t *testing.T) {
 	q.awaitStored(all + " g h")
 }
 
-// replayAll replays until no letter remains.
+// replayAll replays until no dead letter remains.
 func (q *queue) replayAll(i *ingress) {
 	q.Helper()
 	if r := i.Replay(q.Context()); r.Stopped != nil || r.Remaining != 0 {

@@ -38,8 +38,8 @@ type checkedLog struct {
 	watch                          *watchdog
 	fault                          *diskFault
 	fsync                          func(time.Duration) // receives the duration of every write
-	leads                          func() bool         // called on Raft's main goroutine, so the result is stable during a write
-	room                           func() error        // see [Hooks]
+	leads                          func() bool         // reports whether this node leads; called on Raft's main goroutine, so the result is stable during a write
+	room                           func() error        // returns an error if a follower should reject entries to save disk space; see [Hooks]
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
@@ -52,7 +52,7 @@ type checkedLog struct {
 	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
 	deletionsBegun, deletionsEnded atomic.Uint64                     // count the calls of the store's DeleteRange; see [checkedLog.readEntry]
 
-	Bytes   atomic.Int64 // the size of the log after the snapshot that the process started from
+	Bytes   atomic.Int64 // the size of the entries after the snapshot from which this process started
 	Entries atomic.Int64
 	sizes   logSizes
 }
@@ -69,7 +69,8 @@ func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Lo
 // extensions, which are therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	// A follower rejects the entries if its disk is nearly full. Directly after a truncation it attempts the
-	// write anyway, because a rejection would then stop the node (see [checkedLog.failed]).
+	// write anyway, because Raft cannot recover from a failed write at that point without a restart (see
+	// [checkedLog.failed]).
 	if s.room != nil && !s.leads() && !s.cut.Load() {
 		if err := s.room(); err != nil {
 			return s.refused(logs, err)
@@ -162,8 +163,8 @@ func (s *checkedLog) WriteFailure() error {
 func (s *checkedLog) Snapshot() *raft.SnapshotMeta { return s.base.Load() }
 
 // onlyCommands reports whether all entries are commands. Only the fsync of commands may be deferred,
-// because Raft itself does not act on them. Commands take effect only through the replica, which waits for
-// the fsync.
+// because Raft itself does not act on them. A command takes effect only when it is applied to the state
+// machine, and that step waits for the fsync.
 func onlyCommands(logs []*raft.Log) bool {
 	return !slices.ContainsFunc(logs, func(l *raft.Log) bool { return l.Type != raft.LogCommand })
 }
@@ -320,9 +321,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	toEnd := maxIndex >= last
 	base := s.base.Load()
-	// Ignore a request to delete the whole log if the log continues from the snapshot. The WAL can still read
-	// removed entries of its last segment, so continuesFrom alone is not enough: the log must also begin at or
-	// before the snapshot's last entry.
+	// Ignore a request to delete the whole log if the log contains the snapshot's last entry, because the
+	// later entries are then still valid. Check the first index too: the WAL can still read removed entries of
+	// its last segment, so continuesFrom may find an entry that is no longer in the log.
 	if toEnd && minIndex <= first && first <= base.Index && s.continuesFrom(base) {
 		return nil // The deletion would remove entries that this node has acknowledged.
 	}
@@ -331,7 +332,7 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	if toEnd {
 		if minIndex > first && s.applied != nil && minIndex <= s.applied() {
-			s.fault.hold(RetiredAhead) // Raft is deleting entries that were committed.
+			s.fault.hold(RetiredAhead) // Stop the node, because Raft is deleting entries that this node has already applied.
 		}
 		if err := s.mark.lower(max(minIndex, 1) - 1); err != nil {
 			return s.failed(err)

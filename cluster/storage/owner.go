@@ -23,8 +23,8 @@ func ownerOf(dirs ...string) owner {
 	return owner{}
 }
 
-// take transfers a file or directory tree to the owner. name is its path relative to dir. take does
-// nothing unless this process runs as root and the owner is another user.
+// take makes o the owner of a file or directory tree. The argument name is the path relative to dir. take
+// does nothing unless this process runs as root and o is another user.
 func (o owner) take(dir, name string) error {
 	if os.Geteuid() != 0 || o.user == 0 {
 		return nil
@@ -43,8 +43,8 @@ func (o owner) take(dir, name string) error {
 	if err != nil {
 		return err
 	}
-	// Transfer each directory after its contents, so that the new owner cannot change those
-	// contents during the transfer.
+	// Change the owner of each directory only after that of its contents, so that the new owner cannot replace
+	// those contents in the meantime.
 	for _, path := range slices.Backward(paths) {
 		// In a container without CAP_CHOWN, root cannot change the owner, so the files stay as they
 		// are.

@@ -101,7 +101,7 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 				} else if err != nil {
 					continue
 				}
-				if end, _ := d.Log.LastIndex(); end > 0 { // Raft begins by reading this entry.
+				if end, _ := d.Log.LastIndex(); end > 0 { // When Raft starts, it first reads the last entry.
 					d.must(d.Log.GetLog(end, new(raft.Log)))
 				}
 				if err := d.Log.GetLog(c.entry, new(raft.Log)); err != raft.ErrLogNotFound {

@@ -242,8 +242,9 @@ func (e *events) check() {
 	}
 }
 
-// fail takes down one node and one broker. It brings them back once the other nodes have consumed the
-// records that were produced during the outage.
+// fail takes down one node and one broker, and then restarts the broker before the node. While the node is
+// down, it waits until the other nodes have stored further records. If there are several brokers, it does
+// the same while the broker is down.
 func (r *kafkaRig) fail(n int, topics []*events) {
 	r.Helper()
 	broker, node := r.brokers[n%len(r.brokers)], r.nodes[n%len(r.nodes)]

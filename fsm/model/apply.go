@@ -174,8 +174,8 @@ func (m *Model) freezeIDs() {
 	}
 }
 
-// hide starts a delayed message's retention at the end of its delay, so that it cannot expire
-// during the delay.
+// hide starts a delayed message's retention at the end of its delay, so that the message cannot expire
+// during the delay. It does nothing before version 26.
 func (m *Model) hide(msg *message, seconds uint32) {
 	if m.rules >= 26 && seconds > 0 {
 		msg.keptFromMs = m.nowMs + int64(seconds)*1000
@@ -399,7 +399,7 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 }
 
 // full checks whether a send would exceed the spool's quotas. If the same command also removes a message,
-// the caller passes that message as the second argument, and the check does not count it.
+// the caller passes that message in the parameter without, and the check does not count it.
 func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	copies := m.copies(c)
 	messages, dataBytes, keys := copies, copies*uint64(len(c.Payload)+c.Envelope.Len()), uint64(1)

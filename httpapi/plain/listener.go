@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// Listener wraps l for server, which must use this package's [ConnState] and [ConnContext]. The
-// listener counts connections, and drains what a client is still sending before it closes one.
+// Listener wraps l for server, which must use this package's [ConnState] and [ConnContext]. The listener
+// counts connections. Before it closes a connection, it discards the data that the client is still
+// sending.
 //
-// Without TLS, the listener serves plain requests itself by calling the server's Handler.
-// Accept returns only the connections on which some other request has arrived, each as a
-// [Conn]. The listener also holds the connections of long polls (see [Conn.Park]).
+// Without TLS, the listener parses simple ("plain") requests itself and calls the server's Handler
+// directly, bypassing net/http. Accept returns only the connections on which some other request has
+// arrived, each as a [Conn]. The listener also takes over the connections of waiting long polls (see
+// [Conn.Park]).
 //
-// Closing the listener shuts the server down. Accept then returns once the requests that the
-// listener holds have finished or timed out.
+// Closing the listener shuts the server down. Accept then returns once the requests that the listener
+// serves itself have finished or timed out.
 func (c *Clients) Listener(l net.Listener, server *http.Server) net.Listener {
 	if server.TLSConfig != nil {
 		return &socketListener{l, c}

@@ -43,8 +43,8 @@ func TestAttemptsAreRememberedAcrossAFailover(t *testing.T) {
 	finish := c.connect(t, c.nodes[0]).startInvocations()
 	leader, follower := c.roles(t)
 	leader.kill()
-	// Creating a queue waits for the new leader, so that none of the remaining attempts has an unknown
-	// outcome.
+	// Create a queue in order to wait for the new leader, so that none of the remaining attempts has an
+	// unknown outcome.
 	c.connect(t, follower).standard()
 	finish(follower)
 }
@@ -71,9 +71,9 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	equal(t, "tags", q.tags(), pairs("a", "1"))
 }
 
-// The clients stay connected to a follower while the leader is killed, and must see no error. Only with
-// -all-clients are they limited to their default number of attempts, because an overloaded machine can use
-// up those attempts.
+// The clients stay connected to a follower while the leader is killed, and must see no error. They
+// normally get extra attempts, because an overloaded machine can use up an SDK's default number. With
+// -all-clients, every SDK gets only its default number.
 func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	t.Parallel()
 	sdks := slices.DeleteFunc(chosenClients(), func(c client) bool { return !c.sdk })

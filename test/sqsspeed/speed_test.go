@@ -105,7 +105,7 @@ func (n node) callSNS(action, queue, parameters string) error {
 }
 
 // callAWS sends a signed request. It adds the invocation id and attempt headers, as an SDK does, so that
-// the server derives a retry key for every send.
+// the server does the work of deduplicating retries for every send.
 func (n node) callAWS(signer *parts.Signer, header http.Header, body string) ([]byte, error) {
 	r, err := http.NewRequest(http.MethodPost, n.sqs+"/", strings.NewReader(body))
 	if err != nil {

@@ -21,9 +21,9 @@ type DiskConfig struct {
 }
 
 // Disk watches the free disk space, so that the leader can reject writes before the disk is full. A log
-// write that fails halfway would leave its outcome unknown. When the disk becomes low, the leader rejects
-// the commands that grow the state. It accepts the other commands until the disk is full, because they
-// free space.
+// write that fails halfway would leave its outcome unknown. When free space becomes low, the leader
+// rejects the commands that grow the state. It still accepts other commands, such as acks, because they
+// can free space. It rejects those too once the disk is full.
 type Disk struct {
 	cfg DiskConfig
 
@@ -92,8 +92,8 @@ func (d *Disk) snapshotSpace() int64 {
 	return next + next/4
 }
 
-// Spare returns the free space beyond twice the reserve. Only this space may hold log entries
-// for a lagging member.
+// Spare returns the free space minus twice the disk reserve, which may be negative. The node may use only
+// this space to retain old log entries for a lagging member.
 func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.keptBytes.Load()) }
 
 // Tight reports whether the disk is full enough that freeing space is worth extra work.
@@ -103,10 +103,11 @@ func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.siz
 // MinFreeBytes. Otherwise a disk with only MinFreeBytes left could never be compacted.
 const minStepBytes = 16 << 20
 
-// CompactionStep returns the limits for a compaction step that begins now. It subtracts the next snapshot
-// and the minimum free space from the disk reserve. The step may use half of the remainder, which leaves
-// the other half to the log. The fuller the disk, the more live data a file may hold and still be
-// compacted: 50%, 75% or 95%.
+// CompactionStep returns the limits for a compaction step that begins now. It subtracts the space for the
+// next snapshot and the minimum free space from the disk reserve. The step may use half of the remainder,
+// which leaves the other half to the log. If that is very little, the step may use more (see
+// minStepBytes). The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75%
+// or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
 	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
 	space := int64(min(free, kept)) - d.snapshotSpace()

@@ -1,12 +1,12 @@
-// Package mesh keeps a link to every other member and the status that each last reported. It also
-// decides which process may act as a member, and whether a member keeps up with the log.
+// Package mesh maintains a link to every other member, and stores the status that each member last
+// reported. It also decides which process may act as a member, and whether a member keeps up with the log.
 //
 // Invariants:
 //
-//   - The mesh links only to a process that its [Checker] has accepted, and to at most one process
-//     per member.
-//   - A member's [View] comes from its current link, and is dropped when the member cannot be
-//     dialed again.
+//   - The mesh links only to a process that its [Checker] has accepted, and to at most one process per
+//     member.
+//   - A member's [View] comes from its current link, and is dropped when the member cannot be dialed
+//     again.
 //   - The mesh never changes the membership. An unreachable member stays a member.
 //   - The JSON field names of [Status] never change, because released versions read them.
 //

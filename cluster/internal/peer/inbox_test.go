@@ -48,7 +48,7 @@ type follower struct {
 	inbox    *inbox
 	incoming chan raft.RPC
 	restores atomic.Int32
-	broken   atomic.Bool // Restore fails.
+	broken   atomic.Bool // If set, Restore fails.
 }
 
 type inboxTransport struct {

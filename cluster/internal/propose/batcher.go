@@ -39,16 +39,17 @@ type BatcherConfig struct {
 
 	CheckDisk    func() error             // returns an error if the disk is full
 	CheckClock   func() error             // returns an error if NowMs cannot be trusted
-	CheckVersion func(*fsm.Command) error // returns an error if a member may not know the command
+	CheckVersion func(*fsm.Command) error // returns an error if some member may not support the command
 
-	Observe func(commands int, took time.Duration) // is called when an entry has ended
+	Observe func(commands int, took time.Duration) // is called when an entry has been applied or has failed
 }
 
-// Batcher turns the commands that reach the leader into log entries. The commands that arrive
-// while an entry is in flight form the next entry, and overlap.go decides when to propose it.
+// Batcher turns the commands that reach the leader into log entries. The commands that arrive while an
+// entry is in flight form the next entry, and overlap.go decides when to propose it.
 //
-// The batcher has no permanent goroutine, because waking one would cost more than the work. The
-// goroutine that submits a command or ends an entry proposes the next entry.
+// The batcher has no permanent goroutine, because waking one would cost more than the work. The next entry
+// is proposed by the goroutine that submits a command, or by the one that delivers the outcome of an
+// earlier entry.
 type Batcher struct {
 	cfg            BatcherConfig
 	maxQueuedBytes int // the queue's capacity in bytes, which only a single command may exceed
@@ -64,7 +65,7 @@ type Batcher struct {
 	storing   bool        // whether the newest entry may still need its fsync
 	overtook  bool        // whether the newest entry's commands were taken ahead of older, larger ones
 	lastMs    int64       // the timestamp of the newest entry
-	lateMs    int64       // when the last entry was committed, if that took longer than lateCommit; otherwise 0
+	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 
 	wanted       int // the number of commands that the next entry waits for
 	timer        *time.Timer
@@ -117,7 +118,7 @@ func (b *Batcher) SetOpen(open bool) {
 	RefuseAll(queue, fsm.ErrNoLeader)
 }
 
-// Submit queues commands, and immediately settles the ones that it rejects.
+// Submit queues commands. If it rejects a command, it delivers the rejection immediately.
 //
 // It normally rejects a send whose deduplication key is in flight. The exception is while a follower may
 // have applied an entry that the leader has not applied yet. The follower may then have responded to its
@@ -238,8 +239,9 @@ func (b *Batcher) propose(p *proposal) {
 // cluster.
 const lateCommit = time.Second
 
-// CommittedLate notes that the last entries were committed late. The batcher then proposes [fsm.OpResume]
-// before the next entry, which restarts the deduplication windows of their keys from the current time.
+// CommittedLate records that the last entries took unusually long to commit. Before the next entry, the
+// batcher then proposes [fsm.OpResume], which restarts the deduplication windows of the keys in those
+// entries.
 func (b *Batcher) CommittedLate() {
 	b.mu.Lock()
 	b.lateMs = b.cfg.NowMs()
@@ -261,7 +263,8 @@ func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 }
 
 // AwaitFutures starts a goroutine for each entry in flight, to wait for the entry's Raft future. Only
-// failed or slow entries need this, because an entry that is applied ends through [Batcher.OnApplied].
+// failed or slow entries need this, because [Batcher.OnApplied] delivers the results of an entry that is
+// applied.
 func (b *Batcher) AwaitFutures() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -275,7 +278,7 @@ func (b *Batcher) awaitFuturesLocked() {
 		}
 		p.awaited = true
 		b.awaiting.Go(func() {
-			_, err := b.outcome(p.future) // After a success, OnApplied has already ended the entry.
+			_, err := b.outcome(p.future) // After a success, OnApplied has already delivered the entry's results.
 			b.end(p, nil, cmp.Or(err, Unknown("the state machine did not report the results")))
 		})
 	}
@@ -294,14 +297,16 @@ func (b *Batcher) stamp() int64 {
 }
 
 // StampFrom sets a lower bound for the timestamps of later entries. This keeps the timestamps in order, so
-// that the log can be searched by time. The bound does not affect log time, which never moves backward.
+// that the log can be searched by time. The state machine's clock does not depend on the bound, because
+// that clock ignores any timestamp that would move it backward.
 func (b *Batcher) StampFrom(ms int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.lastMs = max(b.lastMs, ms)
 }
 
-// OnApplied ends an entry in flight after the state machine has applied it.
+// OnApplied delivers the results of an entry in flight after the state machine has applied it. It ignores
+// entries that this batcher did not propose.
 func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
 	var found *proposal
 	b.mu.Lock()
@@ -319,8 +324,8 @@ func (b *Batcher) OnApplied(data []byte, a *replica.Applied) {
 	}
 }
 
-// end settles the commands of an entry and proposes the next entry. Only the first call for an
-// entry has an effect.
+// end delivers the outcome of each command in an entry that has been applied or has failed. It then
+// proposes the next entry. Only the first call for an entry has an effect.
 func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 	if !p.ended.CompareAndSwap(false, true) {
 		return
@@ -346,8 +351,8 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 	b.step()
 }
 
-// Apply proposes an entry without queueing it, and waits for its outcome. It returns an
-// [fsm.BehindError] if a member may not know one of the commands.
+// Apply proposes an entry without queueing it, and waits for its outcome. It returns an [fsm.BehindError]
+// if some member may not support one of the commands.
 func (b *Batcher) Apply(cmds ...fsm.Command) (*replica.Applied, error) {
 	for i := range cmds {
 		if err := b.cfg.CheckVersion(&cmds[i]); err != nil {

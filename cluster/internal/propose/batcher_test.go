@@ -84,9 +84,10 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A client retries a send whose key is in flight, while a follower may already have responded to the first
-// attempt. The batcher queues the retry. If the first attempt fails after all, the retry stores the
-// message, so the retry must stay ahead of the later commands of its call.
+// A client retries a send whose key is still in flight at the leader. A follower may already have
+// responded to the first attempt, so the batcher queues the retry instead of rejecting it. If the first
+// attempt fails after all, the retry stores the message. The retry must therefore stay ahead of the later
+// commands that were submitted with it.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.cfg.Noticed.last = func() uint64 { return 7 }

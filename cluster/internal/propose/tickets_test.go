@@ -27,7 +27,8 @@ func TestTicketsNameForwardedSendsAndAcks(t *testing.T) {
 	}
 }
 
-// The outcomes sink panics if a command is settled twice.
+// The test needs no explicit check for a second outcome, because the outcomes type panics if a command is
+// settled twice.
 func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)

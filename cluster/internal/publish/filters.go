@@ -96,8 +96,8 @@ func (f *filters) route(c *fsm.Command) {
 	c.Route = route
 }
 
-// tagAttributeType marks a field of the protocol data that holds an attribute's name, a space
-// and the attribute's data type in SQS and SNS.
+// tagAttributeType is the tag of a field in a message's protocol data. That field holds an attribute's
+// name, a space, and the data type that the attribute has in SQS and SNS.
 const tagAttributeType = 'a'
 
 func attributesOf(e fsm.Envelope) []filter.Attribute {

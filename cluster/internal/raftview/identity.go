@@ -20,7 +20,7 @@ type Identity struct {
 
 	writing sync.Mutex
 	saved   atomic.Pointer[storage.Identity] // never changed in place
-	retired atomic.Pointer[error]            // why the node has left the cluster permanently
+	retired atomic.Pointer[error]            // why the node has permanently left the cluster; nil if it has not
 }
 
 // NewIdentity returns the identity that was loaded from the data directory dir.

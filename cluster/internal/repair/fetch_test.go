@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Until a new node receives the log, it knows only the members listed in its snapshot. Those members may
-// not include the nodes that have the payloads, so the new node must not declare a payload lost.
+// Until a new node receives the log, it knows only the members listed in its snapshot. That list may omit
+// the nodes that have the payloads, so the new node must not declare a payload lost.
 func TestAnOutdatedConfigurationProvesNoLoss(t *testing.T) {
 	t.Parallel()
 	config := raft.DefaultConfig()
@@ -65,7 +65,7 @@ func TestMalformedPayloadFramesAreRejected(t *testing.T) {
 	}
 }
 
-// This version must read the frames of earlier ones, and write them in the same way.
+// This version must decode the frames that earlier versions wrote, and must encode them to the same bytes.
 func TestFramesOfEarlierVersions(t *testing.T) {
 	request := parttest.GoldenFrame(t, peer.FrameFetch).Payload
 	applied, want, err := decodeFetch(request)

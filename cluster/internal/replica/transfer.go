@@ -27,9 +27,9 @@ func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog) raft.
 	return receivingStore{snapshots, r, log}
 }
 
-// Create implements raft.SnapshotStore. On a full disk it returns a sink that fails only when it is
-// closed. The node can then still read the leader's snapshot, and learn from it which payloads it may
-// delete.
+// Create implements raft.SnapshotStore. On a full disk it returns a sink that accepts writes and reports
+// the error only from Close. The node can then still read the leader's snapshot, and learn from the
+// snapshot which of its own payloads are no longer needed.
 func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	r := &receivingSink{store: s, index: index}
 	switch sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t); {
@@ -126,7 +126,7 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // Drop the reference to the old state, which may have to be freed before the new one fits.
+		s.intake = nil // The intake references the old state, which may have to be freed before the new state fits.
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

@@ -186,7 +186,8 @@ func (r *run) hasWrongClock() bool {
 	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.conditions().clock != 0 })
 }
 
-// skewClock makes one clock wrong, unless another is wrong already or there is only one voter.
+// skewClock sets the machine's clock off by the step's duration. It does nothing if some clock is already
+// wrong, or if there is only one voter.
 func skewClock(m *machine, s Step) {
 	if m.run.count(voter) >= 2 && !m.run.hasWrongClock() {
 		m.injectFault(func(c *conditions) { c.clock = s.Duration })
@@ -202,7 +203,8 @@ func (r *run) add(Step) {
 	}
 }
 
-// mayLoseAll reports whether the cluster can do without a voter's data directory.
+// mayLoseAll reports whether every message would survive the loss of the data directory of the voter m. It
+// always reports false while some machine has a small disk.
 func (r *run) mayLoseAll(m *machine) bool {
 	if r.small != nil {
 		return false
@@ -211,7 +213,8 @@ func (r *run) mayLoseAll(m *machine) bool {
 	return len(endangered) == 0 || r.mayLose(m, endangered, false)
 }
 
-// remove asks a node to remove the voter m. The next check repeats the request until m has been removed.
+// remove asks a node to remove the voter m, unless the cluster or its data might not survive the removal.
+// The schedule's next check step repeats the request until m has been removed.
 func remove(m *machine, _ Step) {
 	r := m.run
 	if left := r.count(voter) - 1; m.role != voter || left <= r.count(replacing) || left < 2 && r.hasWrongClock() || !r.mayLoseAll(m) {
@@ -224,7 +227,8 @@ func remove(m *machine, _ Step) {
 	}
 }
 
-// replace restarts a voter on an empty directory, if a quorum keeps its data.
+// replace wipes the data directory of the voter m and restarts it. It does nothing unless the voters that
+// still have their data would form a quorum, and every message would survive.
 func replace(m *machine, _ Step) {
 	if m.role == voter && m.run.count(voter)-1 > m.run.count(replacing)+1 && m.run.mayLoseAll(m) {
 		m.wipe(replacing)
@@ -233,8 +237,9 @@ func replace(m *machine, _ Step) {
 }
 
 // maxTransferTime returns how long a leadership transfer may take without faults. The limit is a fixed
-// time plus an allowance for the network's delays. The fixed time is shorter than the time for which a
-// leader may be silent, so a transfer that relies on that timeout exceeds the limit.
+// time plus an allowance for the network's delays. The fixed time is shorter than the timeout after which
+// followers replace a silent leader. A transfer that succeeds only through that timeout therefore exceeds
+// the limit.
 func (r *run) maxTransferTime() time.Duration { return 600*time.Millisecond + 20*r.Link }
 
 // transfer moves leadership to a machine. Without faults, that must succeed in one election.

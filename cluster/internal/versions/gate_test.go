@@ -13,8 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestUninformedFollowerKeepsTraces covers a joining node that knows neither the log nor the
-// leader's status. The command must be retried with its trace context.
+// TestUninformedFollowerKeepsTraces covers a joining node that has received neither the log nor the
+// leader's status, and so cannot tell whether the cluster supports trace contexts. The node must make the
+// caller retry the command, instead of dropping the command's trace context.
 func TestUninformedFollowerKeepsTraces(t *testing.T) {
 	g, n := testGate(t)
 	traced := fsm.ParseTraceContext("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
@@ -28,7 +29,7 @@ func TestUninformedFollowerKeepsTraces(t *testing.T) {
 	}
 }
 
-// testGate returns the gate of a node that has applied no adoption entry.
+// testGate returns the gate of a node that has not adopted any log version yet.
 func testGate(t *testing.T) (*Gate, *parttest.Node) {
 	n := parttest.New(t, nil)
 	return New(Config{

@@ -58,7 +58,7 @@ func planReceive(c *Call) *wire.Error {
 // bytes that it needs, and then allocates the buffer once. If reserve returns false, WriteMessages writes
 // nothing and returns false.
 func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) bool) bool {
-	size, largestBody := 0, 0 // Notifications are built one at a time, so only the largest needs memory beyond the buffer.
+	size, largestBody := 0, 0 // SNS notification bodies are built one at a time, so only the largest needs memory in addition to the response buffer.
 	for i := range deliveries {
 		d := &deliveries[i]
 		size += 512 + c.Protocol.EscapedLen(d.Payload) + c.Protocol.Expansion()*d.Envelope.Len()
@@ -123,7 +123,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	if isFIFO(c.Queue) {
 		group = cmp.Or(d.Envelope.Group(), id) // Do not report a tenant as the group, because a tenant's messages are not ordered.
 		if d.Origin != nil {
-			data.dedupID = id // The message was moved here. With its original deduplication id, the source queue would drop a resend as a duplicate.
+			data.dedupID = id // The message was moved to this queue. If a client resent it to the source queue with its original deduplication id, it would be dropped as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)

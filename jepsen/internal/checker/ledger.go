@@ -124,10 +124,10 @@ func (l *ledger) addSettlement(g *grant, o *history.Op) {
 	}
 }
 
-// addUnseen takes the attempts of one receive, and records the period in which the receive may have held
-// leases that no client saw. Such leases are possible if the response to one attempt was lost and no other
-// attempt returned messages. The lost attempt may then have been granted leases that expired before the
-// client repeated the request.
+// addUnseen records the period in which a receive may have held leases that no client saw. Its argument is
+// all attempts of that receive. Such leases are possible if the response to one attempt was lost and no
+// other attempt returned messages. The lost attempt may then have been granted leases that expired before
+// the client repeated the request.
 func (l *ledger) addUnseen(attempts []*history.Op) {
 	if !slices.ContainsFunc(attempts, isUnknown) || slices.ContainsFunc(attempts, func(o *history.Op) bool { return len(o.Deliveries) > 0 }) {
 		return

@@ -39,7 +39,7 @@ type process struct {
 	upkeep sync.Mutex // held while the node starts and while its data is modified
 	mount  *fusefs.Mount
 
-	mu      sync.Mutex // acquired after upkeep
+	mu      sync.Mutex // if both locks are needed, lock upkeep first
 	addr    addresses
 	cmd     *exec.Cmd
 	done    chan struct{} // closed when the running process exits

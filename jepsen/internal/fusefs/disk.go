@@ -45,7 +45,7 @@ type Disk struct {
 	trap    *trap
 	broken  bool // whether fsync fails
 	syncs   int64
-	scratch []byte // a buffer that rot reuses
+	scratch []byte // a reusable buffer for simulating corruption
 }
 
 // inode is a file or a directory. The fields whose names start with "saved" hold its durable
@@ -290,9 +290,9 @@ func (d *Disk) sync(n *inode) syscall.Errno {
 	return 0
 }
 
-// PowerLoss discards the state that is not durable. Each dirty page survives with probability
-// keep, and half of the surviving pages are torn. Pending directory changes survive with the
-// same probability, oldest first, until one is lost. The disk must not be mounted.
+// PowerLoss discards the state that is not durable. The argument keep is the probability that a dirty page
+// survives, and half of the surviving pages are torn. Pending directory changes survive with the same
+// probability, oldest first, until one is lost. The disk must not be mounted.
 func (d *Disk) PowerLoss(keep float64, choice dice.Dice) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

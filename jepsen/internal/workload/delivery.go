@@ -13,7 +13,7 @@ import (
 
 // These are the queues of the delivery workload.
 const (
-	blockingQueue = "blocking" // a failure stops its group until a job recovers the message
+	blockingQueue = "blocking" // a failed message blocks its group until a job recovers the message
 	retriedQueue  = "retried"  // failed messages go to deadQueue
 	deadQueue     = "dead"     // clients consume its messages, and jobs redrive them
 	probeQueue    = "probe"    // used once, after the faults; failed messages go to probeDead

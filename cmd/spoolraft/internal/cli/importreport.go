@@ -13,7 +13,7 @@ import (
 type importReport struct {
 	stdout, stderr io.Writer
 	json           bool
-	byPosition     bool // whether the keys are line numbers
+	byPosition     bool // whether the deduplication keys are derived from line numbers
 	total          int  // messages in the input; 0 for a stream
 
 	sent, stored, duplicates, unknown int

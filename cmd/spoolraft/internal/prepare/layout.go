@@ -126,8 +126,9 @@ func (l Layout) API() string {
 
 // config returns the config.yaml of a node.
 //
-// It sets "expect" to count all nodes that are known so far, including those that already run. Nodes that
-// are added later therefore cannot reach that number by themselves, and cannot bootstrap a second cluster.
+// It sets "expect", the number of nodes needed to bootstrap a cluster, from the count of all nodes that
+// are known so far, including those that already run. Nodes that are added later therefore cannot reach
+// that number by themselves, and cannot bootstrap a second cluster.
 func (l Layout) config(n Node) []byte {
 	var join []string
 	for _, other := range l.Nodes {

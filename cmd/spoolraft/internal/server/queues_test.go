@@ -94,8 +94,8 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// A mistake in a queue file that earlier releases ignored keeps a new node from starting. A node that is
-// being upgraded still starts.
+// Earlier releases ignored some mistakes in queue files. Such a mistake keeps a new node from starting,
+// but a node that already has data still starts.
 func TestQueueFilesDoNotBlockAnUpgrade(t *testing.T) {
 	for _, files := range []map[string]string{
 		{"compose.yml": "services: {}\n"},

@@ -50,8 +50,8 @@ func (s *Scrubber) randomStart() (start fsm.MessageID) {
 }
 
 // scrub checks the stored payloads, starting at the given message id, and reports whether it reached the
-// last one. It does not hold an [fsm.Image], because an image would keep the files of consumed messages on
-// disk for the whole pass.
+// last payload. It does not retain an [fsm.Image] during the pass, because an image prevents the deletion
+// of files whose messages have since been consumed.
 func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	var reader fsm.PlaceReader
 	var extent []fsm.Stored
@@ -70,8 +70,8 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	return false
 }
 
-// check reads the payloads of an extent and returns the number of good bytes that it read. It stops at the
-// first bad payload, and the [Repairer] then checks the whole file.
+// check reads the given payloads, which are all in one file, and returns the number of intact bytes that
+// it read. It stops at the first bad payload, and the [Repairer] then checks the whole file.
 func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes int64) {
 	f, ok := extent[0].In.(*file)
 	if !ok || f.unsound() {

@@ -39,7 +39,8 @@ func (c memoryClaim) expired(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
-// decide returns the decision for other, a new claim on the key that the unexpired claim c holds.
+// decide returns the decision for the new claim in other. The receiver c is the existing, unexpired claim
+// on the same key.
 func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	switch {
 	case c.settled:

@@ -194,8 +194,9 @@ func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 	r.ok(keyed("failed"))
 }
 
-// The test also checks that a key whose settlement is blocked does not delay the settlement of keys behind
-// it.
+// Two deliveries succeed while the store is failing, so their keys are settled later in the background.
+// One key must wait for a repeat of its delivery to end. That must not delay the settlement of the other
+// key.
 func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)

@@ -218,9 +218,9 @@ func retryAfter(h http.Header) time.Duration {
 // maxForeignBytes limits how much of an unrecognized response an error message quotes.
 const maxForeignBytes = 200
 
-// foreign returns the error for a response that did not come from a node, such as a proxy's error
-// page. Such a response does not reveal whether a node applied the request. Only a 429 proves that
-// none did, because proxies check rate limits before they forward a request.
+// foreign returns the error for a response that did not come from a node, such as a proxy's error page.
+// Such a response does not reveal whether a node applied the request. The exception is a 429, which shows
+// that no node did, because proxies check rate limits before they forward a request.
 func foreign(a *response, change bool) *Error {
 	e := &Error{Outcome: Failed, Status: a.status, foreign: true, Message: "The response did not come from spoolraft."}
 	if a.status > 299 {

@@ -127,7 +127,7 @@ func TestRetries(t *testing.T) {
 	}
 }
 
-// The client gives up if Retry-After is longer than its time for retries.
+// The client gives up at once if Retry-After is longer than the time that it may spend on retries.
 func TestRetryAfter(t *testing.T) {
 	node, calls := scriptedServer(t, busy)
 	_, err := newClient(t, func(c *client.Config) { c.Nodes = []string{node} }).Send(t.Context(), "q", client.Message{Key: "k"})

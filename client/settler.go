@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// maxSettleRequests is how many shared requests may be in flight before settlements wait for one to end.
+	// maxSettleRequests is how many shared requests may be in flight before new settlements wait for one of
+	// those requests to end.
 	maxSettleRequests = 4
-	// maxSettleWait is the longest that settlements wait for a request in flight to end, so that slow requests
-	// do not hold up later settlements.
+	// maxSettleWait limits how long new settlements wait for an earlier request to end, so that slow requests
+	// do not delay them further.
 	maxSettleWait = 20 * time.Millisecond
 )
 

@@ -97,8 +97,8 @@ func TestAFullNode(t *testing.T) {
 	c.settled()
 }
 
-// A node that is down still limits the cluster, because it must hold the same state as the
-// others when it returns.
+// A full node makes the cluster reject sends even while the node is down, because it must fit the whole
+// state when it returns.
 func TestAFullNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 100})
@@ -179,7 +179,7 @@ func TestTheReserveCountsAsUsed(t *testing.T) {
 	taken(t, n, keyed("q", "fits", ""))
 }
 
-// On a low disk, the remaining space is kept for commands that free space.
+// When disk space is low, the node reserves the remaining space for commands that free space.
 func TestALowDisk(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
@@ -210,8 +210,8 @@ func TestALowDisk(t *testing.T) {
 	taken(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "after"})
 }
 
-// A follower receives the cause of the leader's rejection, unless its release would not
-// understand it.
+// When the leader rejects a forwarded command, the follower receives the cause, unless the follower runs a
+// release that would not understand it.
 func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 1000})
@@ -237,8 +237,9 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	}
 }
 
-// Receipts, the records that make a request repeatable, may use the memory that is reserved for the growth
-// of stored messages. Workers are therefore not slowed down even if their work frees no memory.
+// A node reserves memory for the future growth of stored messages. Receipts, the records that make a
+// request repeatable, may use that reserve. A nearly full node therefore does not throttle consumers, even
+// if their requests free no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })

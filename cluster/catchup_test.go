@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 )
 
-// A follower misses more data than its network can carry within one request timeout.
+// A follower must catch up even if it has missed more data than its network can carry within one request
+// timeout.
 func TestCatchUpWithLargeEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file holds the callbacks through which the storage, the transport and the replica reach the
-// parts above them.
+// This file holds the callbacks through which the storage, the transport and the replica call the node's
+// higher-level components.
 
 // storageHooks returns the callbacks that the data directory uses. The node opens the directory before it
 // builds its other parts, so some callbacks check that the part they call is not nil.
@@ -83,10 +83,12 @@ func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
 	return 0
 }
 
-// lastNoticed returns the index of the last entry that a follower may have applied before this leader has,
-// or 0 if this node does not lead. A follower can get ahead in two ways. It can receive a commit notice
-// (see package peer). It can also receive the ordinary commit index, which the leader sends as soon as it
-// has fsynced a committed entry, possibly before it has applied that entry.
+// lastNoticed returns the index of the last entry that a follower may have applied before this leader did,
+// or 0 if this node is not the leader. A follower can get ahead of the leader in two ways:
+//
+//   - It can receive a commit notice (see package peer).
+//   - It can receive the ordinary commit index. The leader sends that index as soon as it has fsynced a
+//     committed entry, possibly before it has applied the entry.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.Leadership(); l != nil {
 		return max(n.transport.Noticed(l.Term), n.store.Log.Late.Limit(n.raft.CommitIndex()))
@@ -94,9 +96,9 @@ func (n *Node) lastNoticed() uint64 {
 	return 0
 }
 
-// needsSnapshot reports whether a member should get this node's snapshot because its disk is too full
-// to store the entries that the snapshot covers. Those entries may be the ones that delete the
-// member's backlog. Only a snapshot lets the member free that space without writing to its log first.
+// needsSnapshot reports whether a member should get this node's snapshot because the member's disk is too
+// full to store the log entries that the snapshot covers. Those entries may delete the messages that fill
+// the disk. A snapshot lets the member free that space without first writing the entries to its log.
 func (n *Node) needsSnapshot(id member.ID) bool {
 	v, _ := n.mesh.View(id)
 	if v.Behind.Reason != mesh.ReasonLogWriteFailed || v.Last >= n.store.Log.Snapshot().Index {

@@ -18,7 +18,7 @@ func TestSettingTableMatchesForm(t *testing.T) {
 	for _, row := range regexp.MustCompile(`(?m)^  \['(\w+)', `).FindAllSubmatch(script, -1) {
 		got = append(got, string(row[1]))
 	}
-	for s := range (fsm.AllFields &^ fsm.FieldPaused).Settings() { // Pausing has its own button.
+	for s := range (fsm.AllFields &^ fsm.FieldPaused).Settings() { // Skip the paused setting, because the console has a separate button for it.
 		want = append(want, s.Name)
 	}
 	slices.Sort(got)

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// started returns a machine with one queue that remembers keys for a week.
+// started returns a machine with one queue, whose deduplication window is a week.
 func started(tb testing.TB) *fsm.Machine {
 	tb.Helper()
 	m := fsm.New()
@@ -28,7 +28,7 @@ func started(tb testing.TB) *fsm.Machine {
 	return m
 }
 
-// weekly returns the settings of a queue that remembers keys for a week.
+// weekly returns queue settings with a deduplication window of a week.
 func weekly() fsm.Settings {
 	s := fsm.DefaultSettings()
 	s.DedupWindowSeconds = fsm.MaxDedupWindowSeconds

@@ -163,8 +163,8 @@ func drawRequest(t *rapid.T, leases []fsm.Token) (commands []fsm.Command) {
 	return []fsm.Command{c}
 }
 
-// Some commands must never be bundled, because long polls, the memory budget and topics assume that a
-// bundle does not contain them.
+// Some commands must never be bundled. The code for long polls, the memory budget and topics assumes that
+// a bundle does not contain them.
 func TestWhatFormsNoBundle(t *testing.T) {
 	first := fsm.Command{Op: fsm.OpSend, Spool: "s", Queue: "q", Payload: "p"}
 	for name, change := range map[string]func(*fsm.Command){

@@ -8,7 +8,7 @@ import (
 
 func withDeadLetters(s *fsm.Settings) { s.DeadLetterQueue, s.MaxRetries = "dead", 0 }
 
-// lead applies the tasks that a leader would propose now.
+// lead applies the background commands, such as dead-letter moves, that a leader would propose now.
 func (r *rig) lead() {
 	r.t.Helper()
 	for tasks, last := r.m.NextTasks(0, r.nowMs); len(tasks) > 0; tasks, last = r.m.NextTasks(last, r.nowMs) {
@@ -46,7 +46,7 @@ func TestDeadLettersMoveInTheOrderOfFailure(t *testing.T) {
 	r := newDeliveryRig(t, withDeadLetters)
 	r.sendGrouped("a b")
 	a := r.ok(recv("q"))
-	r.ok(lasting(recv("q"), 1)) // The sweep never notices the end of this lease.
+	r.ok(lasting(recv("q"), 1)) // This lease will expire without any sweep processing the expiry.
 	r.nowMs += 2_000
 	r.ok(withLease(fsm.OpFail, a))
 	r.lead()
@@ -64,7 +64,7 @@ func TestDeadLettersWaitForTheirQueue(t *testing.T) {
 	r.create("dead", nil)
 	r.lead()
 	r.wantStates("dead", "1:visible/0 ")
-	r.want(fsm.CodeQueueNotFound, recv("q")) // The move emptied the draining queue, which deleted it.
+	r.want(fsm.CodeQueueNotFound, recv("q")) // The draining queue was deleted once the move had emptied it.
 }
 
 func TestRedriveIsPacedAndDoesNotLoop(t *testing.T) {

@@ -3,8 +3,8 @@ package fsm
 // Publication identifies the publish to a topic that created a message. The message keeps its Publication
 // when it is moved.
 //
-// The Publication is stored beside the message and not in its [Envelope]. The message's stored text
-// therefore equals the text in the log entry, so a node can repair a damaged payload from its log.
+// The Publication is stored beside the message and not in its [Envelope]. The message's stored envelope
+// and payload therefore equal those in the log entry, so a node can repair a damaged copy from its log.
 type Publication struct {
 	Topic       string
 	ID          MessageID // the publish id: the topic's number and the number of the publish

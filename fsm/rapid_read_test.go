@@ -162,14 +162,14 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	if got.Code != want.first && (got.Code != fsm.CodeOK || want.first != fsm.CodeEmpty) {
 		t.Fatalf("%s at %d ms: a receive from %q gives %d; Receivable says %+v", s.name, nowMs, queue, want.first, got)
 	}
-	// If the queue limits the leases per tenant, the machine predicts only a lower bound. One receive is
-	// enough, because each woken consumer wakes the next.
+	// If the queue limits the leases per tenant, the machine's prediction may be lower than the true number. A
+	// prediction of one receive is enough, because each long poll that is woken then wakes the next.
 	if want.limited {
 		want.received = min(want.received, 1)
 	}
-	// If the head of a group has expired but is not swept yet, the machine cannot see that the group is ready.
-	// Its prediction may then be too low. That is acceptable if it predicts at least one receive, because the
-	// first receive removes all such heads.
+	// If the first message of a group has expired but is not swept yet, the machine does not detect that the
+	// group's next message is ready. Its prediction may then be too low. That is acceptable if it predicts at
+	// least one receive, because the first receive removes all such expired messages.
 	dueMs, due := s.m.NextDueMs()
 	if hidden := due && dueMs <= nowMs && want.grouped && got.Visible > 0; got.Visible < want.received && !hidden {
 		t.Fatalf("%s at %d ms: %q has %d to receive; Receivable says %+v", s.name, nowMs, queue, want.received, got)
@@ -179,8 +179,8 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 	}
 }
 
-// checkNextDue checks that nothing changes without a command before NextDueMs, except that
-// delays end.
+// checkNextDue checks that the passing of time alone changes nothing before NextDueMs, except that delayed
+// messages become visible.
 func checkNextDue(t *rapid.T, s *subject, m *model.Model) {
 	dueMs, ok := s.m.NextDueMs()
 	if ok && dueMs <= m.NowMs() {

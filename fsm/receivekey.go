@@ -2,8 +2,8 @@ package fsm
 
 import "iter"
 
-// keyedLeases indexes the leases that were granted under a receive key. An entry is removed
-// with its lease; after that, only the key's receipt remains.
+// keyedLeases indexes the leases that were granted under a receive key. An entry is removed when its lease
+// ends. After that, only the key's receipt shows that the key was used.
 type keyedLeases struct {
 	byKey    tree[keyedLease]
 	byNumber treeMap[uint64, keyedLease]
@@ -27,7 +27,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // Positions can repeat if a forgotten key was used again before its old leases were swept.
+	return a.number < b.number // Positions can be equal if an expired key was reused before its old leases were swept.
 }
 
 func newKeyedLeases() keyedLeases {
@@ -68,8 +68,9 @@ func (q *queue) leasedUnder(key Fingerprint, nowMs int64) iter.Seq2[uint64, mess
 	}
 }
 
-// KnowsReceiveKey reports whether a receive with this key would be a replay at nowMs. Such a
-// receive must be applied even if [Machine.Receivable] finds nothing.
+// KnowsReceiveKey reports whether the machine remembers an earlier receive with this key at nowMs. A new
+// receive with the key then repeats the earlier result, so it must be applied even if [Machine.Receivable]
+// finds nothing.
 func (m *Machine) KnowsReceiveKey(spool, queue string, key Fingerprint, nowMs int64) bool {
 	nowMs = max(nowMs, m.nowMs)
 	q, ok := m.peek(spool, queue, nowMs)

@@ -12,8 +12,8 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is the unit in which a restored cluster skips queue and message numbers. It is far more
-// numbers than the old cluster can have issued after the backup was taken.
+// successionGap is the unit in which a restored cluster skips queue and message numbers. The old cluster
+// cannot have issued nearly that many numbers after the backup was taken.
 const successionGap = 1_000_000_000
 
 // gapOf returns how many numbers a new cluster skips. The gap depends on the cluster's id, so that two
@@ -26,15 +26,15 @@ func gapOf(clusterID string) uint64 {
 // The old cluster may have continued beyond this state. The ids and tokens that it issued must not get a
 // different meaning in the new cluster.
 //
-// The new secret invalidates all tokens and changes the uids of queues and topics. Leases end without
-// counting as retries, because no consumer can settle them. The counters that number queues, messages,
-// publishes, subscriptions and document versions each skip ahead by a large gap.
+// The new secret invalidates all tokens and changes the uids of queues and topics. All leases end, because
+// no consumer can settle them, but this does not count as a retry. The counters that number queues,
+// messages, publishes, subscriptions and document versions each skip ahead by a large gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
 	m.receipts = newReceipts() // Drop the receipts, because the leases that they refer to are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // Keep a revision of 0, because older nodes cannot read a snapshot with any other revision.
+	if m.revision > 0 { // A revision of 0 must stay 0, because any other value needs a snapshot format that older nodes cannot read.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {
@@ -50,7 +50,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 		q.nextMessage += gap
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]
-			j.end(JobStopped, m.nowMs) // Stop the job, because the operator may be restoring the backup to get back the messages that it removes.
+			j.end(JobStopped, m.nowMs) // Stop the job, because the operator may be restoring the backup to get back messages that the job removed.
 			q.jobs.update(i, j)
 		}
 		for lease, ok := q.pending.Min(); ok; lease, ok = q.pending.Min() {

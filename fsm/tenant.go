@@ -14,7 +14,7 @@ type tenant struct {
 	waiting, pending, failed uint64
 
 	// The following fields are zero unless the tenant has a waiting message.
-	candidate timed // the waiting message that is visible first
+	candidate timed // the waiting message with the earliest visibility time
 	turnMs    int64 // the later of the candidate's visibility time and the time of the tenant's last grant
 }
 
@@ -26,7 +26,7 @@ type tenants struct {
 	lastID  tenantID
 	records table[[8]uint64, string]
 	waiting table[[3]uint64, struct{}] // waiting messages by tenant, visibility time and number
-	turns   table[[3]uint64, struct{}] // the turn of each tenant that has a waiting message
+	turns   table[[3]uint64, struct{}] // the turn time (turnMs) of each tenant that has a waiting message
 
 	messages int    // the number of messages in any state
 	pending  uint64 // the number of leased messages
@@ -115,9 +115,9 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone moves a tenant's turn to grantedMs, unless the turn is already later. It does nothing for a
-// tenant without waiting messages, because that tenant's next message cannot become visible before
-// grantedMs.
+// postpone sets a tenant's turn time to grantedMs, the time of its latest grant, unless the turn time is
+// already later. A tenant without waiting messages needs no update, because its next message cannot become
+// visible before grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)
@@ -134,9 +134,9 @@ func (s *tenants) restoreTurn(name string, turnMs int64) {
 	}
 }
 
-// saved returns the tenant name and the turn time that a snapshot records with a message. The name is
-// always set. The turn time is 0 unless the message is the tenant's candidate and a grant has moved the
-// turn past the message's visibility time.
+// saved returns the tenant name and the turn time that a snapshot records with a message. The turn time is
+// recorded only with the tenant's earliest waiting message, and only if it is later than that message's
+// visibility time. Otherwise turnMs is 0.
 func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) {
 	t := s.get(id)
 	if t.candidate.number == number && t.turnMs > t.candidate.atMs {
@@ -145,8 +145,8 @@ func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) 
 	return t.name, 0
 }
 
-// enter counts a message in its tenant's record, under the message's state. It also adds a waiting message
-// to the index, and makes it the tenant's candidate if it is visible first.
+// enter adds a message to its tenant's count for the message's state. It also adds a waiting message to
+// s.waiting, and makes it the tenant's candidate if it has the earliest visibility time.
 func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:
@@ -181,7 +181,8 @@ func (s *tenants) leave(t *tenant, number uint64, x *message) {
 	}
 }
 
-// store writes a changed record and its turn. It deletes the record of a tenant without messages.
+// store replaces a tenant's old record, was, with t, and updates s.turns. It deletes the record if the
+// tenant has no messages.
 func (s *tenants) store(was, t *tenant) {
 	s.pending += t.pending - was.pending
 	if old, now := was.turn(), t.turn(); old != now {
@@ -209,7 +210,8 @@ func (s *tenants) visible(id tenantID, nowMs int64) int {
 	return s.waiting.rank(rowKey{first: uint64(id), second: uint64(nowMs) + 1}) - s.waiting.rank(rowKey{first: uint64(id)})
 }
 
-// bytes returns the size of the tables, whose rows grow when messages change.
+// bytes returns the memory size of the tables. It can grow when messages change state, even if no message
+// is added.
 func (s *tenants) bytes() int { return s.records.bytes + s.waiting.bytes + s.turns.bytes }
 
 func tenantDigest(number uint64, name string) uint64 {

@@ -95,8 +95,8 @@ type reading struct {
 	Level
 }
 
-// note takes the readings of all queues or all spools. It records at most limit changes, and prefers the
-// lines whose last point is oldest.
+// note records the current level of every queue, or of every spool. It adds a point to at most limit
+// existing lines. If more lines have changed, it prefers those whose last point is oldest.
 func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], limit int) {
 	type change struct {
 		*line

@@ -39,7 +39,7 @@ func showKey(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	scopes := c.key.Scopes & AllScopes // This omits [apikey.Backup], which generated clients would reject.
+	scopes := c.key.Scopes & AllScopes // Omit [apikey.Backup], because clients generated from a released OpenAPI document would reject that scope.
 	if scopes == 0 {
 		return problemScope(ScopeRead)
 	}

@@ -24,8 +24,8 @@ const (
 //
 //	Reload(text io.Reader, lenient bool) (warning string, err error)
 //
-// After an error, the keys are unchanged. If lenient is set, Reload accepts the doubtful lines that the
-// first release accepted, and returns a warning about them.
+// After an error, the keys are unchanged. If lenient is set, Reload only warns about some lines that it
+// would otherwise reject, because the first release accepted them.
 type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:

@@ -123,8 +123,8 @@ func TestReasonsAreRepaired(t *testing.T) {
 	}
 }
 
-// TestLargeAttributes checks that attributes which fit the request header also fit the response
-// header. Larger ones are flagged as omitted, and a batch receive returns them.
+// TestLargeAttributes checks that attributes which fit the request header also fit the response header.
+// For larger attributes, the response only flags that they were omitted, but a batch receive returns them.
 func TestLargeAttributes(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		s, _ := newDeliveryServer(t, "")
@@ -146,7 +146,8 @@ func TestLargeAttributes(t *testing.T) {
 	})
 }
 
-// TestResponseHeadFitsProxyBuffer makes every header as long as it can be.
+// TestResponseHeadFitsProxyBuffer checks the total size of the response headers when every header has its
+// maximum length.
 func TestResponseHeadFitsProxyBuffer(t *testing.T) {
 	const most = 1<<64 - 1
 	id, reason := fsm.MessageID{Queue: most, Message: most}, strings.Repeat("\x01", fsm.MaxReasonBytes)

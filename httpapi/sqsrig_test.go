@@ -145,7 +145,7 @@ func (r *sqsRig) stored(queue string) uint64 {
 	return a.Queues[0].Stats.Total
 }
 
-// attempt returns the headers of one attempt of an SDK's call.
+// attempt returns the headers that an AWS SDK sends with attempt number n of a request.
 func attempt(n string) []string {
 	return []string{wire.HeaderInvocation, "0f8fad5b-d9cb-469f-a165-70867728950e", wire.HeaderAttempt, "attempt=" + n}
 }

@@ -38,9 +38,8 @@ func listTenants(c *request) *problem {
 	return nil
 }
 
-// tenantStats narrows the message counts of a queue to one tenant. The state machine keeps only one
-// combined count of a tenant's visible and delayed messages, so Visible and Delayed in the result are
-// upper bounds.
+// tenantStats returns the message counts of one tenant in a queue. The state machine stores only the sum
+// of a tenant's visible and delayed messages, so Visible and Delayed in the result are upper bounds.
 func (c *request) tenantStats(queue *fsm.Stats, tenant string) (*fsm.Stats, *problem) {
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: tenant, Limit: 1})
 	if p != nil || len(answer.Tenants) == 0 {

@@ -20,7 +20,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 )
 
-// planted is a list of bugs to plant, one at a time.
+// planted holds the options of the command that plants bugs in the server, one at a time, to check that
+// they are detected.
 type planted struct {
 	bugs  []mutant.Mutant
 	tries int

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// referring is added to the version of a snapshot that refers to payloads in other files. Such
-// a snapshot can be used only together with those files.
+// referring is a flag that is added to the format version of a snapshot that refers to payloads in other
+// files. Such a snapshot can be used only together with those files.
 const referring = 1 << 16
 
 // Places finds the files that a snapshot refers to.
@@ -121,8 +121,8 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 
 // Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. It
 // calls the callback place for each message. The callback may change the payload's location, and must do
-// so if the location is [fsm.Nowhere]. If the cluster has adopted no log version, the copy stays
-// self-contained and the callback is not called.
+// so if the location is [fsm.Nowhere]. If the cluster has not adopted any log version, the copy includes
+// all payloads and the callback is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
 	return rewrite(w, r, nil, to, place)
 }

@@ -20,8 +20,8 @@ func Write(w io.Writer, img *fsm.Image) error {
 // of the payload, or [ErrLeaveOut]. Any other error aborts the snapshot.
 type Salvage func(s fsm.Stored, unread error) (string, error)
 
-// ErrLeaveOut makes [WriteSalvaging] write a message without its payload. Such a message needs format
-// version 4.
+// ErrLeaveOut is the error with which a [Salvage] callback makes [WriteSalvaging] write a message without
+// its payload. In a snapshot format before version 4, it aborts the snapshot like any other error.
 var ErrLeaveOut = errors.New("there is no good copy of the payload")
 
 // WriteSalvaging is like [Write], but calls salvage for each payload that cannot be read from its file.
@@ -29,9 +29,9 @@ func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
 	return write(w, img, nil, salvage)
 }
 
-// WriteReferring is like [Write], but writes references for the payloads that are already in
-// files. The state machine must have adopted a log version, because the first release cannot
-// read the result.
+// WriteReferring is like [Write], but writes references for the payloads that are already in files. The
+// first release cannot read the result, so call it only if the cluster has adopted a log version, which
+// rules out a return to that release.
 func WriteReferring(w io.Writer, img *fsm.Image, places Places) error {
 	return write(w, img, &numbered{places: places, numbers: make(map[fsm.Place]uint64)}, nil)
 }

@@ -26,8 +26,8 @@ type partitionID struct {
 }
 
 // leftover is the range of offsets that were unread when this node stopped reading a partition. At that
-// moment, the node cannot tell whether another node will read them or the topic was deleted.
-// [ingress.countLeftovers] decides that from later metadata.
+// moment, it is unknown whether another node will read the records or they were deleted with their topic.
+// [ingress.countLeftovers] determines that from later metadata.
 type leftover struct {
 	from, end int64
 	since     time.Time
@@ -43,9 +43,9 @@ func (i *ingress) noteLeftover(id partitionID, from, end int64) {
 	}
 }
 
-// countLeftovers counts each leftover of a deleted topic as deleted records. If the topic still exists, it
-// forgets the leftover, but only once m is certainly newer than the leftover. Older metadata would not
-// prove that the topic still exists.
+// countLeftovers checks the leftovers (unread offset ranges) against the metadata m. If a leftover's topic
+// was deleted, its offsets count as deleted records. Any other leftover is dropped, but only once m is
+// certainly newer than the leftover, because older metadata could miss the deletion.
 func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// partitionLog queries the leader of one partition about its log. Unlike package kadm, it does
-// not wait for the topic's other partitions. Each request names the expected leader epoch, so
-// that a broker with a different view rejects it.
+// partitionLog queries the leader of one partition about its log. Package kadm is not used for this,
+// because it would also wait for the topic's other partitions. Each request names the expected leader
+// epoch, so that a broker at a different epoch rejects it.
 type partitionLog struct {
 	client      *kgo.Client
 	at          place

@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// assigned locates the partitions that the group assigns to a replay. It leaves out the partitions of
-// topics that the Kafka user may not read.
+// assigned replaces the offset of each partition that the consumer group has assigned to the replay with
+// the position at which the replay continues. It omits the partitions of topics that the Kafka user may
+// not read.
 func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -33,10 +34,10 @@ func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.
 	return offsets, nil
 }
 
-// locate returns the position at which a replay continues in a partition. That is the offset of an
-// operator's reset if there is one, and otherwise the later of the commit and the mark. The commit alone
-// is not enough: Kafka expires the commits of a group without members, and the replay group has no members
-// between replays.
+// locate returns the position at which a replay continues in a partition. If an operator has reset the
+// group's offset, the replay continues there. Otherwise it continues at the later of Kafka's committed
+// offset and the mark, which is the position that the cluster stores. The mark is needed because Kafka
+// expires the offsets of a group without members, and the replay group has no members between replays.
 func (r *replay) locate(ctx context.Context, at place) (position, error) {
 	log, err := r.logOf(ctx, at)
 	if err != nil {
@@ -65,7 +66,7 @@ func (r *replay) locate(ctx context.Context, at place) (position, error) {
 		return nowhere, err
 	}
 	r.marks[at] = mark
-	return to, r.commit(ctx, at, to) // replaces an operator's commit, so that a reset takes effect only once
+	return to, r.commit(ctx, at, to) // Overwrite any commit by an operator, so that a reset takes effect only once.
 }
 
 // logOf returns a partition's log with its current leader epoch.
@@ -81,16 +82,18 @@ func (r *replay) commit(ctx context.Context, at place, to position) error {
 	return commitAs(ctx, r.member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
 }
 
-// saveReplayed copies the replay group's commits to its marks, before Kafka expires the commits. A commit
-// can be ahead of its mark if an earlier release ran the replay, or if the channel was deleted and
-// recreated. saveReplayed reports false if the caller must try again.
+// saveReplayed copies the replay group's committed offsets from Kafka to the marks (the positions that the
+// cluster stores), before Kafka expires those offsets. An offset can be ahead of its mark if an earlier
+// release ran the replay, or if the channel was deleted and recreated. saveReplayed reports false if the
+// caller must try again.
 func (i *ingress) saveReplayed(ctx context.Context) bool {
 	group := i.config.Group + replaySuffix
 	commits, err := i.fetchCommits(ctx, group)
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Try again later if a replay is running, because taking over its marks would stop it.
+	// Try again later if a replay is running. The code below becomes the only reader of each mark, which would
+	// stop that replay.
 	if !i.replaying.TryLock() {
 		return false
 	}

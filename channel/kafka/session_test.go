@@ -85,14 +85,14 @@ func TestCommitsPassTransactionMarkers(t *testing.T) {
 	}
 	got, deliver := bodies()
 	w.consume(deliver)
-	w.awaitCommitted(0, 4) // two records and their transaction markers, which a broker may write after it responds
+	w.awaitCommitted(0, 4) // Offset 4 follows two records and their transaction markers. A broker may write a marker after it responds.
 	w.expect(got, fmt.Sprint(kgo.TryCommit))
 	if len(got) > 0 {
 		t.Errorf("processed %q too", <-got)
 	}
 }
 
-// The position in the old topic must not apply to the new one.
+// The channel's offset in the deleted topic must not be used for the recreated topic.
 func TestATopicRecreatedDuringADeliveryIsReadFromItsBeginning(t *testing.T) {
 	w := newWorld(t, 1)
 	w.produce(0, "a", "b")

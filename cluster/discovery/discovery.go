@@ -19,7 +19,7 @@ type Peer struct {
 	HasState   bool   // whether the node is or was a member of a cluster
 	Expect     int
 	Address    string      // the address of the peer port
-	Started    int64       // grows with every start of the node, so that the newest announcement wins
+	Started    int64       // increases with every start of the node; the announcement with the highest value is used
 	Version    int         // the version of the peer protocol
 	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
 
@@ -47,8 +47,8 @@ type Service interface {
 	// newer one is already known.
 	Heard(p Peer)
 	// Confirm records the address of the process that currently acts as a member. That address overrides the
-	// announcements of any other process with the member's id, even newer announcements. Such a process is a
-	// copy of the node, or has ended.
+	// announcements of any other process with the member's id, even newer announcements, because any other
+	// process is either a copy of the node or has exited.
 	Confirm(p Peer)
 	// Forget drops the record of a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)

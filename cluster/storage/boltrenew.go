@@ -18,8 +18,8 @@ func boltOptions() *bbolt.Options {
 }
 
 // BoltLocked makes Bolt lock its files in memory. Tests that serve the file system from their own process
-// set it to avoid a deadlock. In that deadlock, the garbage collector waits for a goroutine that faults on
-// a mapped page, the fault waits for the file system, and the file system waits for the collector.
+// set it to avoid this deadlock: a goroutine takes a page fault on a mapped file, the garbage collector
+// waits for that goroutine, and the file system cannot serve the fault until the collector continues.
 var BoltLocked = false
 
 // renewBolt replaces a Bolt file with a fresh copy, and calls check for each value that it copies. If the
@@ -34,7 +34,7 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 		return err
 	}
 	err := copyBolt(path, tmp, check)
-	if IsNoSpace(err) && Exists(path) { // Only check the old file, because a node with a full disk must still start so that consumers can drain it.
+	if IsNoSpace(err) && Exists(path) { // There is no space for the copy, so just check the old file. A node with a full disk must still start, so that consumers can drain it.
 		return errors.Join(os.RemoveAll(tmp), walkBolt(path, check))
 	}
 	if err != nil {

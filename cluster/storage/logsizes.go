@@ -12,8 +12,8 @@ import (
 // write is larger.
 const sizeMarkBytes = 128 << 10
 
-// logSizes converts between bytes and entries of the log. The conversion is needed because Raft takes the
-// amount of log to keep as a number of entries, and entry sizes range from bytes to megabytes.
+// logSizes converts a number of bytes to a number of log entries. Raft's setting for how much log to
+// retain is a number of entries, but entry sizes range from bytes to megabytes.
 type logSizes struct {
 	mu    sync.Mutex
 	marks []sizeMark // ascending; the last is the end of the log
@@ -72,7 +72,7 @@ func (s *logSizes) within(first uint64, bytes int64) uint64 {
 // EntriesWithin returns how many of the newest entries fit into the given number of bytes. If the whole
 // log fits, it assumes that the remaining space holds entries of the average size.
 func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
-	first, _ := s.FirstIndex() // After an error, first is 0, which only keeps old size marks from being dropped.
+	first, _ := s.FirstIndex() // After an error, first is 0. That is harmless, because it only delays dropping old size marks.
 	return s.sizes.within(first, bytes)
 }
 

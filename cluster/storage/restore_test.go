@@ -37,7 +37,8 @@ func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 
-		// Once a node has run on the data, it may have been moved aside deliberately.
+		// Once a node has run on the restored data, an operator may have moved that data aside deliberately. It
+		// must then no longer prevent a start in the parent directory.
 		id, err := LoadIdentity(inside, "a")
 		if err != nil {
 			t.Fatal(err)

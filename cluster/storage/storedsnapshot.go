@@ -36,8 +36,8 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
-			// Request a new snapshot, because this snapshot may never become readable. If the message with the
-			// unreadable payload has been removed since this snapshot was taken, the payload will never be repaired.
+			// Request a new snapshot, because this one may never become readable. The node repairs only the payloads
+			// of existing messages, and the message may have been removed since this snapshot was taken.
 			s.store.renew()
 		}
 		return err
@@ -64,7 +64,8 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)
 }
 
-// stream returns a copy of the snapshot, and its length, which Raft has to send first.
+// stream returns a reader for the converted snapshot that the function write produces. It also returns the
+// length, which the function measure computes, because Raft sends the length before the data.
 func (s *StoredSnapshot) stream(measure func(io.Reader, snapshot.Places) (int64, error), write func(io.Writer, io.Reader, snapshot.Places) error) (io.ReadCloser, int64, error) {
 	f, err := os.Open(s.path)
 	if err != nil {

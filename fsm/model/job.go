@@ -71,8 +71,9 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	default:
 		j.AsOf.Last.Message = min(j.AsOf.Last.Message, asked.Last.Message)
-		// The reader's clock may have been ahead of log time. A job on delayed messages keeps the reader's time, so
-		// that it does not take messages that the reader saw as visible.
+		// AsOf comes from an earlier query, whose time may be ahead of log time. The job normally uses the earlier
+		// of the two times. A job on delayed messages always uses the query's time, so that it does not select
+		// messages that the query reported as visible.
 		if asked.AtMs < m.nowMs || m.rules >= 27 && j.State == fsm.StateDelayed {
 			j.AsOf.AtMs = asked.AtMs
 		}
@@ -214,15 +215,15 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 	return nil
 }
 
-// concerns reports whether a message was in the job's state at the job's point, and no
-// command has changed it since.
+// concerns reports whether a job selects a message. A job for one state selects the messages that were in
+// that state at the point j.AsOf, and that no command has changed since.
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	if j.Tenant != "" && msg.tenant() != j.Tenant {
 		return false
 	}
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {
-		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // A redrive skips a leased message.
+		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // From version 28 on, a redrive selects a leased message only to count it as skipped.
 	}
 	switch {
 	case leased, msg.change > j.AsOf.Changes:
@@ -232,7 +233,7 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	case msg.visibleAtMs <= j.AsOf.AtMs:
 		return j.State == fsm.StateVisible
 	}
-	// The message becomes visible after the job's point. It was already delayed at that point, unless its
+	// The message becomes visible after the point j.AsOf. It was already delayed at that point, unless its
 	// delay is the backoff of a retry that began later.
 	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed

@@ -16,7 +16,7 @@ type report struct {
 	rounds  map[trial][][]sample // indexed by round, then by the systems that run the trial
 }
 
-// add records one round of some trials, with one map for each system.
+// add records one round of results. samples has one map for each system, from each trial to its sample.
 func (r *report) add(samples []map[trial]sample) {
 	round := map[trial][]sample{}
 	for _, of := range samples {

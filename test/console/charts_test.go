@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// The charts must show backlogs that came and went before the page was opened. One backlog is
-// old enough to appear only in the chart of the whole day.
+// The charts must show backlogs that built up and drained before the page was opened. One backlog is old
+// enough to appear only in the chart of the whole day.
 func TestChartsShowEarlierBacklogs(t *testing.T) {
 	clock := filepath.Join(t.TempDir(), "offset")
 	t.Setenv("SPOOLRAFT_TEST_CLOCK_OFFSET_FILE", clock)

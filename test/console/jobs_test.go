@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-// Jobs empty, recover and move a queue's messages, and continue after the user leaves the page.
+// Bulk jobs discard, recover and move a queue's messages, and continue after the user leaves the page.
 // They skip messages that arrived after the confirmation dialog was opened.
 func TestBulkJobs(t *testing.T) {
 	node, c, _ := startNode(t)

@@ -50,7 +50,7 @@ func start(b *testing.B, smallDisks bool, flags ...string) *cluster {
 		b.Skip("run make measure-recovery")
 	}
 	if *binary == "" {
-		defer flag.Set("binary", "") // Reset the flag, because the binary is removed when this benchmark ends.
+		defer flag.Set("binary", "") // Clear the flag afterwards, because the binary that it names is removed when this benchmark ends.
 		*binary = parts.Build(b)
 	}
 	c := &cluster{b: b, nodes: parts.StartClusterOf(b, *binary, 3, append(flags, "--memory", "128MiB")...)}

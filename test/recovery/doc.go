@@ -1,4 +1,4 @@
-// Package recovery measures how real nodes with a large backlog are replaced, catch up, scrub and
-// repair. It has only benchmarks, which `make measure-recovery` runs. They need Linux, and root
-// to mount small file systems.
+// Package recovery benchmarks real nodes with a large backlog: replacing a node, catching up, scrubbing
+// and repairing. `make measure-recovery` runs the benchmarks. They need Linux, and root to mount small
+// file systems.
 package recovery

@@ -187,8 +187,8 @@ func commandStartsDaemon(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandPrompts checks that a command that prompts at a terminal fails instead of being
-// stopped forever.
+// commandPrompts checks that a command that prompts at a terminal fails, instead of being suspended
+// forever by job control.
 func commandPrompts(t *testing.T, s shellSite) {
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	must(t, err)

@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An append stream is a Raft connection that carries only a leader's AppendEntries requests and
-// their responses. Entries are written from, and read into, the memory that Raft keeps them in.
-// Numbers are unsigned varints, and a string is its length followed by its bytes.
+// An append stream is a Raft connection that carries only a leader's AppendEntries requests and their
+// responses. Entries are written directly from Raft's memory and read directly into it. Numbers are
+// unsigned varints, and a string is its length followed by its bytes.
 //
 //	stream:   appendStreamMark, request...
 //	request:  1 for a commit notice or 0, protocol version, id, address, term, previous index,
@@ -19,7 +19,8 @@ import (
 //	entry:    term, type, time appended in Unix nanoseconds or 0, extensions, data
 //	response: number of requests answered, success, term, nanoseconds since the last one arrived
 //
-// A commit notice gets a response only if it is rejected, and does not count as a request in it.
+// A commit notice gets a response only if it is rejected. A response's number of requests never includes
+// commit notices.
 
 // appendStreamMark is the first byte of an append stream. The Raft library starts its own connections with
 // a request type, and no request type has this value.
@@ -27,7 +28,7 @@ const appendStreamMark = 0x80
 
 const (
 	appendBufferBytes = 64 << 10
-	maxStreamEntries  = 1024 // the most entries in one request
+	maxStreamEntries  = 1024 // the maximum number of entries in one request
 )
 
 // writeAppend encodes a request. Any error is reported by w.Flush.

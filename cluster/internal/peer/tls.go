@@ -19,8 +19,8 @@ type Credentials interface {
 	Authorities() *x509.CertPool
 }
 
-// alpnProtocol prevents a connection meant for another service with the same certificate
-// from being redirected to the peer port.
+// alpnProtocol is the ALPN name of the peer protocol. It prevents an attacker from redirecting to the peer
+// port a connection that was meant for another service with the same certificate.
 const alpnProtocol = "spoolraft-peer"
 
 func tlsConfig(c Credentials) *tls.Config {
@@ -42,8 +42,8 @@ func ClientHandshake(ctx context.Context, c Credentials, conn net.Conn, node str
 	return handshake(ctx, tls.Client(conn, config))
 }
 
-// serverHandshake encrypts an incoming connection. The caller's name is not known yet;
-// verifyName checks it after the preamble.
+// serverHandshake encrypts an incoming connection. The dialing node sends its name only in the preamble
+// that follows the handshake, so verifyName checks the certificate's name later.
 func serverHandshake(c Credentials, conn net.Conn, timeout time.Duration) (net.Conn, error) {
 	if c == nil {
 		return conn, nil
@@ -60,7 +60,7 @@ func handshake(ctx context.Context, conn *tls.Conn) (net.Conn, error) {
 	return conn, nil
 }
 
-// verifyName checks that the caller's certificate names the given node.
+// verifyName checks that the certificate of the dialing node has the given node name.
 func verifyName(conn net.Conn, node string) error {
 	secured, ok := conn.(*tls.Conn)
 	if !ok {

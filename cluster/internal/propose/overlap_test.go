@@ -26,8 +26,8 @@ func newPlanner(t *testing.T, networkDelay time.Duration) *planner {
 	return p
 }
 
-// add queues one send for each of the given sizes. The planner numbers the slots of all its sends
-// consecutively from 0.
+// add queues one send for each of the given sizes. Each send gets the next slot number, starting at 0, by
+// which [planner.expect] identifies it.
 func (p *planner) add(call uint64, sizes ...int) {
 	for _, size := range sizes {
 		i := p.item(p.slots, fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", size)})
@@ -126,7 +126,7 @@ func TestEntriesOverlapOnASlowNetwork(t *testing.T) {
 }
 
 func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
-	const large = MaxBatchBytes // Two of these fill the window.
+	const large = MaxBatchBytes // Two commands of this size reach the limit on bytes in flight.
 	p := newPlanner(t, slowRoundTrip)
 	p.add(0, large, large, large)
 	p.expect(t, "nothing is in flight", 0)
@@ -152,8 +152,8 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	}
 }
 
-// A bundle of small commands overtakes large commands, as its commands would separately. Bundling must not
-// make them wait longer.
+// A bundle of small commands overtakes large commands in the queue, just as the small commands would
+// individually. Bundling must not make them wait longer.
 func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 	var q commandQueue
 	o := new(outcomes)

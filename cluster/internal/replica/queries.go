@@ -74,8 +74,8 @@ func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 	return r.m.KnowsReceiveKey(spool, queue, key, r.NowMs())
 }
 
-// Due reports whether a deadline has passed without taking effect, which happens when no log entry
-// advances log time. The argument since is how long ago the deadline must have passed.
+// Due reports whether the state has a deadline that passed at least the given duration ago and has not
+// taken effect. That happens when no log entry advances log time.
 func (r *Replica) Due(since time.Duration) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -150,9 +150,10 @@ func (r *Replica) Upgraded() bool {
 	return r.m.Upgraded()
 }
 
-// Ration returns two limits that apply while memory is critical. count is how many messages the command c
-// may handle, and moves is how many messages a dead-letter move in c's queue may handle. If exhausted is
-// false, count ignores the memory for receipts (the records that make requests repeatable).
+// Ration returns two limits that apply while memory is critically low. count is how many messages the
+// command c may handle, and moves is how many messages a dead-letter move in c's queue may handle. Only if
+// exhausted is true does count also allow for the memory that receipts (the records that make requests
+// repeatable) would use.
 func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -164,7 +165,7 @@ func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 }
 
 // WithReserve calls f with the result of [fsm.Machine.Reserve]. It holds the replica's lock during the
-// call, so that f can store the value without overwriting a value from a newer state.
+// call, so the value is still current when f stores it, and cannot overwrite a newer value.
 func (r *Replica) WithReserve(f func(bytes int64)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -178,7 +179,8 @@ type Payload struct {
 	Placed *fsm.Placed // its location, if it is on disk
 }
 
-// FindPayloads looks up payloads in one state, and returns that state's applied index.
+// FindPayloads looks up all the wanted payloads in the same version of the state, and also returns that
+// version's applied index.
 func (r *Replica) FindPayloads(want []fsm.Stored) (payloads []Payload, index uint64) {
 	payloads = make([]Payload, len(want))
 	r.mu.RLock()

@@ -16,9 +16,10 @@
 // These invariants keep virtual time moving and the verdicts sound:
 //
 //   - Only the current step of the schedule changes machines or calls synctest.Wait.
-//   - No goroutine sleeps while another waits for a mutex that it holds, because time stands still
-//     while any goroutine waits for a mutex.
+//   - No goroutine sleeps while it holds a mutex that another goroutine is waiting for. Virtual time
+//     stands still while any goroutine waits for a mutex, so that sleep would never end.
 //   - A crashed process cannot reach the network, the disk of its successor or a client.
-//   - The schedule breaks no assumption of the product: a quorum keeps its data, each payload
-//     keeps a good copy, and at most one clock is wrong. A step that would break one does nothing.
+//   - The schedule respects the product's assumptions: a quorum of nodes retains its data, each payload
+//     has an intact copy, and at most one clock is wrong. A step that would break an assumption does
+//     nothing.
 package sim

@@ -31,9 +31,9 @@ type storedKey struct {
 	usedAtMs atomic.Int64 // the last use that this node has read or recorded
 }
 
-// keyOf converts a stored document to a key. It returns a nil key if d does not describe an API key.
-// If this version cannot parse the document, the key gets no scopes, because an unknown field may be a
-// restriction.
+// keyOf converts a stored document to a key. It returns a nil key if d does not describe an API key. If
+// this release cannot parse the document, the key gets no scopes, because an unknown field may restrict
+// the key's permissions.
 func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 	digest, ok := ParseDigest(d.Name)
 	if !ok {
@@ -71,8 +71,8 @@ func (d Document) put(id string, version uint64) *fsm.Command {
 
 var requestFields = []string{"name", "scopes", "spools"}
 
-// ParseRequest parses the body of a request that creates or changes a key. Errors are sentences
-// for the client, as in package input.
+// ParseRequest parses the body of a request that creates or changes a key. Its errors are complete
+// sentences that can be sent to the client.
 func ParseRequest(body string) (d Document, err error) {
 	err = input.Body(body, requestFields, func(field int, value string) error {
 		ok := true

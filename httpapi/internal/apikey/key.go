@@ -20,9 +20,9 @@ const (
 	Read
 	Admin
 
-	// Backup permits backups, which Admin also permits. Only a key in a key file can have this scope. A stored
-	// key cannot, because stored keys appear in listings, and clients generated from a released OpenAPI
-	// document would reject a listing with an unknown scope.
+	// Backup permits backups, which Admin also permits. Only a key in a key file can have this scope. Keys
+	// that are stored in the cluster appear in listings, and clients that were generated from a released
+	// OpenAPI document would reject a listing that contains this newer scope.
 	Backup
 
 	// AllScopes permits everything. It omits Backup, because Admin already permits backups.

@@ -39,7 +39,8 @@ func (e WriteError) Error() string { return e.Err.Error() }
 const (
 	// timeout limits each operation on the cluster.
 	timeout = 10 * time.Second
-	// maxLookups limits the concurrent reads that clients without a valid key can cause at the leader.
+	// maxLookups limits how many unknown keys this node looks up at the leader concurrently. Any client can
+	// cause such a lookup, even without a valid key.
 	maxLookups = 16
 	// useResolution is the precision with which the time of a key's last use is recorded. It is coarse because
 	// each update costs a log entry.
@@ -89,7 +90,8 @@ func (s *Store) Find(digest Digest) (*Key, error) {
 	return k, nil
 }
 
-// findAtLeader finds a key that was created too recently for this node to have it.
+// findAtLeader asks the leader for a key that this node lacks, because the key may have been created a
+// moment ago.
 func (s *Store) findAtLeader(digest Digest) (*Key, error) {
 	select {
 	case s.lookups <- struct{}{}:
@@ -170,8 +172,8 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 }
 
 // update replaces the document of k with d. It does nothing if the document has changed since k was read,
-// so it cannot undo a revocation. The command takes effect only if the cluster has adopted the log version
-// given by the parameter since.
+// so it cannot undo a revocation. It also does nothing until the cluster has adopted the log version in
+// its last argument.
 func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

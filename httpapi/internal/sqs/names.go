@@ -16,7 +16,8 @@ import (
 const (
 	maxNameLength = 80
 	fifoSuffix    = ".fifo"
-	// nativeFIFOSuffix replaces fifoSuffix, because native names cannot contain a period.
+	// nativeFIFOSuffix replaces fifoSuffix in spoolraft's own (native) queue names, which cannot contain a
+	// period.
 	nativeFIFOSuffix = ":fifo"
 	defaultAccount   = "000000000000"
 	defaultRegion    = "us-east-1"
@@ -119,8 +120,8 @@ func splitARN(service wire.Service, arn string) (account, resource string) {
 }
 
 // IsAccountOf reports whether account, which comes from an ARN or a queue URL, identifies the given spool.
-// Normally a URL contains the spool's name and an ARN contains the spool's account. IsAccountOf accepts
-// either form, because some clients build a URL from an ARN or the reverse.
+// Normally a URL contains the spool's name, and an ARN contains a 12-digit account number derived from
+// that name. IsAccountOf accepts either form, because some clients build a URL from an ARN or the reverse.
 func IsAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
 // Subject returns the spool and the native queue name that a request appears to refer to. It does not

@@ -62,7 +62,7 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	if prev.settled != nil && prev.settled.Reason != "" {
 		reason = prev.settled.Reason
 	}
-	if l.failed(prev) { // The message must have been recovered since then.
+	if l.failed(prev) { // The previous delivery failed the message, so a recovery must have made this delivery possible.
 		retries, reason = 0, ""
 	}
 	if next.Retries != retries {

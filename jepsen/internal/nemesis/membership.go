@@ -76,7 +76,8 @@ func (e *env) awaitMember(ctx context.Context, node string) error {
 	return nil
 }
 
-// upgrade restarts a node with the other version, so it performs both upgrades and rollbacks.
+// upgrade restarts a node with whichever of the two server versions it is not running, so it performs both
+// upgrades and rollbacks.
 func upgrade(ctx context.Context, e *env) (activeFault, error) {
 	node, err := e.anyRunning()
 	if err != nil {

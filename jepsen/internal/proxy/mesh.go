@@ -145,7 +145,7 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 				return false
 			}
 			if changed == nil {
-				changed = ch // Keep the oldest channel, so that a change during this loop ends the wait below.
+				changed = ch // Keep the first channel, so that a change at any time during this loop ends the wait below.
 			}
 			open = open && !c.Cut
 		}

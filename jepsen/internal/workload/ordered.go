@@ -11,8 +11,8 @@ import (
 const (
 	pipelineGroups = 100
 	pipelineBatch  = 4
-	// pipelineLeaseSeconds is longer than any fault, so a lease expires only if no client received the
-	// response that granted it.
+	// pipelineLeaseSeconds is longer than any fault lasts. A lease therefore expires only if the response that
+	// granted it never reached a client.
 	pipelineLeaseSeconds = 110
 )
 

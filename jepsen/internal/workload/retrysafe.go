@@ -16,11 +16,12 @@ import (
 // clients repeat every request until they know the outcome, even after the run has ended.
 func RetrySafe(name string) bool { return name == Delivery || name == OrderedPipeline }
 
-// resolveWithin is the timeout of one unit of a retry-safe workload. It is shorter than the 120
-// seconds for which the server remembers receive keys and receipts.
+// resolveWithin is the timeout of one unit of work in a retry-safe workload. It is shorter than the 120
+// seconds for which the server remembers receive keys and receipts, so that the server recognizes every
+// retry.
 const resolveWithin = 100 * time.Second
 
-// resolver repeats the requests of one unit.
+// resolver repeats the requests of one unit of work until their outcomes are known.
 type resolver struct {
 	*Session
 	deadline time.Time
@@ -98,9 +99,9 @@ func (s resolver) message(queue, group, payload string) client.SendRequest {
 	return r
 }
 
-// receiveKeys holds the keyed receives that returned no messages. Clients must use the keys of these
-// receives again, because the server can still grant messages to an earlier attempt that a client
-// abandoned.
+// receiveKeys holds the keyed receives that returned no messages. An attempt that a client abandoned can
+// still reach the server and lease messages under its key. Clients therefore reuse these keys, so that
+// they receive those messages.
 type receiveKeys struct {
 	mu     sync.Mutex
 	unused []client.KeyedRecvRequest

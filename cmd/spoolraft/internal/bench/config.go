@@ -39,7 +39,7 @@ type Config struct {
 	Topic  string   // If Topic is set, clients publish to it instead of sending. All Queues must subscribe to it.
 
 	Clients       int
-	RatePerSecond float64 // scheduled operations per second; 0 selects a closed loop
+	RatePerSecond float64 // scheduled operations per second; with 0, each client starts an operation as soon as its previous one ends
 	Warmup        time.Duration
 	Duration      time.Duration
 	Timeout       time.Duration // the timeout of one request

@@ -95,8 +95,8 @@ func (r *recorder) collect(t *tally) {
 	}
 }
 
-// latency records the duration took in the given series. It ignores the operation if its scheduled time,
-// start, is within the warm-up.
+// latency records an operation's duration in the given series. start is the operation's scheduled time. If
+// start is within the warm-up, the operation is ignored.
 func (s *shard) latency(series int, start time.Time, took time.Duration) {
 	if start.Before(s.from) {
 		return
@@ -118,7 +118,7 @@ func (s *shard) success(start time.Time, messages int) {
 	s.mu.Unlock()
 }
 
-// partly counts the stored messages of an operation that partly failed.
+// partly records the messages that were stored by an operation that partly failed.
 func (s *shard) partly(start time.Time, messages int) {
 	if start.Before(s.from) {
 		return

@@ -332,9 +332,9 @@ func named(o client.Cluster, name string) (found []client.Node) {
 	return slices.DeleteFunc(slices.Clone(o.Nodes), func(n client.Node) bool { return n.Name != name })
 }
 
-// gone waits until the named node has left the cluster. It is called after a removal request has failed
-// with an unknown outcome, and the parameter unknown is that request's error. gone returns that error if
-// the node stays a member.
+// gone waits until the named node has left the cluster. The caller uses it after a removal request has
+// failed with an unknown outcome, and passes that request's error as the first argument. If the node stays
+// a member, gone returns that error.
 func (w watcher) gone(unknown error, name, instance string) error {
 	is := func(n client.Node) bool { return n.Name == name && (instance == "" || n.Instance == instance) }
 	there := true

@@ -156,8 +156,9 @@ func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Jo
 	return j, nil
 }
 
-// pollFailure describes the error of a failed poll. It omits the server's message, which says that nothing
-// changed. That would mislead the user, because the job may have made changes.
+// pollFailure describes the error of a failed poll for a job's progress. It omits the server's message,
+// which says that the failed request changed nothing. A user could take that to mean that the job changed
+// nothing.
 func pollFailure(err error) string {
 	e, ok := errors.AsType[*client.Error](err)
 	switch {

@@ -78,7 +78,7 @@ func (s shell) lease(queue string) string {
 	return s.messages("recv " + queue)[0].Lease
 }
 
-// holds checks the payloads of a queue, in order.
+// holds checks that a queue contains exactly the wanted payloads, in order.
 func (s shell) holds(queue string, want ...string) {
 	s.t.Helper()
 	got, err := payloads(s.t.Context(), s.api, queue)

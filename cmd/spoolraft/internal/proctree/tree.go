@@ -60,7 +60,7 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 	)
 	// A script often implements a timer by running sleep in a subshell. When the script kills that subshell,
 	// the sleep process stays behind, so do not wait for it. While a sleep process exists, do not wait for
-	// output filters either, because it may be holding their pipes open.
+	// output filters either, because the sleep process may be holding their input pipes open.
 	idle := func(p process) bool { return p.name == "sleep" && !p.filter }
 	working := func() []process {
 		all := t.members()

@@ -19,7 +19,7 @@ func DeriveID(master []byte, digest [sha256.Size]byte) string {
 	return base32.StdEncoding.EncodeToString(sign(master, "id"+string(digest[:])))[:accessKeyIDLength]
 }
 
-// ValidID reports whether an access key id has the form of a derived one.
+// ValidID reports whether id has the length of an access key id from [DeriveID].
 func ValidID(id string) bool { return len(id) == accessKeyIDLength }
 
 // DeriveSecret returns the secret access key of the API key with this digest.

@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/compare/internal/slow"
 )
 
-// Ports come from below the range that Linux gives to outgoing connections.
+// The nodes' ports are below the range that Linux assigns to outgoing connections.
 const firstPort, lastPort = 25000, 25999
 
 // Site owns the directory, ports and processes of one cluster.
@@ -128,7 +128,8 @@ func (s *Site) connectNodes() (err error) {
 	return nil
 }
 
-// freeAddress reserves a port with an abstract socket, as the project's tests do.
+// freeAddress returns an unused loopback address. It reserves the port by binding an abstract Unix socket
+// that is named after the address. The project's tests use the same convention, so they avoid this port.
 func (s *Site) freeAddress() (string, error) {
 	for port := firstPort; port <= lastPort; port++ {
 		address := fmt.Sprint("127.0.0.1:", port)
@@ -166,7 +167,7 @@ func (s *Site) start(node int, binary string, args ...string) error {
 		err := cmd.Start()
 		s.started[node] = cmd.Process
 		if started <- err; err == nil {
-			_ = cmd.Wait() // Either the node was killed, or its clients report the failure.
+			_ = cmd.Wait() // Ignore the error. Either this program killed the node, or the node's clients will report the failure.
 		}
 	})
 	return <-started

@@ -1,5 +1,5 @@
-// Planted shows that the tests of the state machine can fail. It plants each of a list of bugs
-// and expects a named test to find it. Run it in the root of the module:
+// The planted command shows that the tests of the state machine can fail. It plants each bug of a
+// list and expects a named test to find it. Run it in the root of the module:
 //
 //	go run ./fsm/internal/planted [BUG...]
 //

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// switchSource is added to package fsm.
+// switchSource is the source of an extra file for package fsm. Its code switches a bug on.
 const switchSource = `package fsm
 
 import "os"
@@ -58,7 +58,7 @@ func run(names []string) error {
 	return errors.Join(missed...)
 }
 
-// test runs tests with a bug switched on. Property tests stop at their first failure.
+// test runs the tests that match pattern, with the given bug switched on. Property tests stop at their first failure.
 func test(binary, bug, pattern string, checks int) (string, error) {
 	c := exec.Command(binary, "-test.run", pattern, fmt.Sprint("-rapid.checks=", checks), "-rapid.seed=1", "-rapid.shrinktime=0", "-rapid.nofailfile")
 	c.Dir, c.Env = "fsm", append(os.Environ(), "PLANTED_BUG="+bug)
@@ -90,7 +90,7 @@ func build(dir string) (string, error) {
 	return binary, nil
 }
 
-// plant returns the files of package fsm that have bugs, by name.
+// plant inserts the bugs into the source text of package fsm, and returns the changed files by name.
 func plant(dir string) (map[string]string, error) {
 	sources := map[string]string{}
 	for _, b := range bugs {

@@ -22,9 +22,10 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 	}
 }
 
-// On a nearly full disk, deleting a queue frees its space without using more than the disk reserve. The
-// cases differ in how much of the payload files belongs to the deleted queue. One case also restarts the
-// node before the files have been compacted.
+// On a nearly full disk, deleting a queue frees its space. Compacting the payload files must fit into the
+// disk reserve, which is the space that a node keeps free for such work. The cases differ in how much of
+// the payload files belongs to the deleted queue. One case also restarts the node before the files have
+// been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	for _, tc := range []struct {
 		kept, deleted int

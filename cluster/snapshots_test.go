@@ -270,8 +270,8 @@ func TestASnapshotLeavesEnoughOfTheLog(t *testing.T) {
 	}
 }
 
-// The test changes one node's state without going through Raft. That node must retire, because
-// it differs from the quorum.
+// The test changes one node's state without going through Raft. That node must stop itself, because its
+// state differs from that of the quorum.
 func TestDivergenceIsNoticed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -308,7 +308,7 @@ func TestLeaderWithABadClock(t *testing.T) {
 			retryUntilKnown(t, old, keyed("q", "k", ""))
 			follows(c.leader())
 
-			lead(t, c, name(old)) // Its clock is still wrong.
+			lead(t, c, name(old)) // Make the first leader lead again, although its clock is still wrong.
 			retryUntilKnown(t, old, keyed("q", "again", ""))
 			follows(old)
 		})

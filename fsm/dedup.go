@@ -15,7 +15,8 @@ func (c claim) digest() uint64 {
 
 // claims holds the deduplication keys of a queue. All keys of a queue have the same window, so they expire
 // in the order in which they were claimed. A FIFO log is therefore enough to store them. The live machine
-// also keeps an index from each key to its position in that log, but images do not.
+// also keeps an index from each key to its position in that log. An [Image], which is a point-in-time copy
+// of the machine, has no index.
 type claims struct {
 	log    claimLog
 	places *places // the index from keys to log positions; nil in an image, and while a [Builder] adds claims

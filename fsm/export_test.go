@@ -2,8 +2,9 @@ package fsm
 
 import "math"
 
-// SetSweepLimit sets how many due expiries a batch without commands processes. A negative limit disables
-// the sweep, so that a test can check that results do not depend on sweeping.
+// SetSweepLimit sets the limit of the sweep, which applies overdue expiries a few at a time with each
+// batch. n is the limit for a batch without commands. A negative limit disables the sweep, so that a test
+// can check that results do not depend on sweeping.
 func SetSweepLimit(m *Machine, n int) { m.sweepBase = n }
 
 // NewSealer returns a sealer with a known secret.

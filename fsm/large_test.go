@@ -79,7 +79,8 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 }
 
 // The machine does no work when many messages become visible together. If many leases and keys expire
-// together, it sweeps them gradually, and commands meanwhile treat them as expired.
+// together, it processes a few with each batch (the sweep). Commands meanwhile treat all of them as
+// expired.
 func TestManySimultaneousExpiries(t *testing.T) {
 	r := newRig(t)
 	fillLarge(r, "q", 10)

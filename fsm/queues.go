@@ -21,7 +21,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 		return r
 	}
 	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
-		m.sweepSpool(sp, nil) // Sweep and check again, because a drained queue counts toward the limit until it is swept.
+		m.sweepSpool(sp, nil) // A draining queue counts toward the limit even after its last message has expired. The sweep deletes such queues, so sweep and check again.
 		if uint64(sp.queues.Len()) >= limit {
 			return Result{Code: CodeQueueLimit, Max: limit}
 		}
@@ -99,9 +99,9 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 	return Result{}
 }
 
-// purge discards a queue's messages and keys. It first applies the overdue expiries, so that the totals
-// count those messages as expired rather than discarded, even if the sweep has not reached them. It then
-// drops the remaining messages without iterating over them.
+// purge discards a queue's messages and deduplication keys. Some messages may be past their expiry but not
+// yet removed. purge expires those first, so that the totals count them as expired rather than discarded.
+// It then drops the remaining messages without iterating over them.
 func (m *Machine) purge(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	switch {

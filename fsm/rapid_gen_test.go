@@ -35,10 +35,10 @@ type author struct {
 	seen    []fsm.Token // earlier tokens, mostly stale
 	uids    []string    // the uids of existing and deleted queues
 
-	settled  []fsm.Command // repeatable settlements that succeeded
-	points   []fsm.Point   // moments in the history of queues, taken from earlier reads
-	delivery bool          // concentrate on the features of version 27
-	adapter  bool          // within version 27, concentrate on the features for protocol adapters
+	settled  []fsm.Command // earlier acks and other settlements that succeeded, and that may be repeated
+	points   []fsm.Point   // moments in the history of queues, taken from earlier reads; see [fsm.Point]
+	delivery bool          // concentrate on the features of log version [fsm.DeliveryOptions]
+	adapter  bool          // among those features, concentrate on the ones that protocol adapters such as SQS use
 	topics   bool          // concentrate on topics
 	routes   []fsm.Route   // the routes of earlier publishes
 	tenants  bool          // concentrate on tenants
@@ -90,7 +90,7 @@ func (a *author) command(t *rapid.T) fsm.Command {
 	return c
 }
 
-// plainCommand draws a command without the options of version 27.
+// plainCommand draws a command without the options that log version [fsm.DeliveryOptions] added.
 func (a *author) plainCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool}
 	if seldom(t, "other spool", 8) {

@@ -28,9 +28,9 @@ type subject struct {
 	name       string
 	m          *fsm.Machine
 	sweepLimit int  // 0 for the default
-	quiet      bool // if set, the test takes no images of the machine
+	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, spill payloads after each batch; see moveOut
+	lean       int  // if positive, [moveOut] takes payloads out of memory after each batch, with this value as its argument
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -338,7 +338,7 @@ func (r *trial) bulk(t *rapid.T) {
 		}
 		first, stride := rapid.IntRange(0, 599).Draw(t, "first"), oneOf(t, "stride", 1, 1, 7)
 		groups := 0 // how many groups the sends are spread over
-		traced := 0 // If not 0, one in this many sends has a trace context, which requires that the machine adopts a newer version.
+		traced := 0 // If not 0, one in this many sends has a trace context. That requires log version [fsm.TraceContexts].
 		if oneOf(t, "adopt", false, false, true) {
 			b.Commands = append(b.Commands, fsm.AdoptRules(fsm.LastVersion, false))
 			traced = oneOf(t, "traced", 0, 1, 2)

@@ -86,8 +86,8 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	return q, x, code
 }
 
-// acceptsLate reports whether a command with [Command.Late] takes effect although its token is for an
-// earlier lease of x.
+// acceptsLate reports whether a command takes effect although its token is for an earlier lease of x. A
+// command asks for that with [Command.Late].
 func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	switch {
 	case m.rules < VisibilityTimeouts:

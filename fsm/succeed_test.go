@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Restoring a cluster that never had documents must leave the document revision at 0. Older nodes could
-// not read the new cluster's snapshots otherwise.
+// Restoring a cluster that never stored a document, such as a channel or an API key, must leave the
+// revision that counts document changes at 0. Nodes of older releases could not read the new cluster's
+// snapshots otherwise.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})

@@ -15,7 +15,7 @@ func ValidTopicName(s string) bool { return len(s) <= MaxTopicNameBytes && valid
 // TopicSettings are the settings of a topic.
 type TopicSettings struct {
 	DedupWindowSeconds uint32
-	RequireMatch       bool // a publish that would store no copy gets [CodeNoSubscription]
+	RequireMatch       bool // if set, a publish that reaches no queue fails with [CodeNoSubscription]
 }
 
 // TopicPatch changes the settings whose fields are not nil. A nil patch changes nothing.
@@ -45,8 +45,9 @@ type TopicInfo struct {
 	Settings    TopicSettings
 }
 
-// topic holds the state that only topics have. The machine stores a topic as a [queue] without messages.
-// That queue provides the topic's deduplication keys, metadata and sequence of ids.
+// topic holds the state that only topics have. The machine stores a topic as a [queue] without messages,
+// whose topic field points to this struct. That queue provides the topic's deduplication keys, metadata
+// and sequence of ids.
 type topic struct {
 	name           *string // all messages that were published to the topic share this pointer
 	requireMatch   bool

@@ -195,8 +195,8 @@ func TestBatchOutcomes(t *testing.T) {
 	})
 }
 
-// The broker may still propose a command whose outcome is unknown, so no other request may reuse that
-// command's memory.
+// The broker may still propose a command after it has reported the outcome as unknown. The server must
+// therefore not reuse that command's memory for another request.
 func TestBatchLeavesUnsettledCommandsToTheBroker(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		b := &outcomesBroker{outs: []fsm.Outcome{{}, {Err: fsm.ErrUnknown}, {}}}

@@ -19,11 +19,11 @@ type readyJSON struct {
 	Ready   bool     `json:"ready"`
 	Reason  string   `json:"reason,omitempty"`
 	Missing []string `json:"missing,omitempty"` // members that this node has not heard from recently
-	// Quarantined maps each channel that this node does not run to the reason. A quarantined channel does not
-	// make the node unready.
+	// Quarantined maps each channel that this node cannot run to the reason. Such a channel does not make the
+	// node unready.
 	Quarantined map[string]string `json:"quarantined,omitempty"`
-	// Degraded maps each channel whose key store is failing to a description of how the failure affects its
-	// deliveries.
+	// Degraded lists the channels whose external store for deduplication keys is failing. Each value describes
+	// how the failure affects the channel's deliveries.
 	Degraded map[string]string `json:"degraded,omitempty"`
 }
 

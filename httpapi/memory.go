@@ -102,9 +102,10 @@ func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	return true
 }
 
-// rejectGranted responds to a receive that was granted messages but has no memory to encode them. If the
-// receive has a receive key, its leases are not released. The response then reports an unknown outcome,
-// because it must not claim that nothing was changed.
+// rejectGranted responds to a receive that has leased messages but has no memory to encode them.
+// [request.releaseLeases] normally releases such leases afterward, so the response can say that nothing
+// was changed. It does not release them if the receive has a receive key, with which a retry gets the same
+// leases. The response then reports an unknown outcome.
 func (c *request) rejectGranted() error {
 	if c.hasReceiveKey() {
 		c.reject(problemUnconfirmed)

@@ -21,9 +21,9 @@ import (
 type SQSConfig struct {
 	URL          string // the scheme and host of queue URLs, or "" to use those of each request
 	NoRetryDedup bool   // if set, a send that an SDK retries is stored once per attempt instead of being deduplicated
-	// LocalHost, if set, reports whether a host name is local. With AnyKey, the server rejects a GET request
-	// for any other host name, because such a request may come from a browser. This protects a development
-	// server from DNS rebinding.
+	// LocalHost, if set, reports whether a host name is local. If [Config.AnyKey] is also set, the server
+	// rejects a GET request for any other host name, because such a request may come from a browser. This
+	// protects a development server, which accepts any API key, from DNS rebinding.
 	LocalHost func(host string) bool
 }
 
@@ -117,7 +117,7 @@ func (c *request) runSQS() *problem {
 		return p
 	}
 	c.chargeTo(ownerOf(sqsCall.Caller.Digest))
-	if signature.secret != nil { // The signature is verified only after the body is read, so the body must not use up the claimed key's share of memory.
+	if signature.secret != nil { // The signature can be verified only after the body is read. Until then, charge the body separately, so that a forged request cannot use up the memory of the API key that it names.
 		c.bodyMemory.Owner = c.unverified(c.bodyMemory.Owner)
 	}
 	if p := c.readBody(); p != nil {
@@ -186,7 +186,7 @@ func (c *request) performSQS() *problem {
 	return nil
 }
 
-// recordSQS copies the adapter's report into the request's logs and metrics.
+// recordSQS copies what the SQS adapter reported about the request into the request's logs and metrics.
 func (c *request) recordSQS(r *sqs.Report) {
 	c.spool, c.queue, c.messageID, c.document, c.job, c.items = r.Spool, r.Queue, r.MessageID, r.JobID, r.Job, len(r.Items)
 	c.topic = r.Topic

@@ -19,8 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// MarkHeader is added to the requests of http steps, unless the server is in the allowlist. It
-// lets a cluster recognize requests from its own channels, even behind a proxy.
+// MarkHeader is added to each request that an http step of a channel makes, unless the server is in the
+// allowlist. It lets a cluster recognize requests from its own channels, even behind a proxy.
 const MarkHeader = "Spoolraft-Channel"
 
 // Egress is the allowlist of servers that http steps may call. An empty list allows every

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// replaySuffix is appended to the channel's group to name the replay group. That group
-	// records which dead letters were replayed, and divides the partitions among concurrent
-	// replays.
+	// replaySuffix is appended to the name of the channel's Kafka consumer group to name the group for
+	// replays. A replay delivers the records of the dead-letter topics ("letters") to the channel again. Its
+	// group records which letters were replayed, and divides the partitions among concurrent replays.
 	replaySuffix = ".replay"
 	// replayWait is how long a replay waits for the next dead letter before it recounts the remaining letters.
 	// The recount is needed because a concurrent replay may have taken the last letter.
@@ -217,8 +217,8 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 			return err
 		}
 	}
-	// The position is stored both in the cluster (the mark) and in Kafka (the commit). Either is enough to
-	// keep the next replay from repeating the letter, so attempt both writes even if one fails.
+	// The position is stored both in the Raft log (m) and as the group's committed offset in Kafka. Either is
+	// enough to keep the next replay from repeating the letter, so attempt both writes even if one fails.
 	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
 		return fmt.Errorf("cannot store the position after it: %w", err)
 	}

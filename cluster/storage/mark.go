@@ -6,9 +6,10 @@ import (
 	"os"
 )
 
-// mark is a small file that summarizes the content of a store. It is written after the store's
-// fsync and is not fsynced itself, so it is never ahead of the store. It survives a process
-// crash. After a power failure it may be behind, which is harmless.
+// mark is a small file that summarizes the content of a store, for example by the index of the log's last
+// entry. A store that is behind its mark has lost data. The mark is written after the store's fsync, so it
+// is never ahead of an intact store. It is not fsynced itself: it survives a process crash, but after a
+// power failure it may be behind, which is harmless.
 type mark struct{ f *os.File }
 
 func OpenMark(path string) (mark, error) {

@@ -59,7 +59,7 @@ func (d *testDirectory) takeSnapshot(index uint64) {
 	d.must(sink.Close())
 }
 
-// scrub returns the errors that a pass logs.
+// scrub checks all files of the directory for damage once, and returns the errors that the check logs.
 func (d *testDirectory) scrub() string {
 	d.logged.Reset()
 	d.Scrub(1<<20, func(int64) bool { return true })

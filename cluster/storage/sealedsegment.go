@@ -84,7 +84,7 @@ func (s *tailSegment) Append(entries []types.LogEntry) error {
 		return types.ErrSealed
 	case len(s.filer.staged.entries) > 0:
 		return w.Append(s.filer.staged.replace(entries))
-	case w.LastIndex() == 0: // The write has no staged entries, so it comes from [stagingWAL.seal]. An empty segment cannot be sealed.
+	case w.LastIndex() == 0: // A write without staged entries is the signal from [stagingWAL.seal] to seal the segment. An empty segment cannot be sealed, so do nothing.
 		return nil
 	default:
 		_, err := w.ForceSeal()

@@ -8,7 +8,8 @@ import (
 )
 
 // document is a stored piece of configuration of any [fsm.DocumentKind]. Only a channel's document has
-// claims and marks.
+// claims and marks. A claim reserves a deduplication key for one delivery. A mark is the channel's read
+// position in a source, such as a Kafka partition.
 type document struct {
 	kind        fsm.DocumentKind
 	name        string
@@ -28,8 +29,8 @@ type channelClaim struct {
 	settled      bool
 }
 
-// over reports whether the claim can be deleted: its window has ended, and it is either settled or has
-// lapsed.
+// over reports whether the claim can be deleted. That requires that its deduplication window has ended,
+// and that its delivery has either completed (settled) or run out of time (lapsed).
 func (c channelClaim) over(nowMs int64) bool {
 	return c.windowEndsMs <= nowMs && (c.settled || c.lapsesAtMs <= nowMs)
 }

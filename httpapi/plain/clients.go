@@ -48,7 +48,7 @@ type Clients struct {
 	drain       func()
 
 	mu               sync.Mutex
-	byKey, byAddress owners // the connections that an API key has claimed, and the unclaimed connections
+	byKey, byAddress owners // the connections that an API key owns (see [Clients.Claim]), and all others, by client address
 }
 
 // NewClients returns an empty connection tracker.

@@ -35,7 +35,7 @@ type Monitor struct {
 	full      atomic.Pointer[fsm.FullNode]
 	critical  atomic.Bool
 	exhausted atomic.Bool
-	reserved  atomic.Int64 // the bytes that this node has reserved in the memory budget
+	reserved  atomic.Int64 // the bytes that [Monitor.reserve] has set aside in the memory budget
 }
 
 // NewMonitor returns a monitor that reports no shortage until its first update.
@@ -47,8 +47,8 @@ func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
 
-// Exhausted is like [Monitor.Critical], but ignores the memory that is merely reserved for the future
-// growth of stored messages.
+// Exhausted is like [Monitor.Critical], but ignores the memory that is only set aside and not yet in use;
+// see [Monitor.reserve].
 func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -87,7 +87,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 		case <-tick.C:
 		case <-changed:
 		case <-stop:
-			c.cfg.Memory.Reserve(-c.reserved.Swap(0)) // Return the reservation, because other nodes may share the budget.
+			c.cfg.Memory.Reserve(-c.reserved.Swap(0)) // Return the memory that this node has set aside, because other nodes in the process may share the budget.
 			return
 		}
 	}
@@ -180,15 +180,15 @@ func footprint(b *fsm.Batch, results []fsm.Result) (bytes int64) {
 	return bytes
 }
 
-// reserve updates how much memory the budget sets aside for the future growth of stored messages; see
-// [fsm.Machine.Reserve].
+// reserve updates how much memory the budget sets aside for the messages that are already stored. A
+// message needs more memory once it is leased, retried, delayed or failed; see [fsm.Machine.Reserve].
 func (c *Monitor) reserve() {
 	c.cfg.Replica.WithReserve(func(bytes int64) { c.cfg.Memory.Reserve(bytes - c.reserved.Swap(bytes)) })
 }
 
-// Crowded reports whether this node's current state and the state in the leader's snapshot might not
-// fit into memory together. Holding both would make the node report itself as full, and the cluster
-// would reject sends.
+// Crowded reports whether this node's current state and the state in the leader's snapshot might not fit
+// into memory together. If the node held both while it installed that snapshot, it would report itself as
+// full, and the cluster would reject sends.
 func (c *Monitor) Crowded() bool {
 	memory := c.cfg.Memory
 	incoming := memory.Used()

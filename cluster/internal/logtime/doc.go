@@ -1,12 +1,13 @@
-// Package logtime supplies the time that stamps log entries. It follows the clocks on which a
-// quorum of the voters agrees.
+// Package logtime supplies log time, which is the time that stamps log entries. Log time follows the
+// clocks on which a quorum of the voters agrees.
 //
 // Invariants:
 //
 //   - One wrong clock cannot move log time, unless its node is the only voter.
-//   - Without an agreement, log time continues from the last one by the monotonic clock.
-//   - The leader stamps no entry while log time may be lagging, because new messages and keys
-//     would expire early.
+//   - While no quorum of clocks agrees, log time advances from the last agreed time by the monotonic
+//     clock.
+//   - The leader stamps no entry while log time may be lagging. New messages and keys would get old
+//     timestamps, and would expire early once log time caught up.
 //
 // DESIGN.md gives the reasons.
 package logtime

@@ -42,7 +42,7 @@ type JoinResponse struct {
 	Welcome bool       // whether the joining node may adopt the cluster's id
 	Why     string     // why the joining node is not a member yet
 	Warn    bool       // whether an operator must act
-	Lapse   mesh.Lapse `json:",omitempty"` // what is wrong with the joining node's data directory
+	Lapse   mesh.Lapse `json:",omitempty"` // set if the joining node's data directory is an outdated copy, or a copy of one that another process uses
 }
 
 // JoinerConfig holds what a [Joiner] needs from its node.
@@ -104,7 +104,7 @@ func (j *Joiner) findCluster() error {
 			j.report("the cluster is not formed yet: "+v.why, v.warn)
 		}
 		if len(v.initialMembers) > 0 && (self.Expect == 1 || slices.Equal(v.initialMembers, initialMembers)) {
-			response := j.request(member.ClusterOf(v.initialMembers), false) // The cluster may already exist. If so, its members can report that this node's directory is a stale copy.
+			response := j.request(member.ClusterOf(v.initialMembers), false) // The cluster may already exist. If so, its members can report that this node's data directory was restored from an earlier copy.
 			if response.Lapse == mesh.LapseNone {
 				return j.bootstrap(v.initialMembers, sharedBy(v.initialMembers, self, peers))
 			}
@@ -119,7 +119,8 @@ func (j *Joiner) findCluster() error {
 	}
 }
 
-// bootstrap creates a cluster whose log starts at version v, which all initial members know.
+// bootstrap creates a new cluster that starts at log version v. All initial members must support that
+// version.
 func (j *Joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
 	cluster := member.ClusterOf(initialMembers)
 	err := j.cfg.Identity.Update(func(id *storage.Identity) {
@@ -191,8 +192,9 @@ func (j *Joiner) report(why string, warn bool) {
 }
 
 // request sends a join request to the discovered members in turn, and follows their redirects to the
-// leader. It returns as soon as the leader responds, or as soon as a member reports that this node's data
-// directory is a stale copy. It returns such a report even if other members have accepted the node.
+// leader. It returns as soon as the leader responds, or as soon as a member rejects this node's data
+// directory as an outdated or cloned copy. It returns such a rejection even if other members have accepted
+// the node.
 func (j *Joiner) request(cluster string, running bool) (best JoinResponse) {
 	self := j.cfg.Announcement()
 	self.ClusterID, self.HasState = cluster, running

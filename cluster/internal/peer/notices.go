@@ -14,9 +14,9 @@ import (
 // only if the leader and this follower form a quorum. The follower's Raft accepts the notice only if the
 // follower has stored that entry too. A quorum then has the entry, so the entry is committed.
 
-// notify sends a commit notice after the request a, if a notice is safe and an entry of the request has
-// extensions. An entry with extensions contains forwarded commands, so a follower is waiting for its
-// results.
+// notify sends a commit notice after the request a, if a notice is safe and some follower is waiting for
+// an entry of the request. A follower waits for the entries that contain commands that it forwarded to the
+// leader. Only such entries have Extensions.
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })

@@ -15,8 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// MaxBatchBytes limits the total size of the commands in one entry or frame. Only a single command may
-// exceed it.
+// MaxBatchBytes limits the total size of the commands in one log entry, or in one frame that a follower
+// forwards to the leader. Only a single command may exceed it.
 const MaxBatchBytes = 1 << 20
 
 const (
@@ -34,7 +34,7 @@ type BatcherConfig struct {
 
 	Raft       func() *raft.Raft    // returns nil until Raft runs
 	NowMs      func() int64         // returns log time
-	MayOverlap func() bool          // reports whether the cluster's version allows several entries in flight
+	MayOverlap func() bool          // reports whether the cluster's log version allows several entries in flight
 	RoundTrip  func() time.Duration // returns the round-trip time to a quorum
 
 	CheckDisk    func() error             // returns an error if the disk is full
@@ -120,10 +120,11 @@ func (b *Batcher) SetOpen(open bool) {
 
 // Submit queues commands. If it rejects a command, it delivers the rejection immediately.
 //
-// It normally rejects a send whose deduplication key is in flight. The exception is while a follower may
-// have applied an entry that the leader has not applied yet. The follower may then have responded to its
-// client, so the entry's keys only seem to be in flight. Submit then queues the send, and the state
-// machine decides whether it is a duplicate.
+// It normally rejects a send if another send with the same deduplication key is queued or in flight.
+// However, a follower can apply an entry and respond to its client before the leader has applied the entry
+// (see [Noticed]). That client may then send the key again, although its first send still seems to be in
+// flight here. While that is possible, Submit queues the send, and the state machine decides whether it is
+// a duplicate.
 func (b *Batcher) Submit(items ...*Item) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
@@ -132,7 +133,7 @@ func (b *Batcher) Submit(items ...*Item) {
 		err    error
 	}
 	var refused []refusal
-	var overflowed callID // a call that has overflowed the queue; its later commands are rejected too, to keep their order
+	var overflowed callID // the last DoAll call that had a command rejected because the queue was full; its later commands are rejected too, to keep their order
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -239,9 +240,9 @@ func (b *Batcher) propose(p *proposal) {
 // cluster.
 const lateCommit = time.Second
 
-// CommittedLate records that the last entries took unusually long to commit. Before the next entry, the
-// batcher then proposes [fsm.OpResume], which restarts the deduplication windows of the keys in those
-// entries.
+// CommittedLate records that the last entries took unusually long to commit. Their clients could not retry
+// during that time, so it must not count toward the deduplication windows of their keys. Before the next
+// entry, the batcher therefore proposes [fsm.OpResume], which restarts those windows.
 func (b *Batcher) CommittedLate() {
 	b.mu.Lock()
 	b.lateMs = b.cfg.NowMs()

@@ -152,8 +152,9 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	}
 }
 
-// A bundle of small commands overtakes large commands in the queue, just as the small commands would
-// individually. Bundling must not make them wait longer.
+// A bundle is one command that carries many sends or acks. A bundle of small commands overtakes large
+// commands in the queue, just as the small commands would individually. Bundling must not make them wait
+// longer.
 func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 	var q commandQueue
 	o := new(outcomes)

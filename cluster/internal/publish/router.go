@@ -67,7 +67,8 @@ func publishes(c *fsm.Command) bool {
 type source func(ctx context.Context, spool, topic string) (*filters, error)
 
 // attempt routes and proposes the commands of cs whose indexes are listed in open, and stores their
-// outcomes in outs. It returns the indexes of the commands whose routes were stale.
+// outcomes in outs. It returns the indexes of the commands that must be routed again, because they were
+// routed with outdated filters.
 func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, open []int, outs []fsm.Outcome) (stale []int) {
 	var topics onceEach
 	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]

@@ -16,7 +16,7 @@ type RaftConfig struct {
 	View            *raftview.View                       // receives each committed configuration
 	Snapshots       func() ([]*raft.SnapshotMeta, error) // lists the snapshots, newest first
 	OnRemoved       func(member.ID)                      // is called for each server that has left the configuration
-	OnConfiguration func(index uint64)                   // is called for each configuration entry, because Raft does not pass such entries to the replica
+	OnConfiguration func(index uint64)                   // is called for each committed configuration entry, because the replica sees only entries with commands
 }
 
 // ForRaft returns the state machine that Raft drives.
@@ -40,7 +40,7 @@ func (f *raftFSM) StoreConfiguration(index uint64, c raft.Configuration) {
 		}
 	}
 	f.node.OnConfiguration(index)
-	f.documents.Fire() // Restoring a snapshot also calls StoreConfiguration, so this notification covers restores too.
+	f.documents.Fire() // Wake the goroutines that watch the membership. [raftFSM.Restore] also calls StoreConfiguration, so this covers restores too.
 }
 
 // Restore implements raft.FSM. It takes the configuration from the newest snapshot's metadata,

@@ -64,7 +64,7 @@ type run struct {
 	hub      *discovery.Hub
 	ledger   *ledger
 	fanout   *fanoutLedger
-	slots    *slots // replaced at each check, while the clients pause
+	slots    *slots // the leases that workers hold, by tenant; replaced at each check, while the clients pause
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -79,7 +79,7 @@ type run struct {
 	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
-	tenure  *tenure  // nil if a fault since the last check justifies an election
+	tenure  *tenure  // the leader's term, which must not end; nil if a fault since the last check justifies an election
 	checks  int
 	dirs    int
 	report  Report
@@ -184,7 +184,8 @@ func (r *run) removalAsked(m *machine) bool {
 	return asked
 }
 
-// where returns the machines for which match is true. It never returns a spare machine.
+// where returns the machines for which match is true. It skips spare machines, which have no data
+// directory.
 func (r *run) where(match func(*machine) bool) (found []*machine) {
 	for _, m := range r.machines {
 		if m.role != spare && match(m) {

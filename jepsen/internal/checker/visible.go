@@ -55,7 +55,8 @@ type visibility struct {
 	longest []int
 }
 
-// visibilities returns the visibility of each queue, keyed by generation.
+// visibilities returns the visibility of each queue. The key is the queue's generation, a number that
+// changes when the queue is recreated.
 func (x *index) visibilities() map[int]*visibility {
 	all := map[int]*visibility{}
 	for _, m := range x.inLogOrder() {
@@ -99,7 +100,8 @@ func (q *queue) steady() bool {
 }
 
 // emptyAfter is how long a message must have been visible before an empty receive counts as a violation.
-// The delay is needed because a long poll that was woken for the message has priority over other receives.
+// The server holds a new message back for the long poll that it woke, so another receive may briefly find
+// nothing.
 const emptyAfter = int64(5 * time.Second)
 
 // checkOrder verifies that receives return visible messages, oldest first.
@@ -133,9 +135,9 @@ func checkOrder(x *index, r *report) {
 	}
 }
 
-// mayWithhold reports whether the run's configuration allows a leader to lack the payload of a message. If
-// no peer supplies the payload in time, the leader releases the message with a delay and delivers the next
-// message.
+// mayWithhold reports whether the run has a backlog on disk, in which case a leader may lack the payload
+// of a message. If no peer supplies the payload in time, the leader delays that message and delivers the
+// next one, out of order.
 func (x *index) mayWithhold() bool { return x.h.Header.BacklogBytes > 0 }
 
 // checkListingComplete verifies that a listing includes every message that was stored for the

@@ -49,7 +49,7 @@ func oldCopy(ctx context.Context, e *env) (activeFault, error) {
 	return active, nil
 }
 
-// noticeTime is how long the cluster has to detect that a node is running on a copy.
+// noticeTime is how long the cluster has to detect that a node is running on a copy of a data directory.
 const noticeTime = 8 * time.Second
 
 // clone starts a second instance of a node on a copy of its data, as if its machine had been

@@ -12,8 +12,9 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout is the timeout for the steps of a delivery. If a node dies during a delivery, its claim
-	// on the delivery's key expires ten seconds after this timeout.
+	// channelTimeout limits how long the channel's steps may take for one delivery. A node claims a delivery's
+	// deduplication key while it runs the steps. If the node dies, that claim expires ten seconds after this
+	// timeout.
 	channelTimeout = time.Second
 )
 

@@ -70,7 +70,8 @@ func sdkRetries(o *history.Op) bool {
 	return broken || o.Status >= http.StatusInternalServerError || o.Status == http.StatusForbidden && o.ErrorKind == history.Throttled
 }
 
-// insist makes new SDK calls until every entry has a definite outcome or s.deadline has passed.
+// insist makes new SDK calls until every entry of the batch has a definite outcome or s.deadline has
+// passed.
 func (s resolver) insist(attempt func(client.Attempt) []*history.Op) []*history.Op {
 	for {
 		items := s.invoke(s.invocationID(), attempt)

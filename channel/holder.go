@@ -9,7 +9,8 @@ import (
 
 // Every key store saves a 16-byte owner value with each deduplication key, and returns that value if
 // another delivery tries to claim the key. The response to a repeated HTTP delivery depends on the first
-// delivery's body digest and final status. Both are encoded in the owner, so that the stores need no extra
+// delivery's body digest and final status. A status is final if a step lists it in final_statuses, so that
+// it ends the workflow. Digest and status are encoded in the owner, so that the stores need no extra
 // field. The layout of an owner is:
 //
 //	bytes 0-5    random; with markFinal, the first two hold the final status
@@ -61,7 +62,7 @@ func finalStatusIn(o fsm.Owner) int {
 // refusalOf is like [Channel.refusal], but also examines d.Holder, the owner value of the delivery that
 // already claimed the key. If that delivery had a different body, the error reports a reused key. If that
 // delivery ended with a final 4xx status, the error repeats the status. Neither check applies if c.recurs
-// is set, as it is for a Kafka record.
+// is set, which means that retries use the same owner, as they do for a Kafka record.
 func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	refusal := ch.refusal(d)
 	if refusal == nil || c.recurs {

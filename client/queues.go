@@ -112,7 +112,7 @@ type Counts struct {
 	OldestCreatedAt time.Time `json:"oldestCreatedAt"` // when the oldest message was created; zero if the queue is empty
 	SampledAt       time.Time `json:"sampledAt"`
 	StartedAt       time.Time `json:"startedAt"` // when the totals started counting
-	AsOf            string    `json:"asOf"`      // a value for [Job.AsOf], which makes a job skip later messages
+	AsOf            string    `json:"asOf"`      // a value for [Job.AsOf], which makes a job skip the messages that arrived or changed after these counts
 
 	WaitingReceives  int64     `json:"waitingReceives,omitempty"` // long polls that are waiting now
 	LastReceiveAt    time.Time `json:"lastReceiveAt,omitzero"`    // zero if there was no receive since the current leader took over
@@ -120,8 +120,8 @@ type Counts struct {
 	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
 
 	// QuietSince is the time since which some tenant has had a deliverable message but no leased message. If
-	// that time is long ago, the queue has too few consumers. QuietSince is zero in a queue without named
-	// tenants.
+	// that time is long ago, the queue has too few consumers. QuietSince is zero if no message in the queue
+	// has a tenant.
 	QuietSince time.Time `json:"quietSince,omitzero"`
 }
 
@@ -153,7 +153,7 @@ type Stats struct {
 	Groups            int64 `json:"groups,omitempty"`       // ordered groups that hold messages
 	ReadyGroups       int64 `json:"readyGroups,omitempty"`  // groups whose first message is deliverable
 	FailedGroups      int64 `json:"failedGroups,omitempty"` // groups that a failed message blocks
-	Tenants           int64 `json:"tenants,omitempty"`      // named tenants that have messages
+	Tenants           int64 `json:"tenants,omitempty"`      // tenants that have messages; messages without a tenant are not counted
 }
 
 // SpoolStats is the result of [Client.Stats]. QueueCount and Stats cover all queues of the

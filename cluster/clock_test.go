@@ -77,8 +77,9 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 }
 
 // TestLaggingLogTimeShortensNothing advances the wall clocks by two hours, but not the monotonic clock.
-// The cluster must reject a send until it has determined the correct time. After accepting the send, it
-// must keep the message and its deduplication key for the full hour that the queue's settings require.
+// Log time, the clock by which messages expire, then lags behind. The cluster must reject a send until it
+// has determined the correct time. After accepting the send, it must keep the message and its
+// deduplication key for the full hour that the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	t.Parallel()
 	const gap = 2 * time.Hour

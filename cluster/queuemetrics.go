@@ -58,11 +58,11 @@ type queueSample struct {
 	stats            fsm.Stats
 	paused, draining bool
 	waitingMs        int64 // how long the next message to deliver has waited
-	blockedMs        int64 // how long a message has waited behind another of its group
+	blockedMs        int64 // how long a message has waited behind another of its ordered group
 	retentionMs      int64
 	deadLetterQueue  string // the name of this queue's dead-letter queue
 	holdsDeadLetters bool   // another queue names this one as its dead-letter queue
-	stuck            uint64 // failed messages whose dead-letter queue is unavailable
+	stuck            uint64 // failed messages whose dead-letter queue is missing or draining
 }
 
 // spoolSample is the sum over a spool's queues.

@@ -167,7 +167,7 @@ func TestWakeByTime(t *testing.T) {
 	}
 }
 
-// Log time advances although no client sends a request.
+// Log time, the clock by which messages expire, advances although no client sends a request.
 func TestExpiryWithoutTraffic(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -237,8 +237,8 @@ func TestWaitSurvivesHandover(t *testing.T) {
 	mustReceive(t, ch)
 }
 
-// A client that disconnects leaves no message leased, whether it was still waiting or was just being
-// granted a message.
+// A client that disconnects leaves no message leased, whether it was still waiting or a message was just
+// being leased to it.
 func TestADisconnectedReceiverKeepsNoLease(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -273,7 +273,7 @@ type endsLast struct{ context.Context }
 
 func (endsLast) Err() error { return context.Canceled }
 
-// The test receives messages of several sizes through every node. Messages granted to a
+// The test receives messages of several sizes through every node. Messages that were leased to a
 // disconnected client must be released.
 func TestReceiveMany(t *testing.T) {
 	t.Parallel()
@@ -333,7 +333,7 @@ func TestReceiveWithALostResponse(t *testing.T) {
 	leader := c.leader()
 	mustDo(t, leader, keyed("q", "k", ""))
 	follower := c.nodes[c.otherNames(name(leader))[0]]
-	c.fabric.cut(name(leader), name(follower)) // The response with the grant is blocked.
+	c.fabric.cut(name(leader), name(follower)) // The response that carries the leased message is blocked.
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	if r, err := follower.Receive(ctx, fsm.DefaultSpool, "q"); !errors.Is(err, fsm.ErrUnknown) {

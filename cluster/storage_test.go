@@ -197,8 +197,8 @@ func TestDamageBehindTheSnapshot(t *testing.T) {
 	}
 }
 
-// If the log has a gap in its indexes, the Bolt store drops the entries before the gap at startup, because
-// they may never have been committed.
+// Earlier releases left a gap in the indexes of the log when they installed a snapshot. The Bolt store
+// drops the entries before the gap at startup, because they may never have been committed.
 func TestBoltKeepsNothingBeforeAGap(t *testing.T) {
 	t.Parallel()
 	cfg := alone(t.TempDir(), storage.Bolt)
@@ -260,7 +260,7 @@ func (s *testStorage) failure(t *testing.T) error {
 	}
 }
 
-// end releases the goroutines that wait for the node to stop, and closes the directory.
+// end unblocks the goroutines that wait for the node to stop, and closes the directory.
 func (s *testStorage) end() {
 	close(s.stop)
 	s.Close()

@@ -8,8 +8,8 @@ import (
 // ascending is a list of pointers, sorted by a number that each entry has. Most entries are added at the
 // end and removed from the front.
 //
-// The list is a single slice. A fork shares that slice, and copies it before the fork's first change. The
-// copy is cheap, because one entry stands for a few hundred messages.
+// The list is a single slice. A copy made by [ascending.fork] shares that slice, and clones it before the
+// copy's first change. Cloning is cheap, because each entry points to a block of a few hundred messages.
 //
 // The B-tree library is not suitable here. When it splits a node, both halves share one array, so removed
 // payloads would stay in memory for a long time.

@@ -24,7 +24,7 @@ func (b *Builder) AddChannel(r ChannelRecord) error {
 	return nil
 }
 
-// AddChannelClaim adds a claim to the last channel.
+// AddChannelClaim adds a claim on a deduplication key to the channel that was added last.
 func (b *Builder) AddChannelClaim(r ChannelClaimRecord) error {
 	if b.channel == nil {
 		return errNoChannel
@@ -40,7 +40,8 @@ func (b *Builder) AddChannelClaim(r ChannelClaimRecord) error {
 	return nil
 }
 
-// AddMark adds a mark to the last channel.
+// AddMark adds a mark, which is a position in a source such as a Kafka partition, to the channel that was
+// added last.
 func (b *Builder) AddMark(r MarkRecord) error {
 	if b.channel == nil {
 		return errNoChannel
@@ -59,7 +60,8 @@ func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(Conne
 // AddAPIKey adds an API key. Keys must be added in ascending order of name.
 func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDocument, r) }
 
-// AddKeyStores adds the list of a channel's key stores. Lists must be added in ascending order of name.
+// AddKeyStores adds the list of the stores that hold a channel's deduplication keys. Lists must be added
+// in ascending order of name.
 func (b *Builder) AddKeyStores(r DocumentRecord) error { return b.addPlain(KeyStoresDocument, r) }
 
 func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {

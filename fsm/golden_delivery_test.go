@@ -7,8 +7,8 @@ var (
 	retrySettings = fsm.Settings{RetryBackoff: fsm.Backoff{InitialSeconds: 300, MaxSeconds: 604_800}, DeadLetterQueue: "wide", UnlimitedRetries: true}
 )
 
-// deliveryCommands returns commands that need version 27. They take effect if they are applied after
-// laterCommands.
+// deliveryCommands returns commands that need log version 27. They succeed if they are applied after those
+// from laterCommands.
 func deliveryCommands() []namedCommand {
 	in := func(op fsm.Op, c fsm.Command) fsm.Command {
 		c.Op, c.Spool = op, fsm.DefaultSpool
@@ -76,8 +76,8 @@ func deliveryResults() []namedResult {
 	}
 }
 
-// withSessionOptions adds options of version 27 to a command of a golden session. An operation ignores the
-// options that it does not support.
+// withSessionOptions adds options of log version 27 to one of the commands that the TestGoldenSession
+// tests generate. An operation ignores the options that it does not support.
 func withSessionOptions(c fsm.Command, below func(int) int) fsm.Command {
 	sometimes := func() bool { return below(3) == 0 }
 	c.Envelope = envelope([]string{"", "g", "h"}[below(3)], []map[string]string{nil, {"a": "b"}}[below(2)])

@@ -15,8 +15,8 @@ import (
 
 // auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks that a job changes only
 // messages that the operator saw before opening the job. The auditor compares listings from before and
-// after each command and predicts no result, so it also finds mistakes that the machine and the model
-// share. It uses the model only to draw meaningful commands.
+// after each command and predicts no result, so it also finds mistakes that the machine shares with the
+// reference implementation in package model. It uses that model only to draw meaningful commands.
 type auditor struct {
 	*rapid.T
 	machine *subject
@@ -224,8 +224,8 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 	}
 }
 
-// auditIDs checks that stable ids are unique. It also checks that a message keeps its stable id when it is
-// moved, and when the cluster adopts StableIDs.
+// auditIDs checks that each [fsm.StableID] is unique. It also checks that a message keeps its stable id
+// when it is moved, and when the cluster upgrades to log version [fsm.StableIDs].
 func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	known, seen := map[fsm.StableID]content{}, map[fsm.StableID]bool{}
 	for _, x := range before.messages {
@@ -328,7 +328,7 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
-		case x.Failure == fsm.FailedByExpiry: // If its lease expired before its retention ended, that counted as a retry.
+		case x.Failure == fsm.FailedByExpiry: // The retention ended. If a lease expired before that, it counted as a retry.
 			was.Retries += min(x.Moves-was.Moves-1, 1)
 		case was.State == fsm.StateFailed: // The message was recovered.
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000
@@ -390,7 +390,8 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// auditProspects checks the predictions that the leader uses to wake consumers and to move dead letters.
+// auditProspects checks Receivable and NextTasks, which tell the leader when to wake consumers and when to
+// move dead letters.
 func (a *auditor) auditProspects() {
 	m, deliverable, failed := a.machine.m, map[string]bool{}, map[string]bool{}
 	for _, x := range a.view.messages {
@@ -399,7 +400,7 @@ func (a *auditor) auditProspects() {
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {
-		return // An expiry is overdue. The leader would propose an entry to apply it before relying on a prediction.
+		return // An expiry is overdue. The leader would propose an entry to apply it before relying on either method.
 	}
 	for name, q := range a.view.queues {
 		code := m.Receivable(fsm.DefaultSpool, name, m.NowMs()).Code
@@ -432,8 +433,8 @@ func (a *auditor) command() fsm.Command {
 }
 
 // countAndDiscard acts like an operator who counts the messages in one state and immediately discards
-// them. The operator's clock is ahead of log time. Some messages are therefore counted as visible although
-// they are still delayed in log time.
+// them. The operator's clock is ahead of log time, which is the time of the last applied entry. Some
+// messages are therefore counted as visible although they are still delayed in log time.
 func (a *auditor) countAndDiscard() {
 	count := a.look(a.view.atMs + oneOf[int64](a.T, "ahead", 2_000, 62_000))
 	a.counts = append(a.counts, count)

@@ -6,15 +6,15 @@ import (
 )
 
 // Origin records where and why a message failed before it was moved to its current queue. If the message
-// fails and is moved again, it gets a new origin. From the log version [FirstOrigins] on, a message that
-// was dead-lettered keeps its first origin instead. An Origin is never modified.
+// fails and is moved again, it gets a new origin. From log version [FirstOrigins] on, a message that was
+// dead-lettered keeps its first origin instead. An Origin is never modified.
 type Origin struct {
 	Queue      string // the queue's name
 	FailedAtMs int64  // 0 if unknown
 	Retries    uint32
 	Failure    Failure
 
-	// These are set for messages moved since [DeliveryOptions].
+	// These are set only if the message was moved after the cluster upgraded to log version [DeliveryOptions].
 	Reason      string    `json:",omitempty"`
 	ID          MessageID `json:",omitzero"`  // the id in the queue where it failed
 	CreatedAtMs int64     `json:",omitempty"` // the creation time in that queue

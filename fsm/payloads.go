@@ -6,8 +6,8 @@ import (
 )
 
 // stored holds the length and checksum of a message's stored text. The stored text is the payload,
-// preceded by any trace context and envelope. The state hash includes only these two numbers, so the hash
-// is the same whether the text is in memory or on disk.
+// preceded by any [TraceContext] and [Envelope]. The state hash includes only these two numbers, so the
+// hash is the same whether the text is in memory or on disk.
 type stored struct {
 	bytes uint32 // the length of envelope and payload, plus the flags below
 	sum   uint32 // the checksum of the whole stored text
@@ -55,8 +55,9 @@ const (
 // payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds
 // the texts of consecutive messages. A run is either wholly in memory or wholly on disk, in a [Place].
 //
-// Runs are copy-on-write. A run whose epoch is older than that of the payloads struct may be shared with
-// an [Image], so it is copied before it changes.
+// Runs are copy-on-write. Taking an [Image], a point-in-time copy of the machine, starts a new epoch. A
+// run whose epoch is older than that of the payloads struct may be shared with an image, so it is copied
+// before it changes.
 type payloads struct {
 	epoch uint64
 	full  ascending[run] // all runs but the last, keyed by the number of their first message
@@ -65,7 +66,7 @@ type payloads struct {
 }
 
 // PayloadSizes holds the size of the stored payloads, by location.
-type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes
+type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes; Placed counts those on disk
 
 // run is a sequence of consecutive payloads.
 type run struct {
@@ -161,8 +162,8 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 }
 
 // thinned returns a copy of r without the entries of removed messages. Otherwise one long-lived message
-// would keep the entries of all its removed neighbors in memory, which [Machine.Reserve] does not account
-// for.
+// would keep the entries of all its removed neighbors in memory, and the memory estimate of
+// [Machine.Reserve] does not include such entries.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil

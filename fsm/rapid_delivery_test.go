@@ -79,7 +79,7 @@ func someMetadata(t *rapid.T) *fsm.Metadata {
 	return d
 }
 
-// adapterCommand draws one of the commands that exist for protocol adapters.
+// adapterCommand draws one of the commands that exist for adapters of other protocols, such as SQS.
 func (a *author) adapterCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	switch oneOf(t, "kind", "attempt", "late ack", "attempt", "attempt", "late ack", "attempt", "metadata", "window", "purge",
 		"receive", "receive", "receive", "late renewal", "late renewal", "policy") {
@@ -238,8 +238,8 @@ func (a *author) repeat(t *rapid.T) fsm.Command {
 	return c
 }
 
-// deliverySetup returns commands that adopt version 27 or 28 and make "b" the dead-letter queue of "a".
-// The queue "a" must exist.
+// deliverySetup returns commands that upgrade to log version 27 or 28 and make "b" the dead-letter queue
+// of "a". The queue "a" must exist.
 func deliverySetup(t *rapid.T) []fsm.Command {
 	p := fsm.Patch{Set: fsm.FieldDeadLetterQueue | fsm.FieldRetention | fsm.FieldMaxRetries | fsm.FieldRetryBackoff, To: fsm.Settings{
 		DeadLetterQueue:  "b",
@@ -259,8 +259,8 @@ func deliverySetup(t *rapid.T) []fsm.Command {
 	}
 }
 
-// TestDeliveryIsLikeTheModel concentrates on the features of versions 27 and 28. The cluster may already
-// hold messages and jobs when it adopts one of these versions.
+// TestDeliveryIsLikeTheModel concentrates on the features of log versions 27 and 28. The cluster may
+// already hold messages and jobs when it upgrades to one of these versions.
 func TestDeliveryIsLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)

@@ -86,8 +86,8 @@ func releasedBounds() (bounds []bound) {
 	return bounds
 }
 
-// A cluster that has adopted no later version rejects the same commands as the first release. The proposer
-// can detect such a command before proposing it.
+// A cluster that has never upgraded its log version rejects the same commands as the first release. The
+// proposer can detect such a command before proposing it.
 func TestReleasedBounds(t *testing.T) {
 	try := func(c fsm.Command, v fsm.Version) fsm.Code {
 		r := newRig(t)
@@ -111,8 +111,8 @@ func TestReleasedBounds(t *testing.T) {
 	}
 }
 
-// TestReleasedBounds26 pins what release 175251d accepts. A cluster on version 26 rejects everything that
-// the first release rejects, except for the bounds that version 26 widened.
+// TestReleasedBounds26 pins what release 175251d accepts. A cluster on log version 26 rejects everything
+// that the first release rejects, except for the bounds that version 26 widened.
 func TestReleasedBounds26(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(26, false))
@@ -162,8 +162,8 @@ func TestEachCommandNeedsItsVersion(t *testing.T) {
 	}
 }
 
-// Every query that was added after the first release must declare its version, because the first release
-// ignores unknown fields.
+// Every query that was added after the first release must declare the log version that it needs. The first
+// release ignores unknown fields, so it would silently answer a different query.
 func TestEachQueryNeedsItsVersion(t *testing.T) {
 	known := []string{"Kind", "Spool", "Queue", "Names", "Match", "Limit", "After", "AfterMessage", "State", "Token", "Document", "Name"}
 	for i := range reflect.TypeFor[fsm.Query]().NumField() {
@@ -254,9 +254,9 @@ func TestGoldenBacklog(t *testing.T) {
 	golden(t, "backlog.golden", lines)
 }
 
-// TestGoldenSession pins the effect of 30,000 commands that exercise every rule many times, in
-// a cluster that has adopted no version. The first release wrote logs like this one, and each
-// entry must keep its meaning.
+// TestGoldenSession pins the effect of 30,000 commands that exercise every rule many times, in a cluster
+// that has never upgraded its log version. The first release wrote logs like this one, and each entry must
+// keep its meaning.
 func TestGoldenSession(t *testing.T) { golden(t, "session.golden", session(t, 0)) }
 
 // TestGoldenSession26 is like TestGoldenSession, for version 26 (release 175251d). It also covers jobs,

@@ -12,7 +12,8 @@ import (
 const yearMs = 1000 * fsm.MaxRetentionSeconds
 
 // churn moves every message of a backlog through one state after another. It uses values that are as
-// irregular as a client can make them, so that the tables compress as little as possible.
+// irregular as a client can make them, so that the machine's compressed message tables take as much memory
+// as possible.
 type churn struct {
 	*load
 	random *rand.Rand
@@ -53,8 +54,9 @@ func (c *churn) settleAll(command func() fsm.Command) {
 	}
 }
 
-// This test takes a backlog through every message state. The heap size plus the memory reserve must never
-// be higher than it was right after the messages were accepted.
+// This test takes a backlog through every message state. [fsm.Machine.Reserve] estimates how much more
+// memory the stored messages may need as they change state. The heap size plus that reserve must never be
+// higher than it was right after the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)

@@ -22,7 +22,7 @@ func TestNoMessageExpiresDuringItsDelay(t *testing.T) {
 		return r.ok(recv(queue))
 	}
 
-	r.ok(delayed(send("q", "of the rules before"))) // A message that was sent before VisibleFirst was adopted must also outlast its delay.
+	r.ok(delayed(send("q", "of the rules before"))) // A message that was sent before the upgrade to log version VisibleFirst must also outlast its delay.
 	r.ok(fsm.AdoptRules(fsm.VisibleFirst, false))
 	r.ok(withLease(fsm.OpAck, received("q")))
 	r.ok(delayed(send("q", "x")))

@@ -2,7 +2,8 @@ package fsm
 
 import "regexp"
 
-// MaxSpools is the maximum number of spools, including the default one.
+// MaxSpools is the maximum number of spools, including the default one. A spool is a namespace of queues
+// and topics, with its own quotas.
 const MaxSpools = 1_000
 
 // CapField is a set of spool properties, for [OpUpdateSpool].
@@ -79,7 +80,7 @@ func (m *Machine) createSpool(c *Command) Result {
 // delete each queue and topic individually.
 func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 {
-		m.sweepSpool(sp, nil) // Sweep first, because a drained queue stays in the spool until it is swept.
+		m.sweepSpool(sp, nil) // Apply overdue expiries first, because they may empty a draining queue, which deletes it.
 	}
 	if sp.queues.Len() > 0 || sp.topics.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
@@ -132,7 +133,8 @@ func (c *Command) suspends(already bool) bool {
 	return already
 }
 
-// spoolInfo sweeps a spool and describes it. The sweep changes sp, so sp must not be shared with an image.
+// spoolInfo applies a spool's overdue expiries and describes the spool. That changes sp, so sp must not be
+// shared with an [Image].
 func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 	m.sweepSpool(sp, nil)
 	return sp.info()

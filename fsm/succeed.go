@@ -22,19 +22,19 @@ func gapOf(clusterID string) uint64 {
 	return successionGap * (1 + uint64(digest(5).text(clusterID))%10_000)
 }
 
-// Succeed prepares the state of an old cluster for use by a new cluster, after a restore or a recovery.
-// The old cluster may have continued beyond this state. The ids and tokens that it issued must not get a
-// different meaning in the new cluster.
+// Succeed prepares the state of an old cluster for use by a new cluster, after a restore from a backup or
+// a recovery from quorum loss. The old cluster may have continued beyond this state. The ids and tokens
+// (leases and handles) that it issued must not get a different meaning in the new cluster.
 //
 // The new secret invalidates all tokens and changes the uids of queues and topics. All leases end, because
 // no consumer can settle them, but this does not count as a retry. The counters that number queues,
 // messages, publishes, subscriptions and document versions each skip ahead by a large gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
-	m.receipts = newReceipts() // Drop the receipts, because the leases that they refer to are now invalid.
+	m.receipts = newReceipts() // Forget the recent settlements and keyed receives, because their leases are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // A revision of 0 must stay 0, because any other value needs a snapshot format that older nodes cannot read.
+	if m.revision > 0 { // The revision counts document changes. If it is 0, it must stay 0, because any other value needs a snapshot format that older nodes cannot read.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {

@@ -20,7 +20,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
-// Channels is the part of a node that runs channels.
+// Channels is the part of a node that runs channels. A channel runs a short workflow for each incoming
+// event, which is called a delivery.
 type Channels interface {
 	// Deliver passes a delivery to a channel. The error is a *channel.Refusal, or an error from one of the
 	// callbacks in d.
@@ -94,8 +95,8 @@ func (c *request) readDocumentName() *problem {
 	return nil
 }
 
-// checkDocument validates a configuration and returns it as compact JSON. It also returns the lowest
-// cluster version that supports the configuration.
+// checkDocument validates a configuration and returns it as compact JSON. It also returns the lowest log
+// version that supports the configuration.
 func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
@@ -226,7 +227,8 @@ func deliver(c *request) *problem {
 		if origins.Check(c.r) != nil {
 			return problemCrossOrigin
 		}
-		// [request.authorize] normally makes this check, but it is not called for a delivery with a signature.
+		// [request.authorize] normally rejects requests from the cluster's own channels, but it is not called for
+		// a delivery with a signature.
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error {
@@ -275,8 +277,8 @@ func deliver(c *request) *problem {
 	return nil
 }
 
-// respondDelivery forwards the parts of a step's response that the channel is configured to
-// return.
+// respondDelivery responds to a delivery with the response that one of the channel's steps received. It
+// sends only the parts that the channel is configured to return.
 func (c *request) respondDelivery(a *channel.Answer, body string) {
 	for name, values := range a.Header {
 		c.w.Header()[name] = values

@@ -139,8 +139,8 @@ func TestLeaseLength(t *testing.T) {
 	})
 }
 
-// TestLeaseRemainingOnALaggingNode checks that the remaining lease time is correct even if the node's own
-// log time is still zero, as on a node that has just started.
+// TestLeaseRemainingOnALaggingNode checks that the remaining lease time is correct even if the node's log
+// time (the clock that log entries advance) is still zero, as on a node that has just started.
 func TestLeaseRemainingOnALaggingNode(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{result: fsm.Result{AtMs: 1e12, LeaseExpiresAtMs: 1e12 + 3000}})
 	if got := do(s, "POST", testQueue+"/recv", "").Header().Get(headerLeaseRemaining); got != "3000" {
@@ -171,7 +171,8 @@ func TestReceiveKey(t *testing.T) {
 	})
 }
 
-// keyWaiter wakes a long poll only through AwaitKey.
+// keyWaiter is a broker that panics if a long poll waits through Await, which ignores receive keys,
+// instead of through AwaitKey.
 type keyWaiter struct{ currentBroker }
 
 func (keyWaiter) Await(string, string, func()) (leave func()) {
@@ -405,8 +406,8 @@ func TestAsOfIdentifiesAQueueCreatedAfterARestore(t *testing.T) {
 	}
 }
 
-// upgradingBroker rejects commands that need a later version than the adopted one, as a cluster
-// does.
+// upgradingBroker rejects commands that need a later log version than the cluster has upgraded to, as a
+// real cluster does.
 type upgradingBroker struct{ currentBroker }
 
 func (b upgradingBroker) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {

@@ -27,7 +27,8 @@ const (
 // errViolation means that the cluster violated a guarantee.
 var errViolation = errors.New("the contract was violated")
 
-// errUnnoticed means that the expected checkers did not detect a planted bug.
+// errUnnoticed means that the expected checkers did not detect a bug that was deliberately planted in the
+// server.
 var errUnnoticed = errors.New("not every planted bug was found")
 
 // usageError reports an invalid command line.

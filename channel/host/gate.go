@@ -2,7 +2,7 @@ package host
 
 import "sync"
 
-// gate admits any number of deliveries until it is shut.
+// gate admits any number of deliveries (incoming events of a channel) until it is shut.
 type gate struct {
 	users  sync.RWMutex // each delivery holds the read lock
 	isShut bool

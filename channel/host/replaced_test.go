@@ -14,8 +14,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Operators usually change a connector or a channel while its store is failing. Settlements are pending at
-// exactly that time, so they must survive the change.
+// Operators usually change a connector or a channel while its store of deduplication keys is failing. At
+// exactly that time, keys are still waiting to be settled (recorded as done), so these pending settlements
+// must survive the change.
 func TestPendingSettlementsSurviveAConfigurationChange(t *testing.T) {
 	for changed, change := range map[string]func(r *rig, url string){
 		"connector": func(r *rig, url string) { r.connector(url + "/0") },

@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// assigned replaces the offset of each partition that the consumer group has assigned to the replay with
-// the position at which the replay continues. It omits the partitions of topics that the Kafka user may
-// not read.
+// assigned is called when the consumer group assigns partitions of dead-letter topics to the replay. It
+// replaces each partition's offset with the position at which the replay continues. It omits the
+// partitions of topics that the Kafka user may not read.
 func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -36,8 +36,9 @@ func (r *replay) assigned(ctx context.Context, offsets map[string]map[int32]kgo.
 
 // locate returns the position at which a replay continues in a partition. If an operator has reset the
 // group's offset, the replay continues there. Otherwise it continues at the later of Kafka's committed
-// offset and the mark, which is the position that the cluster stores. The mark is needed because Kafka
-// expires the offsets of a group without members, and the replay group has no members between replays.
+// offset and the mark, which is the position that the spoolraft cluster stores. The mark is needed because
+// Kafka expires the offsets of a group without members, and the replay group has no members between
+// replays.
 func (r *replay) locate(ctx context.Context, at place) (position, error) {
 	log, err := r.logOf(ctx, at)
 	if err != nil {
@@ -92,8 +93,8 @@ func (i *ingress) saveReplayed(ctx context.Context) bool {
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Try again later if a replay is running. The code below becomes the only reader of each mark, which would
-	// stop that replay.
+	// Try again later if a replay is running. Each mark has only one writer, so takeMark below would take the
+	// marks away from that replay and stop it.
 	if !i.replaying.TryLock() {
 		return false
 	}

@@ -31,8 +31,8 @@ const (
 	rejectedPause = 5 * time.Second
 )
 
-// tokens supplies the OAUTHBEARER tokens of an ingress. All connections share one token, until
-// shortly before it expires or until a broker rejects it.
+// tokens supplies the OAUTHBEARER tokens for a channel's Kafka connections. All connections share one
+// token, until shortly before it expires or until a broker rejects it.
 type tokens struct {
 	sasl     *channel.KafkaSASL
 	oauth    channel.KafkaOAuth

@@ -33,7 +33,7 @@ type LogEntry struct {
 	Kind        string
 	AppendedAt  time.Time // by the clock of the leader that made the entry
 
-	Batch   fsm.Batch    // set for EntryBatch; bundled commands are unpacked
+	Batch   fsm.Batch    // set for EntryBatch; each [fsm.Bundle] is replaced by its commands
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
@@ -109,7 +109,7 @@ func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 // Replay also checks that each snapshot equals the state that the log produces from the previous snapshot.
 // A replay to the end of the log checks the payload files too.
 //
-// The payloads of old messages are not kept, so a result may be unable to load them.
+// To save memory, Replay discards the payloads of old messages, so [fsm.Result.Load] may fail for them.
 func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		first, last := i.Bounds()

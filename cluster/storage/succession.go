@@ -26,8 +26,8 @@ type succession struct {
 	lastIndex, lastTerm uint64 // the last entry that the state includes
 }
 
-// Loader is a function that builds a state. It must call the "relieve" callback frequently while it
-// builds. The callback spills payloads to the files of the new data directory, so that they do not
+// Loader is a function that builds a state machine. It must call the "relieve" callback frequently while
+// it builds. The callback moves payloads to the files of the new data directory, so that they do not
 // accumulate in memory.
 type Loader func(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 
@@ -58,7 +58,7 @@ func loadInto(ctx context.Context, dir string, load Loader, progress Progress) (
 }
 
 // Found bootstraps the new cluster by writing the data directory of its only node. The directory gets an
-// identity and a snapshot, but no log entries. The state must come from [loadInto].
+// identity file and a snapshot, but no log entries. The state must come from [loadInto].
 func (s *succession) Found(dir string) (clusterID string, err error) {
 	cfg := Config{NodeID: s.nodeID, Dir: dir, LogStore: s.logStore, Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	hooks := Hooks{Fsync: func(time.Duration) {}, Silence: func(bool) {}, Fatal: func(error) {}}

@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// exports returns the environment variables that dev prints for the CLI.
+// exports returns the environment variables that "spoolraft dev" prints for the CLI.
 func exports(p *process) (env []string) {
 	for _, m := range exportLine.FindAllStringSubmatch(p.stdout.String(), -1) {
 		env = append(env, m[1])
@@ -17,7 +17,8 @@ func exports(p *process) (env []string) {
 	return env
 }
 
-// The nodes of dev share their fault rules, and a send with a key survives a lost response.
+// The nodes of "spoolraft dev" share their fault injection rules, and a send with a deduplication key
+// survives a lost response.
 func TestDevFaults(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -8,7 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Read serves a query as of log time. It does not set AppliedIndex.
+// Read serves a query as of the time of the last applied entry. It does not set AppliedIndex.
 func (m *Model) Read(q fsm.Query) fsm.Answer {
 	m.enter(q.Spool)
 	switch {

@@ -16,7 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// Injector holds the fault rules. Several nodes can share one.
+// Injector holds the rules that say which faults to inject into which requests. Several nodes can share
+// one.
 type Injector struct {
 	logger        *slog.Logger
 	requestPrefix string
@@ -129,7 +130,7 @@ func (i *Injector) serve(api http.Handler, ports []*Port, w http.ResponseWriter,
 	i.serveTarget(api, ports, w, r, t, body)
 }
 
-// serveTarget applies the rules to a request whose body has been read ahead.
+// serveTarget applies the rules to a request whose body has already been read into the body argument.
 func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseWriter, r *http.Request, t target, body []byte) {
 	send := ""
 	if t.operation.stores() {

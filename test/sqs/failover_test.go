@@ -15,8 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// startInvocations makes the first attempt of each test case in the variable invocations. The returned
-// function makes the remaining attempts at the given node, and checks which messages were stored.
+// startInvocations makes the first attempt of each test case in the variable invocations. Each case is one
+// SDK call with its retries. The returned function makes the remaining attempts at the given node, and
+// checks which messages were stored.
 func (s *session) startInvocations() (finish func(*node)) {
 	otherKey := s.newKey("send")
 	calls := map[string]*invocation{}
@@ -49,8 +50,8 @@ func TestAttemptsAreRememberedAcrossAFailover(t *testing.T) {
 	finish(follower)
 }
 
-// A restored cluster starts from a snapshot alone, and gets a new secret. It must still recognize the
-// earlier attempts and accept the earlier credentials.
+// A restored cluster starts from a snapshot alone, and gets a new cluster secret. It must still recognize
+// the retries of sends that began before the backup, and accept the AWS credentials from that time.
 func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	t.Parallel()
 	c := ownCluster(t, 1)

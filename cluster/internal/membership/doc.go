@@ -7,8 +7,8 @@
 //     cluster only through that cluster's leader.
 //   - The leader makes one change at a time, and each change applies only to the Raft configuration on
 //     which it was decided.
-//   - A node becomes a voter only after it has recorded its membership, kept up with the log and fetched
-//     its payloads.
+//   - A node becomes a voter only after it has recorded its membership on disk, kept up with the log and
+//     fetched the message payloads that its snapshot left out.
 //   - A member is removed only by an operator or because a new node replaces it, and only if the remaining
 //     healthy voters form a quorum.
 //

@@ -22,9 +22,9 @@ var (
 	ErrUnexplained error = fsm.NotAppliedError("the leader rejected the request without saying why")
 )
 
-// VersionUndecided reports that a command needs a log version that the cluster has not adopted, although
-// no member is known to run an older version. The dispatcher retries the command, because a member may
-// soon report its version, or the cluster may soon adopt the needed version.
+// VersionUndecided reports that a command needs a log version that the cluster has not upgraded to,
+// although no member is known to run an older version. The [Dispatcher] retries the command, because a
+// member may soon report its version, or the cluster may soon upgrade.
 type VersionUndecided struct{ *fsm.BehindError }
 
 // Unwrap returns the [fsm.BehindError].
@@ -79,7 +79,7 @@ const (
 )
 
 // refusalCauses lists the errors that a leader can report as the cause of a refusal, if the follower
-// supports the version [ExplainedRefusals]. The order of the list is part of the peer protocol.
+// supports log version [ExplainedRefusals]. The order of the list is part of the peer protocol.
 var refusalCauses = [...]error{ErrBusy, ErrDiskFull, ErrClocks, ErrCritical}
 
 // ExplainedRefusals is the first log version whose nodes understand the cause of a refusal.

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// tenure is a leader's term during which no election may happen. It lasts as long as one and the same
-// follower has been involved in every fault since the last recovery check. The leader and the remaining
-// followers are then still a healthy quorum.
+// tenure is a period in which the simulator requires that no election happens. It lasts as long as one and
+// the same follower has been involved in every fault since the simulator last checked that the cluster had
+// recovered. The leader and the remaining followers are then still a healthy quorum.
 type tenure struct {
 	leader   *process
 	term     uint64
@@ -37,8 +37,8 @@ func (r *run) blame(involved ...*machine) {
 	}
 }
 
-// checkTenure reports a violation if an election has happened during the tenure. It exempts a leader with
-// damaged payloads, because that leader may transfer leadership.
+// checkTenure reports a violation if an election has happened during the tenure. It exempts a leader whose
+// payloads are damaged on disk, because such a leader may deliberately transfer leadership.
 func (r *run) checkTenure() {
 	if t := r.tenure; t != nil && !t.leader.machine.damaged {
 		for _, p := range r.processes() {

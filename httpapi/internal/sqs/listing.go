@@ -61,7 +61,8 @@ func (c *Call) writeQueueURLs(member string, query fsm.Query, match func(*fsm.Qu
 	return nil
 }
 
-// tokenAfter returns the NextToken of a page that ends with this native name.
+// tokenAfter returns the NextToken of a page whose last item has the given native name, which is its name
+// in spoolraft's own API.
 func tokenAfter(name string) string {
 	return base64.RawURLEncoding.EncodeToString([]byte(tokenMark + name))
 }

@@ -109,7 +109,8 @@ func TestContentHashCoversEveryParameter(t *testing.T) {
 	}
 }
 
-// TestProtocolDataIsStable guards the format of stored messages.
+// TestProtocolDataIsStable pins the format of the protocol data, which holds the SQS-specific fields of a
+// stored message.
 func TestProtocolDataIsStable(t *testing.T) {
 	const stored = "s\x03opsd\x01dg\x01gt\x01tj\x01ja\x08n Number"
 	c := &Call{Caller: Caller{Name: "ops"}, HTTP: &http.Request{}, Rules: fsm.Tenants - 1}

@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after a run has
-// started, even if the claiming node dies. It equals the margin that a channel adds to its timeout.
+// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after the
+// channel has started to process the key, even if the claiming node dies. A claim lasts for the channel's
+// timeout plus a margin, and channelLapse equals that margin.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.

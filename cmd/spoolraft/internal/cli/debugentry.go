@@ -43,11 +43,11 @@ type commandLine struct {
 	Settings      map[string]any `json:"settings,omitempty"` // only the settings that the command sets
 	Caps          map[string]any `json:"caps,omitempty"`
 	ClusterID     string         `json:"clusterId,omitempty"`
-	Version       fsm.Version    `json:"version,omitempty"` // the log version that the cluster adopts
+	Version       fsm.Version    `json:"version,omitempty"` // the log version that the cluster upgrades to
 	Result        *resultLine    `json:"result,omitempty"`
 }
 
-// tokenLine is the printed form of a command's lease or handle.
+// tokenLine is the printed form of a command's [fsm.Token], which is a lease or a handle.
 type tokenLine struct {
 	Sort  string `json:"sort"`
 	ID    string `json:"id"`

@@ -69,8 +69,8 @@ no origin, if that queue is missing or draining, or if a consumer has leased it.
 	})
 }
 
-// jobCommand sets up c to start a job from the template j, and to wait for its end unless
-// --detach is given.
+// jobCommand sets up c to start a job from the template j, and to wait for its end unless --detach is
+// given. A job is a bulk operation that the server runs on a queue's messages.
 func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	var (
 		r      remote

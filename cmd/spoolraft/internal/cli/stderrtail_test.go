@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// The reader of the log stalls for much longer than stderrWait. The failure reason must still include the
-// end of standard error, unless the callback of awaitEnd reports true. A worker's callback does that once
-// the job is canceled.
+// A worker copies a command's standard error to its log, and reports the end of that output as the failure
+// reason. Here the log's reader stalls for much longer than stderrWait. The reason must still include the
+// end of the output, unless the callback passed to awaitEnd returns true. A worker's callback does that
+// once the job is canceled.
 func TestReasonOutlastsStalledLog(t *testing.T) {
 	for hurry, want := range map[bool]string{false: "start end", true: "start"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -162,7 +162,7 @@ func (c *Config) openSecrets(lenient bool) (*secrets, error) {
 	return s, nil
 }
 
-// identityIn returns the identity whose private key is in dir.
+// identityIn returns the TLS identity whose private key is in dir.
 func (c *Security) identityIn(dir, node string) *certs.Identity {
 	if dir == c.PeerTLS {
 		return certs.NewApart(cmp.Or(c.PeerCerts, dir), dir, node)

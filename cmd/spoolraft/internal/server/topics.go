@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
-// declareTopic creates a topic and its subscriptions if they are missing. It returns an error if
-// the attempt must be repeated.
+// declareTopic creates the topic and the subscriptions that a file declares, if they are missing. It
+// returns an error if the attempt must be repeated.
 func (d *declaring) declareTopic(ctx context.Context, file declaration, logger *slog.Logger) error {
 	logger = logger.With("topic", file.name, "file", file.path)
 	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.name})

@@ -8,8 +8,8 @@ import (
 // handOverBatch is how many keys [Channel.HandOver] reads from the memory store at once.
 const handOverBatch = 1_000
 
-// inherits reports whether this process's memory store may still hold keys from before the channel
-// switched to another store.
+// inherits reports whether this process's memory store may still hold deduplication keys from before the
+// channel switched to another store.
 func (ch *Channel) inherits() bool {
 	return ch.env.Memory != nil && ch.store != nil && ch.store != Store(ch.env.Memory)
 }
@@ -42,7 +42,7 @@ func (ch *Channel) HandOver(ctx context.Context) {
 				moved++
 			}
 		}
-		if moved == 0 { // The store is failing, or the remaining keys belong to running deliveries.
+		if moved == 0 { // The store is failing, or the remaining keys cannot be moved until their deliveries have finished.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

@@ -151,7 +151,7 @@ func TestRule2ASuccessIsSettledAfterARepeatHasReleasedItsKey(t *testing.T) {
 		}
 		return 200, ""
 	}
-	r.refused(keyed("k"), 500, "operation_unconfirmed") // with the deny policy, a delivery succeeds only if its key was settled
+	r.refused(keyed("k"), 500, "operation_unconfirmed") // the deny policy reports success only if the store has recorded the key as done (settled)
 	if err := r.store.Release(t.Context(), repeat); err != nil {
 		t.Errorf("the repeat lost its claim: %v", err)
 	}
@@ -194,9 +194,9 @@ func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 	r.ok(keyed("failed"))
 }
 
-// Two deliveries succeed while the store is failing, so their keys are settled later in the background.
-// One key must wait for a repeat of its delivery to end. That must not delay the settlement of the other
-// key.
+// Two deliveries succeed while the store is failing, so their keys must be settled later, in the
+// background. One of the deliveries is then repeated, and its key cannot be settled until the repeat has
+// ended. That must not delay the settlement of the other key.
 func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)

@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// Configured is a channel or a connector with its configuration. For a channel, the State and Reason
-// fields give its state on the node that responded.
+// Configured is a channel or a connector with its configuration. A connector names an external store, such
+// as Redis, for the deduplication keys of channels. For a channel, the State and Reason fields give its
+// state on the node that responded.
 type Configured struct {
 	Name      string          `json:"name"`
 	Version   uint64          `json:"version"` // changes with every update
 	ChangedAt time.Time       `json:"changedAt"`
-	State     string          `json:"state"`  // loaded, loading, fallback or quarantined
-	Reason    string          `json:"reason"` // why the channel is quarantined, in fallback or degraded
+	State     string          `json:"state"`  // loaded, loading, fallback (keys are kept in memory) or quarantined (deliveries are rejected)
+	Reason    string          `json:"reason"` // why the channel is quarantined, is in fallback, or cannot deduplicate as configured
 	Config    json.RawMessage `json:"config"`
 }
 
@@ -27,7 +28,7 @@ type ChannelStatus struct {
 	Detail   string         `json:"detail"` // the underlying error, which can name addresses
 	Since    time.Time      `json:"since"`
 	Store    string         `json:"store"`    // the backend that stores the channel's keys; empty without deduplication
-	Claims   *ChannelClaims `json:"claims"`   // nil unless the channel's keys are in the replicated store
+	Claims   *ChannelClaims `json:"claims"`   // nil unless the cluster itself stores the channel's keys
 	KafkaLag *int64         `json:"kafkaLag"` // records whose offsets this node has not committed yet; nil if the channel has no topic
 	Kafka    *ChannelKafka  `json:"kafka"`    // nil if the channel has no topic
 
@@ -53,8 +54,10 @@ type ChannelKafka struct {
 	LastErrorAt         time.Time `json:"lastErrorAt"`
 }
 
-// ChannelClaims counts a channel's keys in the replicated store. The totals start when the
-// channel is created.
+// ChannelClaims counts the deduplication keys that the cluster itself stores for a channel. A delivery
+// claims its key while it runs (Open). The key is then settled if the delivery succeeds, or released if it
+// fails. A claim that is neither settled nor released in time lapses. The totals start when the channel is
+// created.
 type ChannelClaims struct {
 	Open          int64 `json:"open"`
 	Settled       int64 `json:"settled"`
@@ -124,8 +127,8 @@ func (c *Client) Connector(ctx context.Context, name string) (Configured, error)
 }
 
 // DeleteConnector deletes a connector. Channels that use it are quarantined until they are configured with
-// another connector. The exception is a single-node cluster, in which a channel with the "allow" policy
-// falls back to storing its keys in memory.
+// another connector. The exception is a single-node cluster, in which a channel whose on_backend_error is
+// "allow" falls back to storing its keys in memory.
 func (c *Client) DeleteConnector(ctx context.Context, name string) error {
 	return c.unconfigure(ctx, connectors, name)
 }

@@ -147,11 +147,13 @@ func (c *Consumer) Run(ctx context.Context) error {
 	}
 }
 
-// next polls for up to count messages. All attempts use the same receive key, so that a retry gets the
-// messages of a lost response. next returns when it gets messages, when it is certain that no attempt
-// leased a message, when an error is permanent, or when the shutdown begins. If the queue is rate limited,
-// next first waits for the limit, but at most for maxRatePause. It then returns [RateLimited], unless an
-// earlier attempt may have leased messages.
+// next polls for up to count messages. All attempts carry the same random receive key, for which the
+// server returns the same leases again. A retry therefore gets the messages of a lost response.
+//
+// next returns when it gets messages, when it is certain that no attempt leased a message, when an error
+// is permanent, or when the shutdown begins. If the queue is rate limited, next first waits for the limit,
+// but at most for maxRatePause. It then returns [RateLimited], unless an earlier attempt may have leased
+// messages.
 func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
@@ -195,8 +197,9 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 	}
 	k = k.keyed(key)
 	// A cluster that runs an older release gets this fallback request, which receives one message at a time,
-	// for two reasons. First, that cluster's batch responses lack the creation time. Second, it has no receive
-	// keys, so one lost response would use up a retry of every message in the batch.
+	// for two reasons. First, that cluster's batch responses lack the messages' creation times. Second, it has
+	// no receive keys, so the leases of a lost response would expire. That would use up a retry of every
+	// message in the batch.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	k.read = func(a *response) (ok bool) {
@@ -296,8 +299,8 @@ func (r *consumerRun) retry(l *keptLease, d *Delivery, err error) {
 		l.settle(nack)
 		return
 	}
-	// A legacy cluster cannot delay a nack, so the consumer keeps the message leased during the backoff and
-	// nacks it afterwards.
+	// A cluster that runs an older release cannot delay a nack, so the consumer keeps the message leased
+	// during the backoff and nacks it afterwards.
 	r.held <- struct{}{}
 	r.tasks.Go(func() {
 		sleep(r.receiving, delay)

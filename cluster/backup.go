@@ -13,9 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// Backup returns an image of this node's state that includes every change acknowledged before
-// the call. The caller can write it while the node keeps running, and a leader change does not
-// affect it.
+// Backup returns an image (a point-in-time copy) of this node's state that includes every change
+// acknowledged before the call. The caller can write it while the node keeps running, and a leader change
+// does not affect it.
 func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()

@@ -2,8 +2,9 @@ package cluster
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// Documents reads the documents of a kind from this node's own state, which may be stale. The
-// returned channel is closed at the next change of a document or of the membership.
+// Documents reads the stored configurations of one kind, such as channels or API keys, from this node's
+// own state, which may be stale. The returned channel is closed at the next change of a document or of the
+// membership.
 func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	changed := n.replica.DocumentsChanged()
 	a := n.replica.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})

@@ -24,9 +24,9 @@ func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxB
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
 
-// ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
-// command has a receive key, ReceiveWith does not release the messages when ctx ends, because a retry with
-// the same key may already have received them.
+// ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. The command
+// may have a receive key, which makes a retry with the same key return the same leases. In that case
+// ReceiveWith does not release the leases when ctx ends, because a retry may already have returned them.
 func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)
@@ -76,7 +76,7 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 // and may be called more than once.
 //
 // The returned function, leave, ends the wait. After a wakeup, the caller should first call Receive and
-// then call leave, because the caller keeps its turn only until it calls leave.
+// then call leave. Once the caller has left, the leader may wake another waiter for the same message.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	drop := n.raft.OnChange(wake)
 	select {

@@ -263,7 +263,7 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 			t.Fatalf("the first delivery is %.30q", got.Payload)
 		}
 		await.Until(t, "the message has failed and is named", func() bool {
-			receiveOne(t, c.leader()) // Keep receiving, because a slow response from a member only delays the message instead of failing it.
+			receiveOne(t, c.leader()) // Keep receiving: if a member is slow to report that its copy is bad, the message is only delayed, and fails at a later receive.
 			return stats(t, c.leader(), "q").Failed == 1 && strings.Contains(strings.Join(c.leader().Overview(within(t)).Warnings, ""), "no node has a good copy of the payload of message 1-1 in")
 		})
 		for _, n := range c.nodes {
@@ -358,8 +358,8 @@ func TestAReturningFollowerFetchesOnlyWhatItLacks(t *testing.T) {
 	})
 }
 
-// An interrupted transfer leaves nothing on disk. When a node receives a snapshot that includes all
-// payloads, as older nodes send it, the node writes each payload only once.
+// An interrupted snapshot transfer leaves nothing on disk. When a node receives a snapshot that includes
+// all payloads, as nodes of older releases send it, the node writes each payload only once.
 func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 	t.Parallel()
 	from, to := newCluster(t, 1, smallMemory), newCluster(t, 1, smallMemory).leader()

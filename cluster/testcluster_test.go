@@ -30,7 +30,7 @@ type testCluster struct {
 	names  []string
 	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
-	slow   sync.Map                     // maps each node's name to its *overlapping value; see [testCluster.overlapAt]
+	slow   sync.Map                     // the nodes that behave as if the network were slow, as *overlapping values by name; see [testCluster.overlapAt]
 	change func(name string, c *Config) // adjusts each node's configuration
 }
 

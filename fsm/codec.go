@@ -21,8 +21,8 @@ const (
 // ErrMalformed reports that bytes are not in the format that their decoder expects.
 var ErrMalformed = errors.New("malformed")
 
-// LaterError reports that a later version wrote a batch. A node that finds such a batch in its
-// log must stop.
+// LaterError reports that a batch was written by a later release, and uses something that this release
+// does not support. A node that finds such a batch in its log must stop.
 type LaterError struct{ What string } // What names the part that this version does not support.
 
 func (e LaterError) Error() string {
@@ -35,7 +35,7 @@ type decoder struct {
 	b       []byte
 	err     error
 	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
-	omitted fieldSet // the fields that are not encoded, because the commands are part of a bundle
+	omitted fieldSet // the fields that are not encoded with each command, because all commands of a [Bundle] share them
 	shared  string   // if not empty, a copy of the whole input; b holds the unread rest of that input
 }
 

@@ -2,9 +2,10 @@ package fsm
 
 import "encoding/binary"
 
-// places maps each key of a claimLog to its position in that log. It is a hash table with linear probing.
-// A slot holds a 32-bit hash of the key, which the code calls a "part", and the lower 32 bits of the
-// position. A lookup thus costs one cache miss. That matters most when a node restores millions of keys.
+// places maps each deduplication key of a [claimLog] to its position in that log. It is a hash table with
+// linear probing. A slot holds a 32-bit hash of the key, which the code calls a "part", and the lower 32
+// bits of the position. A lookup thus costs one cache miss. That matters most when a node restores
+// millions of keys.
 type places struct {
 	shards []shard // a small index has one shard; a large one has manyShards, so that resizing a shard stays fast
 	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.

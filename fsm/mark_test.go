@@ -94,8 +94,8 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 	r.messages(4)
 }
 
-// A record whose key is already settled advances the source's stored position (its mark). A record whose
-// key is still in flight does not.
+// A record whose deduplication key has already been processed advances the mark. A record whose key is
+// claimed by a running delivery does not.
 func TestRecordsAreDeduplicatedByKey(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)

@@ -5,8 +5,8 @@ import "unicode/utf8"
 // MaxMetadataBytes is the length limit of a queue's [Metadata].
 const MaxMetadataBytes = 64 << 10
 
-// Metadata is a text that a protocol adapter keeps with a queue or topic. The machine does not
-// interpret it.
+// Metadata is a text that a protocol adapter, such as the SQS API, keeps with a queue or topic. The
+// machine does not interpret it.
 type Metadata struct {
 	Text string // valid UTF-8
 	// Revision counts the writes, and is 0 before the first write. In an [OpUpdateThisQueue] command, it is

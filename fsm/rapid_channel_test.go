@@ -14,8 +14,9 @@ var (
 	owners        = []fsm.Owner{{1}, {2}, {3}}
 )
 
-// channelOp draws an operation on documents, claims or marks. If no channel exists, it usually
-// creates a document.
+// channelOp draws an operation on documents (stored configurations, such as channels), on a channel's
+// claims of deduplication keys, or on its marks (read positions). If no channel exists, it usually creates
+// a document.
 func (a *author) channelOp(t *rapid.T) fsm.Op {
 	channels := fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 2}
 	if len(a.preview.Read(channels).Documents) == 0 && !seldom(t, "no channel", 4) {
@@ -81,8 +82,8 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// markFields fills in the fields of a command that advances a mark (a stored read position). They usually
-// name the source's current reader, and an offset at or near the mark.
+// markFields fills in the fields of a command that advances a mark. They usually name the source's current
+// reader, and an offset at or near the mark.
 func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	c.Source = oneOf(t, "source", keys[:2]...)
 	generation, next := a.preview.Mark(c.Name, c.Source)

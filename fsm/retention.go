@@ -3,12 +3,13 @@ package fsm
 // Retention counts from the time at which a message first becomes visible, so that no message expires
 // during its delay. A release or a recovery with a delay restarts retention at the end of that delay.
 //
-// Before [VisibleFirst], retention counted from creation, so messages expired in number order. Nearly all
-// messages are never delayed, and those messages still expire in number order. Separate indexes track the
-// expiry of messages that were delayed.
+// Before log version [VisibleFirst], retention counted from creation, so messages expired in number order.
+// Nearly all messages are never delayed, and those messages still expire in number order. Separate indexes
+// track the expiry of messages that were delayed.
 
 // firstVisible returns when the message first became visible, or will become visible. For a message that
-// was stored before [VisibleFirst], it returns the best available estimate.
+// was stored before the cluster upgraded to log version [VisibleFirst], it returns the best available
+// estimate.
 func (x message) firstVisible() int64 {
 	switch {
 	case x.firstVisibleMs != 0:
@@ -20,8 +21,8 @@ func (x message) firstVisible() int64 {
 }
 
 // kept returns x, the new state of a message, in the form in which it is stored. If x has no start of
-// retention, kept copies it from was, the previous state. Under rules older than [FailureCauses], it also
-// clears the time and cause of a failure, because those rules did not record them.
+// retention, kept copies it from was, the previous state. Before log version [FailureCauses], it also
+// clears the time and cause of a failure, because earlier versions did not record them.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -33,8 +34,8 @@ func (q *queue) kept(was, x message) message {
 }
 
 // restarted restarts the retention of x, a message that has just returned to the queue, so that it counts
-// from when x is visible again. It returns x unchanged if restart is false or the rules are older than
-// [VisibleFirst].
+// from when x is visible again. It returns x unchanged if restart is false or the cluster's log version is
+// below [VisibleFirst].
 func (q *queue) restarted(x message, restart bool) message {
 	if restart && q.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs
@@ -43,9 +44,9 @@ func (q *queue) restarted(x message, restart bool) message {
 }
 
 // restartSuccessors restarts the retention of the messages that follow the given message in its group, so
-// that their retention counts from fromMs at the earliest. If the job j is not nil, restartSuccessors
-// stops after the next message that j will recover. The job restarts the later messages when it gets
-// there, and so visits each message only once.
+// that their retention counts from fromMs at the earliest. j is the bulk job that is recovering the
+// message, or nil. With a job, restartSuccessors stops after the next message that the job will recover.
+// The job restarts the later messages when it gets there, and so visits each message only once.
 func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
 	if group == nil || q.rules < ExpiryOptions {
 		return
@@ -77,7 +78,7 @@ func (q *queue) expiresAtMs(x message) int64 {
 	return x.firstVisible() + q.retentionMs
 }
 
-// gone reports whether retention has ended for x, even if the sweep has not noticed yet.
+// gone reports whether retention has ended for x, even if the machine has not processed that expiry yet.
 func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= nowMs }
 
 // current returns x as it is at nowMs, whether or not the machine has applied its due expiries. It reports

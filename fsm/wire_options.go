@@ -2,10 +2,10 @@ package fsm
 
 import "encoding/binary"
 
-// optionSet is a set of the optional fields that version [DeliveryOptions] and later versions added to
+// optionSet is a set of the optional fields that log version [DeliveryOptions] and later versions added to
 // existing commands. A command without options keeps its earlier encoding. For a command with options, the
 // encoder adds the constant withOptions to the op number, and appends the set and the options' values.
-// Earlier versions therefore see an unknown command instead of misreading it.
+// Nodes with an earlier version therefore see an unknown command instead of misreading it.
 type optionSet uint32
 
 const withOptions = 0x80
@@ -192,9 +192,9 @@ func (d *decoder) orderedSends() *OrderedSends {
 	return &OrderedSends{sends}
 }
 
-// extended reports whether the result has a field that [DeliveryOptions] or a later version introduced.
-// The encoding of results has no flag bit left for these fields. An extended result is therefore marked by
-// an encoded id of zero, and its real id and the new fields follow at the end.
+// extended reports whether the result has a field that log version [DeliveryOptions] or a later one
+// introduced. The encoding of results has no flag bit left for these fields. An extended result is
+// therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
 		return true
@@ -238,7 +238,8 @@ func appendExtension(dst []byte, r *Result) []byte {
 	return dst
 }
 
-// These flags say which optional parts follow an extended result. No result has both a holder and stable ids.
+// These flags say which optional parts follow an extended result. No result has both a [Result.Holder] and
+// a [StableID].
 const (
 	endsWithHolder    = 1
 	endsWithStableIDs = 2

@@ -6,8 +6,8 @@
 // recorded change is oldest. No queue is left out, but if thousands of queues are busy, their changes are
 // recorded late.
 //
-// A queue is identified by its number, which is never reused. A spool is identified only by its name,
-// which can be reused. A spool's history therefore begins when its oldest queue was created. This excludes
-// the history of a deleted spool with the same name, because a spool can be deleted only when it has no
-// queues.
+// A queue is identified by its number, which is never reused. A spool is identified only by its name, so a
+// new spool could inherit the history of a deleted one. To prevent that, a spool's history begins when its
+// oldest queue was created. A spool can be deleted only when it has no queues, so all queues of the new
+// spool are younger than the deletion.
 package history

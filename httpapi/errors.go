@@ -312,8 +312,8 @@ func problemOfBehind(err error) *problem {
 	if len(behind.Nodes) == 0 {
 		return unavailable(err)
 	}
-	// The outcome is outcomeUnavailable, because the metrics of earlier releases count this response that way
-	// and alerts may rely on it.
+	// Metrics count this response as outcomeUnavailable, because earlier releases did so and alerts may rely
+	// on it.
 	return &problem{status: 503, kind: "upgrade_pending", outcome: outcomeUnavailable, retryAfterSeconds: upgradeSeconds,
 		message: "This request uses a feature that not all nodes support yet. It was not applied and never will be. Upgrade " +
 			strings.Join(behind.Nodes, ", ") + ", or restart them if they are down, and then retry."}

@@ -98,7 +98,8 @@ func TestRepeatsSurviveARestore(t *testing.T) {
 }
 
 // A restore from a backup leaves gaps in the message ids. Storing the gaps requires snapshot format 4, so
-// a snapshot must use that format even if the cluster has not adopted the matching log version, 27.
+// a snapshot must use that format even if the cluster has not upgraded to the matching log version,
+// [fsm.DeliveryOptions].
 func TestGapsNeedVersion4(t *testing.T) {
 	m := smallMachine(t)
 	m.Succeed("cluster-2", fsm.Secret{4})

@@ -140,7 +140,8 @@ func channelMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// adoptingMachine extends channelMachine with an adopted log version and its features.
+// adoptingMachine extends channelMachine with an upgrade to log version [fsm.WideSettings], and with that
+// version's features.
 func adoptingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 2_000}
 	f.index = f.m.AppliedIndex()
@@ -215,7 +216,8 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// TestImageStays writes an image after the state machine has applied further commands.
+// TestImageStays takes an image (a point-in-time copy of the state), applies further commands, and only
+// then writes the image as a snapshot.
 func TestImageStays(t *testing.T) {
 	f := newFeeder(t)
 	f.create("q", fsm.DefaultSettings())
@@ -271,7 +273,7 @@ func checkGolden(t *testing.T, path string, m *fsm.Machine) {
 	}
 }
 
-// A snapshot has the lowest possible version, so that earlier releases can read it.
+// A snapshot has the lowest format version that can hold its state, so that earlier releases can read it.
 func TestTheLowestVersionIsWritten(t *testing.T) {
 	for want, m := range map[uint32]*fsm.Machine{1: smallMachine(t), 2: channelMachine(t), 3: adoptingMachine(t), 4: deliveryMachine(t), 5: birthMachine(t)} {
 		if got := binary.LittleEndian.Uint32(write(t, m)[8:]); got != want {

@@ -10,9 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// switchGrace is how long a newly loaded channel with the deny policy delays deliveries, if it has
-// recently switched to another key store. Another node may not have seen the switch yet, and may be about
-// to claim a key in the old store. The delay lets this node's lookup in the old store find that claim.
+// switchGrace is how long a newly loaded channel delays deliveries, if it has recently switched to another
+// store for its deduplication keys. Another node may not have seen the switch yet, and may be about to
+// claim a key in the old store. The delay lets this node's lookup in the old store find that claim.
+//
+// The delay applies only with the deny policy, under which a channel rejects a delivery rather than
+// process it without checking its key.
 const switchGrace = 500 * time.Millisecond
 
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
@@ -21,7 +24,7 @@ var unclaimed = channel.Decision{Verdict: channel.Claimed}
 // have expired.
 type previousStore struct {
 	until time.Time
-	link  *link // nil for the replicated store
+	link  *link // the connection to an external store; nil for the replicated store, which is the Raft state machine
 }
 
 // connectPrevious returns the previous stores in a history whose keys have not expired. It starts a link
@@ -154,8 +157,9 @@ func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (
 }
 
 // requires reports whether the channel rejects deliveries while the previous store s fails. It does so if
-// it has the deny policy and a connector still points to s. An operator can lift the requirement, for
-// example after a failover, by changing or deleting that connector.
+// it has the deny policy and a connector (the named configuration of an external store) still points to s.
+// An operator can lift the requirement, for example after a failover, by changing or deleting that
+// connector.
 func (x *hosted) requires(s previousStore) bool {
 	return x.config.Deduplication.Deny && s.link.connector.Load() != ""
 }

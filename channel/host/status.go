@@ -10,19 +10,19 @@ import (
 // These are the states of a channel on a node.
 const (
 	StateLoaded      = "loaded"
-	StateLoading     = "loading"     // its connector is being tried for the first time
-	StateFallback    = "fallback"    // it keeps keys in memory because its connector is unusable
-	StateQuarantined = "quarantined" // it rejects all deliveries
+	StateLoading     = "loading"     // the node is trying the channel's connector (its external key store) for the first time
+	StateFallback    = "fallback"    // the channel keeps its deduplication keys in memory, because its connector is unusable
+	StateQuarantined = "quarantined" // the channel rejects all deliveries
 )
 
 // Status describes a channel on this node.
 type Status struct {
 	State  string
-	Reason string               // why the channel has fallen back, is quarantined or is degraded
+	Reason string               // why the channel has fallen back or is quarantined, or why [Host.Degraded] lists it
 	Detail string               // only for operators, because it can contain addresses
 	Since  time.Time            // when the channel entered its state
 	Store  string               // the backend that keeps the keys, or "" without deduplication
-	Claims fsm.ClaimStats       // the channel's claims in the replicated store
+	Claims fsm.ClaimStats       // counts the channel's keys that are stored in the Raft state machine
 	Kafka  *channel.KafkaStatus // nil if the channel reads no Kafka topic
 
 	Warning string // a risk to the channel's keys, such as a Redis that can evict them

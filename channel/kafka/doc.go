@@ -1,19 +1,21 @@
 // Package kafka delivers the records of Kafka topics to a channel. Each node is a member of one consumer
 // group.
 //
-// A partition's position is stored in two places: as the group's commit in Kafka, and as a mark in the
-// Raft log. To locate a partition means to choose from these the position at which reading continues.
+// A partition's read position is stored in two places: as the group's committed offset in Kafka, and in
+// the Raft log, where it is called a mark. To locate a partition means to choose from these the position
+// at which reading continues.
 //
 // These invariants hold:
 //
 //   - A position moves past a record only if the record was processed, is a known duplicate, is in the
 //     dead-letter topic, or was deleted by Kafka. Deleted records are reported. An operator's reset and
-//     "start": "newest" are the only exceptions.
-//   - A position is trusted only for the topic ID, the log history and the spoolraft cluster that it was
-//     made for. It has a leader epoch from the moment it is located.
+//     the setting "start": "newest" are the only exceptions.
+//   - A position is trusted only for the topic ID, the partition's log history and the spoolraft cluster
+//     that it was made for. It includes Kafka's leader epoch from the moment the partition is located.
 //   - A partition's records are processed in order: one at a time, or many at once if they share an entry
 //     of the Raft log. No partition waits for another.
-//   - Every delivery of a record, on any node, claims its key with the same owner.
+//   - Every delivery of a record, on any node, claims the record's deduplication key under the same owner
+//     id. A retry therefore does not conflict with the claim of an earlier attempt.
 //   - A node gives up a partition only when it is no longer processing any of its records.
 //   - A node that cannot reach a quorum soon leaves its partitions to the other nodes.
 package kafka

@@ -16,7 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
-// ingress implements [channel.Ingress]. It runs one session at a time.
+// ingress implements [channel.Ingress]. It runs one [session], which is one membership in the consumer
+// group, at a time.
 type ingress struct {
 	config  *channel.KafkaIngress
 	in      channel.Intake
@@ -26,10 +27,10 @@ type ingress struct {
 	updates *updates
 
 	lastCheck lastCheck
-	replaying sync.RWMutex // each running replay holds the read lock
+	replaying sync.RWMutex // each running replay of dead letters holds the read lock
 
-	beginning turns           // guards the begun map
-	begun     map[string]bool // the topics whose start positions are known to be recorded
+	beginning turns           // a lock that guards the begun map
+	begun     map[string]bool // the topics whose start positions for "start": "newest" are known to be recorded
 
 	options []kgo.Opt   // the options that all clients share
 	client  *kgo.Client // sends admin requests and produces dead letters; it joins no group

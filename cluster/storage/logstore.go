@@ -26,9 +26,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checkedLog wraps the log store and adds these protections:
 //   - It adds a checksum to every entry, because the stores verify nothing when they read.
-//   - It records the last index in a mark file, because the WAL would mistake a damaged tail for a torn
-//     write and silently drop it.
-//   - It reports every write to the watchdog.
+//   - It records the last index in a separate "mark" file. The WAL would mistake a damaged tail for a torn
+//     write and silently drop it, and the mark reveals that loss.
+//   - It reports every write to the [watchdog], which detects a hung disk.
 type checkedLog struct {
 	LogStore
 	Path                           string // used in error messages
@@ -400,8 +400,9 @@ func (s *checkedLog) dropAtStart(first, last uint64) error {
 	return nil
 }
 
-// dropBeforeGap removes the entries that earlier releases kept in Bolt when they installed a
-// snapshot; see [checkedLog.IsMonotonic]. It returns the new first index.
+// dropBeforeGap removes the entries before a gap in the log, and returns the new first index. Earlier
+// releases left such a gap in Bolt when they installed a snapshot. [checkedLog.IsMonotonic] explains why
+// those entries are unsafe.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
 	if s.wal != nil { // No release left a gap in the WAL.
 		return first, nil

@@ -6,15 +6,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// receiveKey is a receive key together with the queue that it applies to.
+// receiveKey is a receive key together with the queue that it applies to. A client sends the same key with
+// each attempt of a receive, so that a retry gets the leases of an earlier attempt.
 type receiveKey struct {
 	queue queueKey
 	key   fsm.Fingerprint
 }
 
-// keyWaiters holds this node's long polls that have a receive key. They are woken when a receive with
-// their key succeeds. Every node applies that receive, so a follower can wake its own long polls without a
-// message from the leader.
+// keyWaiters holds this node's long polls that have a receive key. They are woken when another attempt
+// with their key leases messages, because they can then return those messages. Every node applies that
+// attempt, so a follower can wake its own long polls without a message from the leader.
 type keyWaiters struct {
 	mu    sync.Mutex
 	byKey map[receiveKey]map[*func()]struct{}

@@ -41,8 +41,9 @@ func TestProducers(t *testing.T) {
 	}
 }
 
-// addFaults adds one rule for each way in which a send can fail. The probabilities are high, so that every
-// fault occurs. Faults that make a producer pause are injected only a few times, to keep the test short.
+// addFaults adds one fault injection rule for each way in which a send can fail. The probabilities are
+// high, so that every fault occurs. Faults that make a producer pause are injected only a few times, to
+// keep the test short.
 func (w *world) addFaults(queue, seed string) {
 	w.t.Helper()
 	for _, rule := range []string{

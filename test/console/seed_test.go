@@ -15,8 +15,8 @@ import (
 
 const queueCount = 10_000
 
-// seed creates the sample data of a shop: queues with messages in every state, many empty
-// queues, spools with quotas, and channels, one of which is quarantined.
+// seed creates the sample data of a shop: queues with messages in every state, many empty queues, spools
+// with quotas, and channels, one of which the node cannot run.
 func seed(t *testing.T, c, team *client.Client) {
 	t.Helper()
 	queue := func(c *client.Client, name string, s client.Settings, messages int) {

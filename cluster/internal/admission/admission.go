@@ -88,7 +88,8 @@ func (a *Controller) mayFindMessage(c *fsm.Command) bool {
 	return changes(c, p) || a.replays(c)
 }
 
-// changes reports whether a receive may grant messages or clear failed ones.
+// changes reports whether a receive may change the state. It may lease messages or, with
+// [fsm.Command.NoFailedState], dead-letter or retry failed ones.
 func changes(c *fsm.Command, p fsm.Prospect) bool {
 	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
@@ -121,14 +122,15 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 // rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the other
 // commands. A retry of a send that is already stored must still be reported as a duplicate. A deposed
 // leader may not know that the send is stored, so this node confirms its leadership before it rejects a
-// command. Only unkeyed sends and bundles of sends are rejected without that check.
+// command. It skips that check only for a send without a key, and for a bundle, which is one command that
+// carries many sends.
 func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {
 		return items
 	}
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
-		if i.Command().Op == fsm.OpSendMany { // After this rejection, the dispatcher submits the bundle's sends individually.
+		if i.Command().Op == fsm.OpSendMany { // The dispatcher then resubmits the bundle's sends individually, so duplicates are still recognized.
 			i.Resolve(full.Refusal())
 			return true
 		}
@@ -156,13 +158,13 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 // adds reports whether a command would grow the state. A command whose deduplication key is already in
 // flight or stored would not. A key moves from the batcher to the state, so adds checks them in that order
 // and cannot miss a key that is moving. An ack-and-send eventually frees capacity, so it counts as growth
-// only when memory is critical.
+// only when a member has almost no memory left.
 func (a *Controller) adds(c *fsm.Command) bool {
 	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
 }
 
-// ration reduces the number of messages that a command handles while memory is critical. It
-// reports false if the command may handle none.
+// ration reduces the number of messages that a command handles while a member has almost no memory left.
+// It reports false if the command may handle none.
 func (a *Controller) ration(i *propose.Item) bool {
 	if !a.cfg.Capacity.Critical() {
 		return true
@@ -170,7 +172,7 @@ func (a *Controller) ration(i *propose.Item) bool {
 	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
 	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
 		plain := *i.Command()
-		plain.NoFailedState = false // The leader then moves failed messages itself, a limited number at a time.
+		plain.NoFailedState = false // With this option, the receive could dead-letter too many messages at once. The leader moves them in the background instead, a limited number at a time.
 		i.Replace(&plain)
 	}
 	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {

@@ -11,15 +11,15 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// Document is the form in which the cluster stores a key. Its name is the key's digest in
-// hexadecimal, which is also the key's id in the API.
+// Document is the form in which the cluster stores an API key. The cluster stores it under the key's
+// digest in hexadecimal, which is also the key's id in the API. The Name field is only a label.
 type Document struct {
 	Name         string   `json:"name"`
 	Scopes       []string `json:"scopes"`           // empty if the key is revoked
 	Spools       []string `json:"spools,omitempty"` // empty if the key may use all spools
 	CreatedAtMs  int64    `json:"createdAtMs"`
 	LastUsedAtMs int64    `json:"lastUsedAtMs,omitempty"`
-	InFile       bool     `json:"inFile,omitempty"` // A node has this revoked key in its file.
+	InFile       bool     `json:"inFile,omitempty"` // The key is revoked, but a node's key file still lists it, so this document must be kept.
 }
 
 // storedKey is one version of a key's document.

@@ -76,7 +76,7 @@ type Failure struct {
 	RetryAfterSeconds int64
 }
 
-// Delivery is a received message with its sealed lease.
+// Delivery is a received message with its lease token, in the form that the client gets.
 type Delivery struct {
 	*fsm.Delivery
 	Lease string

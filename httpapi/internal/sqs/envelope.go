@@ -17,7 +17,7 @@ type protocolData struct {
 	traceHeader string
 	dedupID     string
 	subject     string
-	group       string            // the MessageGroupId of a standard-queue message that was sent before the cluster adopted tenants
+	group       string            // the MessageGroupId of a standard-queue message, if it could not be stored as the tenant; see [Call.envelopeOf]
 	types       map[string]string // data types by attribute name; an attribute that is not listed is a String
 }
 
@@ -41,8 +41,8 @@ func appendTagged(b []byte, tag byte, value string) []byte {
 // envelopeOf returns the envelope of a valid message.
 //
 // For a standard queue or topic, the MessageGroupId becomes the message's tenant. A cluster that has not
-// adopted [fsm.Tenants] would reject a message with a tenant. In such a cluster, the id goes into the
-// protocol data instead, so that receivers still get it.
+// upgraded to log version [fsm.Tenants] would reject a message with a tenant. In such a cluster, the id
+// goes into the [protocolData] instead, so that receivers still get it.
 func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Error) {
 	data := appendTagged(appendTagged(make([]byte, 0, 128), tagSender, c.Caller.Name), tagDedupID, dedupID)
 	var group, tenant string

@@ -27,7 +27,7 @@ type metadata struct {
 	Attributes     map[string]string `json:"attributes,omitempty"`
 	Tags           map[string]string `json:"tags,omitempty"`
 	ModifiedAtMs   int64             `json:"modifiedAtMs,omitempty"`
-	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The VisibilityTimeout is 0, which is stored as a lease timeout of 1.
+	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The VisibilityTimeout is 0. It is stored as a lease timeout of 1, because a lease timeout of 0 means that leases never expire.
 	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// shell runs commands against a real node that accepts fault rules.
+// shell runs CLI commands against a real node that has fault injection enabled.
 type shell struct {
 	t   *testing.T
 	url string

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Files survive a restart if the newest snapshot refers to them.
+// Payload files survive a restart if the newest snapshot refers to them.
 func TestFilesOutliveTheirProcess(t *testing.T) {
 	m, s := stocked(t, 4*most, strings.Repeat("x", 10_000)), open(t)
 	if err := s.Relieve(m); err != nil {

@@ -27,16 +27,17 @@ func (n neededBlocks) add(p *fsm.Placed) {
 }
 
 // Reclaim frees disk space after an incoming snapshot could not be stored because the disk is full. It
-// frees the payloads that this snapshot does not need, so that the next attempt can succeed. The index
-// argument is the snapshot's log index. Every message of the snapshot must have been passed to
-// [Intake.Place].
+// frees the payloads in this node's files that the snapshot does not need, so that the next attempt can
+// succeed. The index argument is the snapshot's log index. Every message of the snapshot must have been
+// passed to [Intake.Place].
 //
 // This is safe because a snapshot holds only committed state. If this node has a message at an earlier
 // index and the snapshot lacks it, the message is gone permanently. If the node's old state still refers
 // to a freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
-	// If the cluster has adopted no log version, the messages were not passed to Place, so it is
-	// unknown which payloads are needed.
+	// Do nothing if this node's state is newer than the snapshot. Also do nothing if that state is still at
+	// the base log version (Rules is 0). The messages are not passed to Place in that case, so it is unknown
+	// which payloads are needed.
 	if have := in.have.Header(); have.Index > index || have.Rules == 0 {
 		return
 	}
@@ -48,8 +49,8 @@ func (in *Intake) Reclaim(index uint64) {
 }
 
 // Reclaim frees the disk space of the payloads in f that a later state no longer needs. A node calls it if
-// its disk is too full to write the snapshot that would release the files. The image of the later state
-// must not be older than the snapshot that refers to f.
+// its disk is too full to write the snapshot that would release the files. The argument later must not be
+// older than the snapshot that refers to f.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {
@@ -61,7 +62,7 @@ func (f *Files) Reclaim(later *fsm.Image) {
 // freeRest frees the blocks of a file that are not needed.
 func (n neededBlocks) freeRest(f *file) {
 	switch needed := n[f]; {
-	case f.compacted.Load(): // Keep the original file, because a restart before the next snapshot would read it instead of the compacted copy.
+	case f.compacted.Load(): // A compaction may have copied the file's live payloads to a new file. Keep this one intact, because a restart before the next snapshot would still read it.
 	case needed == nil:
 		f.store.remove(f.path)
 	default:

@@ -41,8 +41,7 @@ type Answer struct {
 	Header http.Header // nil for none
 }
 
-// process runs the workflow within the channel's concurrency limit. The error is a
-// [*Refusal].
+// process runs the channel's steps within the channel's concurrency limit. The error is a [*Refusal].
 func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 	if !ch.slots.take() {
 		return overloaded()
@@ -207,15 +206,15 @@ func withURL(err error, text string) error {
 	return err
 }
 
-// keyForCall returns the key that a channel_call step passes to the called channel's steps.
+// keyForCall returns the idempotency key that a channel_call step passes to the called channel's steps.
 //
 // A server would treat two requests with the same key as duplicates, so only one recipient gets the
 // delivery's original key. That recipient is this channel's own http steps if they send the key, and
 // otherwise the first channel_call step. Every other channel_call step gets a key that is derived from the
 // original key and the step's position.
 //
-// All nodes must compute the same key, so keys are derived only once the cluster has adopted
-// ChannelOptions.
+// All nodes must compute the same key, so keys are derived only once the cluster has upgraded to log
+// version [fsm.ChannelOptions], which all nodes then support.
 func (ch *Channel) keyForCall(step int, l *load) string {
 	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||

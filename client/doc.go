@@ -6,8 +6,8 @@
 //     stored once.
 //   - A request that could take effect twice, such as a send without a key, is retried only if it
 //     certainly had no effect.
-//   - A retried receive returns the same leases, and a retried settlement reports the original result, if
-//     the cluster supports that.
+//   - A retried receive returns the same leases, and a retried settlement (such as an ack or a nack)
+//     reports the original result, if the cluster supports that.
 //   - Every error says whether the requested change may have taken effect: see [Outcome].
 //
 // A [Client] fails over to another node when one fails. A [Consumer] receives messages, renews their

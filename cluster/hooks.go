@@ -86,7 +86,9 @@ func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
 // lastNoticed returns the index of the last entry that a follower may have applied before this leader did,
 // or 0 if this node is not the leader. A follower can get ahead of the leader in two ways:
 //
-//   - It can receive a commit notice (see package peer).
+//   - It can receive a commit notice, which is an AppendEntries request whose commit index is ahead of the
+//     leader's own. The leader sends one if the entry will have a quorum as soon as that follower stores
+//     it.
 //   - It can receive the ordinary commit index. The leader sends that index as soon as it has fsynced a
 //     committed entry, possibly before it has applied the entry.
 func (n *Node) lastNoticed() uint64 {
@@ -108,7 +110,8 @@ func (n *Node) needsSnapshot(id member.ID) bool {
 	return err == nil && first != 1
 }
 
-// acceptsPipeline reports whether a member's running process understands append streams.
+// acceptsPipeline reports whether a member's running process understands append streams, which are
+// connections that carry only pipelined AppendEntries requests in package peer's own encoding.
 func (n *Node) acceptsPipeline(id member.ID) bool {
 	l := n.mesh.Link(id)
 	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries

@@ -19,7 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// server handles the requests that one peer sends over its link.
+// server handles the requests that one peer sends over its link, which is the connection that the peer has
+// opened to this node.
 type server struct {
 	*peer.Session
 	n *Node

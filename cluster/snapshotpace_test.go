@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// schedulerWithoutMinimum returns a scheduler whose limit depends only on the size of snapshots.
+// schedulerWithoutMinimum returns a snapshot scheduler with no minimum for how much the log must grow
+// between snapshots. The required growth then depends only on the size of snapshots.
 func schedulerWithoutMinimum(n *Node) *snapshotter.Scheduler {
 	return snapshotter.New(snapshotter.Config{
 		Store: n.store, Replica: n.replica, Compactor: backlog.NewCompactor(n.replica.Payloads()), Disk: n.disk, Raft: n.raft, Mesh: n.mesh,

@@ -21,7 +21,8 @@ func (e LaterError) Unwrap() error {
 
 // QueueName returns the spool and the name of the queue with this number.
 //
-// Deprecated: The server no longer needs it. It remains for programs of the first release.
+// Deprecated: The server no longer needs it. It remains for programs that were written against the first
+// release of this package.
 func (m *Machine) QueueName(number uint64) (spoolName, queueName string, ok bool) {
 	q, ok := m.queues.Get(number)
 	if !ok {
@@ -30,8 +31,8 @@ func (m *Machine) QueueName(number uint64) (spoolName, queueName string, ok bool
 	return q.spool, q.name, true
 }
 
-// DecodeSharedCommands is like [DecodeCommands], but payloads may be substrings of text, which
-// must equal data.
+// DecodeSharedCommands is like [DecodeCommands], but payloads may be substrings of text, which must hold
+// the same bytes as data.
 //
 // Deprecated: Use [Batch.DecodeSharedCommands], which can reuse its slice.
 func DecodeSharedCommands(data []byte, text string) ([]Command, error) {

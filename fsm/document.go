@@ -11,7 +11,7 @@ type DocumentKind uint8
 
 // The kinds of document. Their numbers are part of the log format.
 const (
-	ChannelDocument   DocumentKind = 1 // a channel; the machine also stores the channel's deduplication claims
+	ChannelDocument   DocumentKind = 1 // a channel; the machine also stores the channel's claims, which track its deduplication keys
 	ConnectorDocument DocumentKind = 2
 	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
 	KeyStoresDocument DocumentKind = 4 // the list of stores that hold a channel's deduplication keys, named after that channel

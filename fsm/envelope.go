@@ -22,8 +22,9 @@ const (
 // Envelope holds a message's group or tenant, its attributes and its protocol data. The zero value is an
 // empty envelope.
 //
-// An envelope is stored in front of its message's payload. It is therefore checksummed, spilled to disk
-// and moved together with the payload. [Envelope.Len] counts toward the size of the message.
+// An envelope is stored in front of its message's payload. It is therefore checksummed, written to disk
+// and moved between queues together with the payload. [Envelope.Len] counts toward the size of the
+// message.
 type Envelope struct {
 	// binary is the encoded envelope. It consists of these parts, in order:
 	//
@@ -154,9 +155,9 @@ func (e Envelope) ProtocolData() string {
 	return rest
 }
 
-// ProtocolFields yields the tag and value of each field in the protocol data. Protocol adapters write each
-// field as a tag byte followed by a length-prefixed value. The iteration stops at the first incomplete
-// field.
+// ProtocolFields yields the tag and value of each field in the protocol data. Protocol adapters, such as
+// the SQS API, write each field as a tag byte followed by a length-prefixed value. The iteration stops at
+// the first incomplete field.
 func (e Envelope) ProtocolFields() iter.Seq2[byte, string] {
 	return func(yield func(byte, string) bool) {
 		for data := e.ProtocolData(); data != ""; {

@@ -100,8 +100,8 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		// Do not compare c.After with the channel's stored position in the source (its mark). Earlier records that
-		// are still in flight may advance that position before c is applied.
+		// Do not predict a rejection just because c.After differs from the channel's stored position in the source
+		// (its mark). Commands for earlier records may still advance the mark to c.After before c is applied.
 		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:

@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Image is a point-in-time copy of a machine, taken between two batches. Taking one costs
+// Image is a point-in-time copy of a machine, taken between two batches of commands. Taking one costs
 // constant time. One goroutine can read it while the machine continues.
 type Image struct {
 	m     *Machine
@@ -16,8 +16,8 @@ type Image struct {
 // treats all data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
-// Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not
-// apply overdue expiries, so use [Machine.ImageAt] for queries.
+// Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not process the
+// leases, messages and keys that are overdue to expire, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
 	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
 	c := *m
@@ -87,7 +87,7 @@ func (i *Image) sweep(q *Query) {
 	}
 }
 
-// Header returns the state that belongs to no spool.
+// Header returns the cluster-wide state, which belongs to no spool.
 func (i *Image) Header() HeaderRecord {
 	m := i.m
 	return HeaderRecord{
@@ -185,7 +185,8 @@ func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 	}
 }
 
-// Claims yields the queue's deduplication keys in the order in which they were claimed.
+// Claims yields the deduplication keys that the queue remembers, in the order in which sends first used
+// them.
 func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	return func(yield func(ClaimRecord) bool) {
 		for c := range s.q.claims.log.all {
@@ -200,7 +201,8 @@ func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	}
 }
 
-// Receipts yields the receipts in the order in which they were made.
+// Receipts yields the receipts, oldest first. A receipt records a recent settlement or keyed receive, so
+// that the machine can recognize a retry of that request.
 func (i *Image) Receipts() iter.Seq[ReceiptRecord] {
 	return func(yield func(ReceiptRecord) bool) {
 		i.m.receipts.claims.log.all(func(c claim) bool {
@@ -222,7 +224,8 @@ func (i *Image) Connectors() iter.Seq[DocumentRecord] { return i.plain(Connector
 // APIKeys yields the documents of the API keys, ordered by digest.
 func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocument) }
 
-// KeyStores yields the documents that list each channel's key stores, ordered by name.
+// KeyStores yields, ordered by name, the documents that list the stores that hold each channel's
+// deduplication keys.
 func (i *Image) KeyStores() iter.Seq[DocumentRecord] { return i.plain(KeyStoresDocument) }
 
 func (i *Image) plain(kind DocumentKind) iter.Seq[DocumentRecord] {
@@ -238,12 +241,13 @@ func (d document) record() DocumentRecord {
 // SavedChannel is a channel of an [Image].
 type SavedChannel struct{ ch *channel }
 
-// Record returns the channel without its claims and marks.
+// Record returns the channel without the parts that [SavedChannel.Claims] and [SavedChannel.Marks] yield.
 func (s SavedChannel) Record() ChannelRecord {
 	return ChannelRecord{DocumentRecord: s.ch.document.record(), Totals: s.ch.claims.totals}
 }
 
-// Claims yields the channel's claims by key.
+// Claims yields the channel's claims, ordered by key. A claim records that a delivery with a deduplication
+// key is in progress or has finished.
 func (s SavedChannel) Claims() iter.Seq[ChannelClaimRecord] {
 	return func(yield func(ChannelClaimRecord) bool) {
 		s.ch.claims.byKey.Scan(func(x channelClaim) bool {
@@ -255,7 +259,7 @@ func (s SavedChannel) Claims() iter.Seq[ChannelClaimRecord] {
 	}
 }
 
-// Marks yields the channel's marks by source.
+// Marks yields the channel's read position in each source, such as a Kafka partition, ordered by source.
 func (s SavedChannel) Marks() iter.Seq[MarkRecord] {
 	return func(yield func(MarkRecord) bool) {
 		s.ch.marks.bySource.Scan(func(x mark) bool {

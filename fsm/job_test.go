@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newJobRig returns a rig with two queues that has adopted the version with jobs.
+// newJobRig returns a [rig] whose machine has two queues and runs the latest log version, which supports
+// jobs.
 func newJobRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
@@ -20,7 +21,8 @@ func job(id string, action fsm.Action, state fsm.MessageState, to string) fsm.Co
 	return fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: id, JobOrder: &fsm.JobOrder{Action: action, State: state, To: to}}
 }
 
-// work runs all jobs to completion, in pieces of n messages.
+// work runs all jobs to completion with OpWork commands of n messages each, and returns the number of
+// commands.
 func (r *rig) work(n uint32) (pieces int) {
 	r.t.Helper()
 	for last := uint64(0); ; pieces++ {
@@ -126,7 +128,7 @@ func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r.wantStates("q", "2:failed/0 3:failed/0 5:failed/0 ")
 	r.wantStates("to", "1:visible/0 ")
 
-	asked.Last.Message = 1 << 40 // This point lies beyond the last message.
+	asked.Last.Message = 1 << 40 // AsOf now names a message that has not been sent.
 	c := job("all", fsm.ActionDiscard, fsm.AnyState, "")
 	c.AsOf = asked
 	r.ok(c)

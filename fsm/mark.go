@@ -104,9 +104,9 @@ func (m *Machine) moveMark(c *Command) Result {
 	return r
 }
 
-// markAndSend handles the next record of a source. It atomically appends a message, settles the
-// record's key if there is one, and advances the mark. A record whose key is already settled
-// only advances the mark.
+// markAndSend handles the next record of a source. It atomically appends a message, records the record's
+// deduplication key as processed (if it has a key), and advances the mark. If the key was already
+// processed, markAndSend only advances the mark.
 func (m *Machine) markAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {

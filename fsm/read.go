@@ -141,7 +141,7 @@ func (q *queue) stats(nowMs int64) Stats {
 	return s
 }
 
-// deliveryStats fills in the stats that [DeliveryOptions] introduced.
+// deliveryStats fills in the stats that log version [DeliveryOptions] introduced.
 func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	due := func(first timed, ok bool) int64 {
 		if !ok || first.atMs > nowMs {

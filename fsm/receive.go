@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// receiveWork limits how many overdue messages the receives of one batch process, so that receives cannot
-// stall all other commands. Once the limit is reached, the batch's receives return no further messages.
-// Before [SparingSweeps], the limit applied to each receive separately.
+// receiveWork limits how many expired messages and leases the receives of one batch clean up while they
+// search for a message, so that receives cannot stall all other commands. Once the limit is reached, the
+// batch's receives return no further messages. Before log version [SparingSweeps], the limit applies to
+// each receive separately.
 const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
@@ -189,11 +190,11 @@ func (q *queue) deliverableUnnamed(nowMs int64) int {
 	return q.messages.visiblePlain(nowMs) + q.groups.ready.dueBy(nowMs)
 }
 
-// nextVisible returns the message that has been ready longest in a queue without named tenants. While it
-// searches, it applies overdue expiries in time order, and subtracts one from *work for each.
+// nextVisible returns the message that has been ready longest in a queue whose messages have no tenants.
+// While it searches, it applies overdue expiries in time order, and subtracts one from *work for each.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
-		if q.groups.len() > 0 { // Apply the overdue expiries first, because an expired group head may block the message that is next in line.
+		if q.groups.len() > 0 { // Remove expired messages first, because an expired message at the head of a group may block the message that is next in line.
 			if number, x, _ := q.firstToExpire(); q.gone(x, nowMs) {
 				q.expireMessage(number, x, nowMs)
 				continue
@@ -250,8 +251,8 @@ func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
 
 // Prospect predicts the outcome of a receive.
 type Prospect struct {
-	Code     Code   // CodeOK if a message can be granted, CodeEmpty if none can, or the reason for a rejection
-	Visible  int    // roughly how many receives could succeed; may include expired messages that are not swept yet
+	Code     Code   // CodeOK if a message can be leased, CodeEmpty if none can, or the reason for a rejection
+	Visible  int    // roughly how many receives could succeed; may include expired messages that are not removed yet
 	WakeAtMs int64  // CodeEmpty: when the outcome can change without another command, or 0 for never
 	Queue    uint64 // the queue's number, or 0 if it does not exist
 

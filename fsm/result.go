@@ -49,9 +49,9 @@ func CauseOf(err error) string {
 	return "this node cannot process the request right now"
 }
 
-// BehindError is an [ErrNotApplied] for a command or query that some nodes do not support,
-// because they run an earlier version. If Nodes is empty, the cluster is about to adopt the
-// required version.
+// BehindError is an [ErrNotApplied] for a command or query that some nodes do not support, because they
+// run an earlier version. If Nodes is empty, all nodes support the required log version, and the cluster
+// is about to switch to it.
 type BehindError struct{ Nodes []string }
 
 func (e *BehindError) Error() string {
@@ -68,12 +68,12 @@ func (e *BehindError) Unwrap() error { return ErrNotApplied }
 type Code uint8
 
 // The result codes. CodeQueueNotFound and all later codes are rejections. A rejected command changes
-// nothing, with two exceptions. A rejected OpSendInOrder has stored the items that [Result.Sent] lists. A
-// rejected send with an attempt number still records that a different call has used the same key (see
-// [Command.Attempt]).
+// nothing, with two exceptions. A rejected OpSendInOrder has stored the items that [Result.Sent] lists. If
+// a rejected send repeats both the key and the attempt number of an earlier send, the machine still
+// records that two different messages share the key (see [Command.Attempt]).
 const (
 	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // The command is a repeat of a keyed send, a settled claim, a job's opening or a settlement. For a send, ID is the original message.
+	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or settlement, or claims a key that a channel has already processed. For a send, ID is the original message.
 	CodeEmpty          Code = 2 // a receive found no visible message, or no job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
@@ -83,10 +83,10 @@ const (
 	CodeQueueReplaced  Code = 15
 	CodeNotFailed      Code = 16
 	CodeDedupDisabled  Code = 17
-	CodeDedupInFlight  Code = 18 // from the leader's batcher, never from the machine
+	CodeDedupInFlight  Code = 18 // another send with the same key has no outcome yet; the leader returns this without proposing the command
 	// CodeDedupClaimed has two causes. The first is an ack-and-send with a deduplication key that is already
-	// in use; ID is then that key's message. The second is a channel's key that is already settled for a
-	// different body.
+	// in use; ID is then that key's message. The second is a delivery to a channel that has already processed
+	// a different body with the same key.
 	CodeDedupClaimed   Code = 19
 	CodeStaleToken     Code = 20
 	CodeInvalidToken   Code = 21
@@ -97,15 +97,16 @@ const (
 	CodeInvalidCommand Code = 26 // a field is out of bounds; handlers normally reject this before they propose
 	CodeNotInitialised Code = 27 // no OpInit has been applied yet
 
-	CodeDocumentNotFound Code = 28 // the document does not exist; for a claim, the channel does not exist
+	CodeDocumentNotFound Code = 28 // the document (a stored configuration) does not exist; for a claim on a channel's deduplication key, the channel does not exist
 	// CodeVersionConflict means that a document or metadata does not have the expected version.
 	// [Result.Version] is then the current version, or 0 if none exists. For a command on a mark (a stored
 	// read position), the code means that the mark is not at the expected position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses
-	// CodeClaimLost means that the owner has no claim on the key, or that its claim cannot be released. For a
-	// command on a mark (a stored read position), it means that another reader has taken over the source.
+	// CodeClaimLost means that the command's owner has no claim on the channel's deduplication key, or that
+	// its claim cannot be released. For a command on a mark, it means that another reader has taken over the
+	// source, such as a Kafka partition.
 	CodeClaimLost   Code = 32
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
@@ -158,32 +159,32 @@ type MessageID struct {
 type Result struct {
 	Code             Code
 	Cap              CapKind
-	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from version [DeliveryOptions] on
+	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from log version [DeliveryOptions] on
 	Collision        bool      // a send was stored although its key was already in use; see [Command.Attempt]
 	ID               MessageID // the message's id; for OpMarkAndSend, zero if the record was already handled
 	Moves            uint32    // the message's count of state changes, needed to build its handle after a send or its lease after a receive
 	Retries          uint32    // the message's retry count; for OpSendMany, the number of sends that were duplicates
 	LeaseExpiresAtMs int64     // 0 if the lease never expires; for OpClaim, when the claim lapses
-	CreatedAtMs      int64     // when a received message was created; 0 before version [MessageTimes]
+	CreatedAtMs      int64     // when a received message was created; 0 before log version [MessageTimes]
 	RetryAfterMs     int64
-	Max              uint64       // the limit that caused a rejection; for a takeover by OpMoveMark, the mark's position
-	Version          uint64       // OpPutDocument, OpSubscribe: the new version; for a takeover by OpMoveMark, the new generation
+	Max              uint64       // the limit that caused a rejection; if OpMoveMark assigns a source to a new reader, the mark's position
+	Version          uint64       // OpPutDocument, OpSubscribe: the new version; if OpMoveMark assigns a source to a new reader, the number that identifies that reader
 	Trace            TraceContext // the trace context of a received message; loaded together with Payload
 	Payload          string       // see [Result.Load] and [Result.Unbundle]
 	Queue            *QueueInfo   // set by OpCreateQueue and OpUpdateQueue; for CodeQueueReplaced, the current queue
 	Deliveries       []Delivery   // OpReceiveMany: at least one if Code is CodeOK
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
-	// These fields are set from version [DeliveryOptions] on.
-	AtMs     int64    // log time of a successful receive, replay or renewal
-	Backoff  bool     // for a successful receive or its replay: whether the queue has a RetryBackoff
+	// These fields are set from log version [DeliveryOptions] on.
+	AtMs     int64    // log time of a successful receive, repeat of a keyed receive, or renewal
+	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin
 	Sent     []Sent // OpSendInOrder: the accepted items; Code belongs to the first refused item
-	Holder   Owner  // OpClaim, OpClaimAndSend: the owner of the key that is settled or in flight
+	Holder   Owner  // OpClaim, OpClaimAndSend: the owner that has processed the key, or is processing it
 
-	// These fields are set from version [Topics] on.
+	// These fields are set from log version [Topics] on.
 	Topic       *TopicInfo   // OpCreateTopic, OpUpdateTopic; for CodeTopicReplaced, the current topic
 	Targets     []uint64     // for a publish: the numbers of the queues that got a copy, without duplicates
 	Publication *Publication // OpReceive: see [Delivery]
@@ -194,12 +195,12 @@ type Result struct {
 // Delivery is one of the messages that a command leased.
 type Delivery struct {
 	ID                MessageID
-	StableID          StableID // set from version [StableIDs] on
+	StableID          StableID // set from log version [StableIDs] on
 	Moves             uint32   // the message's count of state changes, needed to build its lease token
 	Retries           uint32
 	LeaseExpiresAtMs  int64 // 0 if the lease never expires
-	CreatedAtMs       int64 // when the message was created; 0 before version [MessageTimes]
-	FirstReceivedAtMs int64 // when the message was first received from this queue; set from version [DeliveryOptions] on
+	CreatedAtMs       int64 // when the message was created; 0 before log version [MessageTimes]
+	FirstReceivedAtMs int64 // when the message was first received from this queue; set from log version [DeliveryOptions] on
 	Trace             TraceContext
 	Payload           string
 	Envelope          Envelope     // like Payload, it may need [Result.Load]

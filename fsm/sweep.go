@@ -112,8 +112,8 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 }
 
 // sweepSpool applies a spool's due expiries, and stops as soon as enough() returns true. It applies all
-// due expiries if the callback is nil, or if the cluster has not adopted [SparingSweeps]. The spool's
-// usage is then exact.
+// due expiries if the callback is nil, or if the cluster has not upgraded to log version [SparingSweeps].
+// The usage that counts toward the spool's quotas then includes nothing that has expired.
 //
 // The total cost is low, because a send calls sweepSpool only if the spool seems full, and each expiry is
 // processed only once.
@@ -137,8 +137,8 @@ func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	}
 }
 
-// NextDueMs returns when the next expiry is due. The leader should propose a batch at or after
-// that time, even without traffic.
+// NextDueMs returns when the next expiry is due. The leader should propose a batch at or after that time,
+// even without traffic, because the machine applies expiries only as part of a batch.
 func (m *Machine) NextDueMs() (dueMs int64, ok bool) {
 	queue, channel := m.nextDue()
 	if dueMs = min(queue.atMs, channel.atMs, m.receipts.nextDueMs()); dueMs == never {

@@ -9,7 +9,7 @@ import (
 
 const (
 	stepMs  = 15_000
-	startMs = 1_800_000_000_000 // a time at which a step of each period begins
+	startMs = 1_800_000_000_000 // a time that is a multiple of every period's sampling interval (its step)
 )
 
 // totals returns the number of messages at each level.

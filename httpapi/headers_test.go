@@ -185,8 +185,8 @@ func TestUnknownHeaders(t *testing.T) {
 	}
 }
 
-// TestAlteredTokens checks that an altered token is rejected. It flips each bit of the token's bytes, and
-// also truncates and extends the token's text.
+// TestAlteredTokens checks that an altered lease token is rejected. It flips each bit of the token's
+// bytes, and also truncates and extends the token's text.
 func TestAlteredTokens(t *testing.T) {
 	b := &fakeBroker{}
 	s := newTestServer(t, b)
@@ -214,8 +214,8 @@ func TestAlteredTokens(t *testing.T) {
 	}
 }
 
-// TestNoSecretYet checks that a node without the cluster's secret rejects every request that
-// involves a token.
+// TestNoSecretYet checks that a node rejects every request that involves a lease or a handle until it has
+// the cluster's secret, with which it seals and verifies those tokens.
 func TestNoSecretYet(t *testing.T) {
 	b := &fakeBroker{noSecret: true, result: fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 1}}}
 	s := newTestServer(t, b)

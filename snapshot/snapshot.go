@@ -30,8 +30,8 @@ func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
 }
 
 // WriteReferring is like [Write], but writes references for the payloads that are already in files. The
-// first release cannot read the result, so call it only if the cluster has adopted a log version, which
-// rules out a return to that release.
+// first release of spoolraft cannot read the result. Call WriteReferring only once the cluster uses a log
+// version after [fsm.BaseVersion], because no node can then return to that release.
 func WriteReferring(w io.Writer, img *fsm.Image, places Places) error {
 	return write(w, img, &numbered{places: places, numbers: make(map[fsm.Place]uint64)}, nil)
 }
@@ -162,8 +162,8 @@ func Read(r io.Reader) (*fsm.Machine, error) {
 }
 
 // ReadWithin is like [Read], for a state that may not fit in memory. After each block, it passes the
-// partial state to the callback relieve, which may spill payloads to disk. The snapshot may refer to
-// payload files only if places is not nil.
+// partial state to the callback relieve, which may move payloads from memory to disk. The snapshot may
+// refer to payload files only if places is not nil.
 func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Machine, error) {
 	m, _, err := Load(r, places, func(m *fsm.Machine) error {
 		relieve(m)
@@ -292,7 +292,7 @@ func (r *restore) records(payload []byte) error {
 // previous record, or 0 if there is none.
 func follows(kind, last byte) bool {
 	if last == recordTopic {
-		last = recordClaim // The records that may follow a claim may also follow a topic.
+		last = recordClaim // A topic may be followed by the same records as a deduplication key (recordClaim).
 	}
 	switch kind {
 	case recordSpool:

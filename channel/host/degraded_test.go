@@ -19,7 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A store that stops keeping keys must be reported even if the channel has no deliveries.
+// If a store can no longer save deduplication keys, the host must report that, even while the channel has
+// no deliveries.
 func TestAStoreThatStopsKeepingKeysIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -66,7 +67,8 @@ func (r *rig) expectReasons(log *bytes.Buffer, allow, deny string) {
 	}
 }
 
-// Reloading other channels must not cause extra attempts to start a failed ingress.
+// Reloading other channels must not cause extra attempts to start a channel's Kafka consumer (its ingress)
+// that has failed.
 func TestAFailedIngressIsRetriedOnSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, false)
@@ -109,7 +111,7 @@ func TestADeliverySurvivesTheRemovalOfDeduplication(t *testing.T) {
 	if _, err := r.host.Deliver(t.Context(), "in", d); err != nil {
 		t.Error(err)
 	}
-	r.remote.full.Store(false) // let the pending settlement succeed
+	r.remote.full.Store(false) // let the host finish recording the delivery's key as processed
 }
 
 // The operator gets one log line, however many deliveries fail.

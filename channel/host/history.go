@@ -14,8 +14,8 @@ import (
 const (
 	// recordTimeout bounds a write of a [storeHistory], which delays the loading of channels.
 	recordTimeout = 2 * time.Second
-	// settleMargin extends the time for which a previous store is checked, because a running delivery may
-	// settle its key there after the channel has switched stores.
+	// settleMargin extends the time for which a channel still looks up deduplication keys in its previous
+	// store. A delivery that was running when the channel switched stores may record its key there later.
 	settleMargin = time.Minute
 )
 
@@ -32,7 +32,7 @@ func (l location) same(o location) bool {
 	return l.Backend == o.Backend && credentials.ReplaceAllString(l.URL, "://") == credentials.ReplaceAllString(o.URL, "://")
 }
 
-// storeHistory lists the stores that may have keys of a channel. It is replicated as a
+// storeHistory lists the stores that may have deduplication keys of a channel. It is replicated as a
 // [fsm.KeyStoresDocument], so its JSON form must stay compatible.
 type storeHistory struct {
 	Generation  uint64         `json:"generation"` // how often the channel has switched stores
@@ -129,8 +129,8 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	// Histories cannot be stored until the cluster has adopted the version fsm.KeyStores. That adoption does
-	// not trigger a reload, so set r.failed, which makes [Host.load] schedule a retry.
+	// Histories cannot be stored until the cluster has upgraded to log version fsm.KeyStores. That upgrade
+	// does not make the host reload its channels, so set r.failed, which makes [Host.load] schedule a retry.
 	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}

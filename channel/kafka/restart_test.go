@@ -34,7 +34,7 @@ func TestARestartOfTheBrokerStopsNoPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.awaitAllCommitted()
-	// A letter is written twice if the response to the first write was lost.
+	// A dead letter is written twice if the response to the first write was lost.
 	origins := func(letters []*kgo.Record) int {
 		at := map[string]bool{}
 		for _, letter := range letters {

@@ -54,8 +54,8 @@ func TestGossipLearnsANewAddress(t *testing.T) {
 	}
 }
 
-// A confirmed address replaces the known address, even if another process of the same node has made a
-// newer announcement.
+// [Service.Confirm] records the address of the process that acts as a member. That address replaces the
+// known one, even if another process of the same node has announced itself more recently.
 func TestConfirmedAddress(t *testing.T) {
 	t.Parallel()
 	for name, d := range map[string]Service{
@@ -77,8 +77,8 @@ func TestConfirmedAddress(t *testing.T) {
 		is("a copy was started", clone)
 		d.Confirm(original)
 		is("the original speaks", original)
-		// The clone is confirmed after the original. This order occurs if the first messages of a restarted node
-		// overtake the last messages of its previous process.
+		// The clone is confirmed after the original. This order also occurs when a node restarts, if the first
+		// messages of the new process overtake the last messages of the old one.
 		d.Confirm(clone)
 		is("the later start speaks", clone)
 	}

@@ -32,8 +32,8 @@ func testPeer(id string, change func(*Peer)) Peer {
 	return p
 }
 
-// Any host can send arbitrary bytes as an announcement. decodePeer must never accept one with an invalid
-// id.
+// Any host can send arbitrary bytes in place of the record by which a node announces itself. decodePeer
+// must never accept one with an invalid id.
 func FuzzPeer(f *testing.F) {
 	said, err := json.Marshal(testPeer("a", nil))
 	if err != nil {

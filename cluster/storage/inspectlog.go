@@ -160,11 +160,12 @@ func readSegmentList(path string) (state types.PersistentState, err error) {
 	return state, err
 }
 
-// checkMark reports damage if the log ends before the index in its mark file.
+// checkMark reports damage if the log ends before the index in the mark file, in which the node records
+// the last entry that it has stored.
 func checkMark(path string, last uint64, damaged func(string, error) Damage) {
 	f, err := os.Open(filepath.Join(filepath.Dir(path), MarkFile))
 	if err != nil {
-		return // The mark may not exist yet.
+		return // The mark file may not exist yet.
 	}
 	defer f.Close()
 	m := logMark{mark{f}}

@@ -36,17 +36,18 @@ func (s *StoredSnapshot) Whole() (r io.ReadCloser, bytes int64, err error) {
 	return s.stream(snapshot.InlineBytes, func(w io.Writer, r io.Reader, places snapshot.Places) error {
 		err := snapshot.Inline(w, r, places)
 		if _, unread := errors.AsType[*fsm.UnreadError](err); unread {
-			// Request a new snapshot, because this one may never become readable. The node repairs only the payloads
-			// of existing messages, and the message may have been removed since this snapshot was taken.
+			// Request a new snapshot, because this one may never become readable. The node fetches a good copy of a
+			// damaged payload only while its message exists, and the message may have been removed since this snapshot
+			// was taken.
 			s.store.renew()
 		}
 		return err
 	})
 }
 
-// Outline returns the snapshot without the payloads that are in files, and its length. If the
-// snapshot is from before the cluster adopted [fsm.PayloadRepair], Outline returns the same as
-// [StoredSnapshot.Whole].
+// Outline returns the snapshot without the payloads that are in files, and its length. The receiving node
+// fetches those payloads separately. If the snapshot was taken before the cluster upgraded to log version
+// [fsm.PayloadRepair], which added such fetches, Outline returns the same as [StoredSnapshot.Whole].
 func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -58,7 +59,7 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	case err != nil:
 		return nil, 0, err
 	case header.Rules < fsm.PayloadRepair:
-		s.store.renew() // A new snapshot lets a later attempt send an outline.
+		s.store.renew() // Take a new snapshot, so that a later attempt can leave out the payloads.
 		return s.Whole()
 	}
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)

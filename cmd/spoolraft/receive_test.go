@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestRecvStrandsNothing ends recv while it holds a leased message, in each way that a shell can end a
-// command. The message must stay in the queue.
+// TestRecvStrandsNothing ends "spoolraft recv" while it holds a leased message, in each way that a shell
+// can end a command. The message must stay in the queue.
 func TestRecvStrandsNothing(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

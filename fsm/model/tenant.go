@@ -61,7 +61,7 @@ func (m *Model) selected(q *queue) *message {
 	})
 }
 
-// tenantNames lists the named tenants that have a message, in order.
+// tenantNames returns the sorted names of the tenants that have a message in the queue.
 func (q *queue) tenantNames() (names []string) {
 	for _, msg := range q.messages {
 		if msg.tenant() != "" {

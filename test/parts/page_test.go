@@ -10,8 +10,8 @@ import (
 
 func TestACommandDoesNotReadThePage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
-	// If the page's first command does read a line, it also prints the end mark, so that the test fails
-	// instead of hanging.
+	// If the page's first command does read a line, it also prints the marker that RunPage expects after each
+	// command's output. The test then fails instead of hanging.
 	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\"\n$ echo next\nnext\n```\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

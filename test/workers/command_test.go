@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// shellSite is a site that can start "spoolraft work" with any arguments.
+// shellSite is a test environment (see [site]) that can start "spoolraft work" with any arguments.
 type shellSite struct {
 	*site
 	binary    string

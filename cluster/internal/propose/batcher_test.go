@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// outcomes is a sink that records the outcomes it receives.
+// outcomes is a [sink] that records the outcome of each submitted command.
 type outcomes struct {
 	mu  sync.Mutex
 	got map[int]fsm.Outcome
@@ -84,10 +84,10 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A client retries a send whose key is still in flight at the leader. A follower may already have
-// responded to the first attempt, so the batcher queues the retry instead of rejecting it. If the first
-// attempt fails after all, the retry stores the message. The retry must therefore stay ahead of the later
-// commands that were submitted with it.
+// A client retries a send whose key is still in flight at the leader. A follower can apply an entry before
+// the leader does, so the first attempt may already have had its response. The batcher therefore queues
+// the retry instead of rejecting it. If the first attempt fails after all, the retry stores the message.
+// The retry must therefore stay ahead of the later commands that were submitted with it.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.cfg.Noticed.last = func() uint64 { return 7 }
@@ -121,8 +121,9 @@ func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	}
 }
 
-// The sends of a rejected bundle are proposed one by one. The rejection must not change the state of their
-// keys, so the key of a withdrawn send must still be free.
+// A bundle is one command that combines several sends. If the batcher rejects a bundle, its sends are then
+// proposed one by one. The rejection must therefore not change which keys are in flight: the key of a send
+// that was withdrawn from the queue must still be free.
 func TestARejectedBundleLeavesAWithdrawnKeyFree(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	withdrawn := o.item(0, keyed("q", "free", ""))

@@ -204,7 +204,7 @@ func (r *run) add(Step) {
 }
 
 // mayLoseAll reports whether every message would survive the loss of the data directory of the voter m. It
-// always reports false while some machine has a small disk.
+// always reports false while the run has limited the disk size of some machine.
 func (r *run) mayLoseAll(m *machine) bool {
 	if r.small != nil {
 		return false

@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// KeyedRecvRequest is a receive that is safe to repeat.
+// KeyedRecvRequest is a receive that is safe to repeat, because a repeat with the same Key returns the
+// same leases.
 type KeyedRecvRequest struct {
 	Queue, Key   string
 	Max          int // the batch size; 0 selects recv instead of recv-batch
@@ -80,8 +81,8 @@ func object(h http.Header, name string, into any) error {
 	return nil
 }
 
-// RepeatableLease returns the lease of one delivery of a keyed receive. Settlements that use
-// it are repeatable.
+// RepeatableLease returns the lease of one delivery of a keyed receive. An ack or other settlement that
+// uses this lease is safe to retry, because the server reports the original result for a repeat.
 func RepeatableLease(recv *history.Op, d history.Delivery) Token {
 	return Token{Secret: d.Lease, IssuedBy: recv.ID, MessageID: d.ID, Queue: recv.Queue, Repeatable: true}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// SQS is the configuration of the Amazon SQS API, which serve and dev share.
+// SQS is the configuration of the Amazon SQS API, which the serve and dev commands share.
 type SQS struct {
 	Listen     string // empty if the SQS API is off
 	URL        string
@@ -48,7 +48,7 @@ func (c *SQS) api() *httpapi.SQSConfig {
 	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), NoRetryDedup: !c.RetryDedup}
 }
 
-// sqsWelcome returns the SQS part of dev's startup message.
+// sqsWelcome returns the SQS part of the dev command's startup message.
 func sqsWelcome(nodes []apiListeners) string {
 	urlOf := func(ds apiListeners) string { return "http://" + reachable(ds[len(ds)-1].Addr().String()) }
 	var b strings.Builder

@@ -20,7 +20,7 @@ func TestTidy(t *testing.T) {
 	if err := s.Relieve(m); err != nil {
 		t.Fatal(err)
 	}
-	const every = 20 // one in this many messages is left unacked, so that no fsm.Run of payloads becomes empty
+	const every = 20 // one in this many messages is left unacked, so that every group of payloads that were written together (an fsm.Run) stays partly in use
 	for i := 0; ; i++ {
 		r := m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: m.NowMs(), Commands: []fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}}})[0]
 		if r.Code == fsm.CodeEmpty {

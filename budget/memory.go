@@ -125,7 +125,8 @@ func (m *Memory) Add(bytes int64) {
 }
 
 // Reserve adds the given number of bytes, which may be negative, to the memory that counts as used.
-// Callers reserve memory for growth that has not happened yet but cannot be rejected when it does.
+// Callers reserve memory that they may have to allocate later and cannot refuse then, such as the state
+// that a stored message needs once it is leased.
 func (m *Memory) Reserve(bytes int64) {
 	if m != nil && bytes != 0 {
 		m.reserved.Add(bytes)

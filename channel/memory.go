@@ -16,8 +16,8 @@ const maxKeysInMemory = 1_000_000
 // errNoCapacity means that the store cannot hold another key.
 var errNoCapacity = fmt.Errorf("there is no room for another key (%w)", fsm.ErrNotApplied)
 
-// MemoryStore keeps claims in the process's memory. It loses them at exit and shares them with
-// no other node, so it suits only single-node clusters.
+// MemoryStore is a [Store] that keeps the claims on deduplication keys in the process's memory. It loses
+// them at exit and shares them with no other node, so it suits only single-node clusters.
 type MemoryStore struct {
 	now func() time.Time
 
@@ -136,7 +136,8 @@ func (s *MemoryStore) Lookup(_ context.Context, c Claim) (Decision, error) {
 	return Decision{Verdict: Claimed}, nil
 }
 
-// settledKey is a settled key and the time that is left of its deduplication window.
+// settledKey is a key whose delivery has been processed, and the time that is left of its deduplication
+// window.
 type settledKey struct {
 	claim Claim
 	left  time.Duration

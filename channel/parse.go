@@ -30,14 +30,14 @@ type parser struct {
 	needs fsm.Version // the log version that introduced the newest field read so far
 }
 
-// since wraps the read function of a field that log version v introduced. A configuration with that field
-// then requires v. This holds even if the field has its default value, because older nodes reject any
-// field that they do not know.
+// since wraps the read function of a field that log version v introduced. The cluster then accepts a
+// configuration with that field only after it has upgraded to v. This holds even if the field has its
+// default value, because older nodes reject any field that they do not know.
 func (p *parser) since(v fsm.Version, read func(at string, raw []byte)) func(at string, raw []byte) {
 	return func(at string, raw []byte) { p.require(v); read(at, raw) }
 }
 
-// new is shorthand for [parser.since] with the version [fsm.ChannelSettings].
+// new is shorthand for [parser.since] with log version [fsm.ChannelSettings].
 func (p *parser) new(read func(at string, raw []byte)) func(at string, raw []byte) {
 	return p.since(fsm.ChannelSettings, read)
 }

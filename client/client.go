@@ -46,9 +46,10 @@ type Config struct {
 	RetryFor time.Duration
 	// OnRetry, if set, is called before each retry. If it panics, the client logs that and continues.
 	OnRetry func(*Error)
-	// Repeatable makes receives and settlements safe to retry even if RetryFor is negative, by using receive
-	// keys and repeatable settlements. It is for programs with their own retry loop. A client whose retries
-	// are on always uses both features.
+	// Repeatable makes receives and settlements (such as acks and nacks) safe to retry even if RetryFor is
+	// negative. The client then marks these requests so that the server recognizes a repeat: a repeated
+	// receive returns the same messages, and a repeated settlement succeeds. Repeatable is for programs with
+	// their own retry loop. A client whose retries are on always marks these requests.
 	Repeatable bool
 
 	// Transport carries the requests, for example with custom certificates. If it is nil, the client uses a
@@ -56,7 +57,7 @@ type Config struct {
 	Transport http.RoundTripper
 }
 
-// Client makes requests to one spool of a cluster. It is safe for concurrent use.
+// Client makes requests to one spool (a namespace of queues) of a cluster. It is safe for concurrent use.
 type Client struct {
 	config Config
 	nodes  []string // base URLs, without /v1
@@ -72,7 +73,7 @@ type Client struct {
 type clusterState struct {
 	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
 	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster was upgraded; nil unless [Client.isLegacy] is true
+	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster was upgraded; nil unless the cluster has rejected an optional feature
 	shortcut       shortcut
 }
 

@@ -11,9 +11,10 @@ import (
 // commands in the log do not wait long.
 const pieceMessages = 250
 
-// runJobs proposes jobs and dead-letter moves piece by piece while this node leads. Their progress is
-// replicated, so the next leader continues them. After each piece, the loop pauses for as long as the
-// piece took, which leaves half of the cluster's capacity to clients.
+// runJobs proposes the commands that advance bulk jobs and dead-letter moves, one piece of at most
+// pieceMessages messages at a time, while this node leads. Their progress is replicated, so the next
+// leader continues them. After each piece, the loop pauses for as long as the piece took, which leaves
+// half of the cluster's capacity to clients.
 func (n *Node) runJobs(stop <-chan struct{}) {
 	last := uint64(0)
 	for pause := timeStep; ; {
@@ -34,8 +35,8 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 			tasks[i].Count = pieceMessages
 		}
 		begun := time.Now()
-		// Check only the last task's error. Otherwise a rejected dead-letter move would slow down the job that
-		// follows it in tasks.
+		// tasks holds a dead-letter move, a piece of a job, or both in that order. Check only the last error, so
+		// that a rejected move does not slow down the job.
 		if err := n.DoAll(context.Background(), tasks)[len(tasks)-1].Err; err != nil {
 			n.log.Debug("cannot advance a job or dead-letter move; retrying", "queue", tasks[0].Queue, "error", err)
 			continue

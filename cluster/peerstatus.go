@@ -68,7 +68,7 @@ func (s *server) ping(f peer.Frame) error {
 	case isMember && s.n.checker.IsAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block while it probes the previously accepted process.
+		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block while it contacts the process that was last accepted as this member.
 	case !s.n.raft.Serving():
 		pong(stalecopy.Accept, false)
 	default:
@@ -86,8 +86,8 @@ func (n *Node) payloadsOf(id member.ID) mesh.PayloadStatus {
 	return v.PayloadStatus
 }
 
-// onPeerStatus passes a peer's status to the components that act on it. The peer's process must have
-// passed the stale-copy check.
+// onPeerStatus passes a peer's status to the components that act on it. The [mesh.Checker], which rejects
+// a process that runs on an outdated or cloned data directory, must have accepted the peer.
 func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
 	n.versions.Follow(&v.Status)
 	v.Differs = n.compareHashes(id, v.Hashes)
@@ -101,7 +101,7 @@ func (n *Node) onPeerStatus(id member.ID, v mesh.View) {
 	}
 }
 
-// retireIfDiverged retires this node, which stops it, if its state differs from that of a quorum.
+// retireIfDiverged stops this node if its state differs from that of a quorum. See [storage.Retirement].
 func (n *Node) retireIfDiverged() {
 	voters, differ := n.raft.PeerVoters(), 0
 	for _, id := range voters {

@@ -69,7 +69,8 @@ func (q *queue) removeBirth(number uint64) {
 	}
 }
 
-// BirthOf returns the birth of a message. It reports false if the message does not exist.
+// BirthOf returns the birth of a message in this copy of the state. It reports false if the message does
+// not exist.
 func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 	q, ok := i.m.queues.Get(id.Queue)
 	if !ok {
@@ -82,7 +83,7 @@ func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 	return q.birth(id.Message, &x), true
 }
 
-// Locator finds the messages of an image by the ids that they got when they were first sent.
+// Locator finds the messages of an [Image] by the ids that they got when they were first sent.
 type Locator struct {
 	image *Image
 	// moved indexes the messages that have been moved. It has one table for each queue that such messages were
@@ -132,7 +133,7 @@ func (l *Locator) index() {
 }
 
 // Texts yields the stored text of each message that the batch would add. A stored text consists of the
-// trace context, the envelope and the payload. Texts may also yield the payloads of commands that add no
+// trace context, the [Envelope] and the payload. Texts may also yield the payloads of commands that add no
 // message.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {

@@ -2,8 +2,10 @@ package fsm
 
 import "cmp"
 
-// channel holds a channel's document, claims and marks. A channel whose epoch is older than the machine's
-// may be shared with an image, so the machine copies it before changing it (see [Machine.own]).
+// channel holds a channel's configuration (its document), the claims that deliveries have made on
+// deduplication keys, and its read positions in sources such as Kafka (its marks). A channel whose epoch
+// is older than the machine's may be shared with an [Image], so the machine copies it before changing it
+// (see [Machine.own]).
 type channel struct {
 	epoch    uint64
 	document document
@@ -12,8 +14,8 @@ type channel struct {
 	counted  channelCounts
 }
 
-// channelCounts holds the values with which a channel is currently recorded in the machine's sums and
-// indexes. [Machine.doneChannel] updates them.
+// channelCounts holds what a channel currently contributes to the machine's state hash and to its index of
+// expiry times. [Machine.doneChannel] updates these values.
 type channelCounts struct {
 	digest uint64
 	endMs  int64 // the earliest time at which one of the channel's claims ends
@@ -64,8 +66,8 @@ func (m *Machine) ownChannel(ch *channel) *channel {
 	return ch
 }
 
-// doneChannel updates the machine's sums and indexes for a channel. It must be called after
-// every change of a channel.
+// doneChannel updates a channel's part of the machine's state hash and of its index of expiry times. It
+// must be called after every change of a channel.
 func (m *Machine) doneChannel(ch *channel) {
 	m.countChannel(ch, channelCounts{digest: ch.digest(), endMs: ch.claims.firstEndMs()})
 }
@@ -89,7 +91,8 @@ func (m *Machine) countChannel(ch *channel, now channelCounts) {
 	ch.counted = now
 }
 
-// claim gives the key c.Key to c.Owner, unless another owner holds the key or the key is already settled.
+// claim gives the key c.Key to c.Owner, unless another owner holds the key or the key is settled, which
+// means that it has already been processed.
 func (m *Machine) claim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {

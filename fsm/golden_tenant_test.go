@@ -2,8 +2,8 @@ package fsm_test
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// tenantCommands returns commands that need version 28. They take effect if they are applied after
-// topicCommands.
+// tenantCommands returns commands that need log version 28. They take effect only if they are applied
+// after topicCommands.
 func tenantCommands() []namedCommand {
 	shared := func(c fsm.Command) fsm.Command {
 		c.Spool, c.Queue = fsm.DefaultSpool, "shared"

@@ -57,7 +57,8 @@ func everyCommand() []namedCommand {
 	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands())
 }
 
-// laterCommands returns the commands that need the cluster to adopt a version first.
+// laterCommands returns the commands that are valid only after the cluster has upgraded to log version 26,
+// and the commands that perform that upgrade.
 func laterCommands() []namedCommand {
 	wide := fsm.Settings{LeaseTimeoutSeconds: 31_536_000, MaxRetries: 65_535, DedupWindowSeconds: 604_800, RetentionSeconds: 31_535_999}
 	return []namedCommand{

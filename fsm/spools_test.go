@@ -51,12 +51,12 @@ func TestSpoolLifecycle(t *testing.T) {
 	r.want(fsm.CodeSpoolNotEmpty, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
 	r.ok(of("a", fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldSuspended}))
 
-	// A token is valid only in its own spool.
+	// A token (a lease or another reference to a message) is valid only in its own spool.
 	handle := fsm.Token{Sort: fsm.Handle, Queue: first.ID.Queue, Message: first.ID.Message}
 	r.want(fsm.CodeInvalidToken, fsm.Command{Op: fsm.OpDiscard, Token: handle})
 	r.ok(of("a", fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}))
 	r.want(fsm.CodeSpoolNotEmpty, of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
-	r.nowMs += 345_600_000 // The message has expired, but has not been swept.
+	r.nowMs += 345_600_000 // The message has expired, but the machine has not removed it yet.
 	r.ok(of("a", fsm.Command{Op: fsm.OpDeleteSpool}))
 	r.want(fsm.CodeSpoolNotFound, of("a", fsm.Command{Op: fsm.OpSend, Queue: "q"}))
 	r.want(fsm.CodeInvalidCommand, of(fsm.DefaultSpool, fsm.Command{Op: fsm.OpDeleteSpool}))
@@ -72,8 +72,9 @@ func TestSpoolsAreBounded(t *testing.T) {
 	}
 }
 
-// A token for a message of a drained queue is used in a different spool. The result must be
-// CodeStaleToken, and the drained queue must no longer be listed.
+// A queue is marked for deletion once it is empty, and its last message then expires. A token for that
+// message is used in a different spool. The result must be CodeStaleToken, and the queue must no longer be
+// listed.
 func TestTokenOfAnotherSpool(t *testing.T) {
 	m := started(t)
 	apply := func(nowMs int64, c fsm.Command) fsm.Result {

@@ -39,7 +39,7 @@ func showKey(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	scopes := c.key.Scopes & AllScopes // Omit [apikey.Backup], because clients generated from a released OpenAPI document would reject that scope.
+	scopes := c.key.Scopes & AllScopes // Omit [apikey.Backup]. Released OpenAPI documents do not list that scope, so clients that were generated from them would reject the response.
 	if scopes == 0 {
 		return problemScope(ScopeRead)
 	}
@@ -106,8 +106,8 @@ func deleteKey(c *request) *problem {
 	return nil
 }
 
-// changeKey proposes a command that stores a key. It evicts revoked keys while the cluster is at
-// its limit of keys.
+// changeKey proposes a command that stores a key. Revoked keys stay stored and count toward the cluster's
+// limit of keys, so changeKey evicts revoked keys while the cluster is at that limit.
 func (c *request) changeKey(command *fsm.Command) *problem {
 	result, p := c.do(command)
 	for result.Code == fsm.CodeDocumentLimit {
@@ -136,7 +136,7 @@ func showSQSCredential(c *request) *problem {
 	}
 	text, _ := bearer(c.r.Header["Authorization"])
 	id, secret, ok := c.s.keys.IssueCredential(apikey.DigestOf(text))
-	if !ok && !c.s.anyKey { // With Config.AnyKey, the server accepts any id and secret, so it needs no master key.
+	if !ok && !c.s.anyKey { // AWS credentials are derived from a master key, and there is none. With Config.AnyKey that is harmless, because the server accepts any id and secret.
 		return problemNoSQSKeys
 	}
 	c.respondJSON(http.StatusOK, sqsCredentialJSON{id, secret})

@@ -17,7 +17,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// notPlain is a header that sends a request through net/http instead of the fast path.
+// notPlain is a header that sends a request through net/http instead of the fast path in package plain.
 const notPlain = "Pragma: none\r\n"
 
 // TestFastPathMatchesNetHTTP sends the same requests through the fast path and through

@@ -180,7 +180,8 @@ func TestDisconnectWhileWaiting(t *testing.T) {
 	<-left
 }
 
-// TestDisconnectBeforeTheGrant checks that a lease granted after the disconnect is released.
+// TestDisconnectBeforeTheGrant checks that the server releases a message that was leased to a client after
+// the client disconnected.
 func TestDisconnectBeforeTheGrant(t *testing.T) {
 	var conn *plain.Conn
 	asked, gone, released := make(chan struct{}), make(chan struct{}), make(chan fsm.Command, 1)

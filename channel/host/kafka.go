@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// withCluster adds to an intake the functions that depend on the cluster. The ingress uses them to store
-// its positions in the Raft log and to notice a lost quorum.
+// withCluster adds to a [channel.Intake] the functions that depend on the cluster. The channel's Kafka
+// consumer uses them to store its read positions in the Raft log and to notice a lost quorum.
 func (h *Host) withCluster(in channel.Intake, ch *channel.Channel) channel.Intake {
 	node := h.config.Node
 	in.Mark, in.ClusterID, in.Rules = ch.Read, node.ClusterID, node.Rules

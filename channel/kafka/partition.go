@@ -38,7 +38,7 @@ type partition struct {
 	unlocated  atomic.Bool // the last attempt to choose the partition's position failed
 
 	// Only the current run uses these fields.
-	mark         *mark // nil if the spoolraft cluster or Kafka does not support marks
+	mark         *mark // the position as stored in the Raft log; nil if the spoolraft cluster or Kafka does not support storing it there
 	reportedUpTo int64 // deleted records below this offset have been counted
 }
 
@@ -113,8 +113,8 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// Store the position in the Raft log (the mark). An exactly-once enqueue does that as part of the
-		// delivery. All other records, including dead letters and transaction markers, depend on this write.
+		// Store the position in the Raft log. An exactly-once enqueue does that as part of the delivery. For all
+		// other records, including dead letters and transaction markers, only this write stores it.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false
@@ -147,7 +147,8 @@ func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool
 	return n, n > 0
 }
 
-// stored reports whether a write to a mark succeeded, and logs an unexpected error.
+// stored reports whether a position was written to the Raft log, given the write's error. It logs an
+// unexpected error.
 func (s *session) stored(r *run, err error) bool {
 	if err != nil && r.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 		s.warn(err, "cannot store the position of a Kafka partition; retrying", "topic", r.at.topic, "partition", r.at.partition)
@@ -166,7 +167,7 @@ func (s *session) advance(p *partition, to position) {
 }
 
 // readsOnce reports whether the partition is read exactly once. That is the case if one Raft log entry
-// both stores a record's message and moves the mark.
+// stores both a record's message and the new read position.
 func (s *session) readsOnce(r *run) bool { return s.in.Read != nil && r.mark != nil }
 
 // together returns the leading records of a batch that fit into one Raft log entry and have the same

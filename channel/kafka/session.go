@@ -36,9 +36,9 @@ const (
 	reportEvery = time.Minute
 )
 
-// session is one membership in the consumer group. It ends when the ingress stops or the node
-// loses its quorum. It also ends when a topic is recreated, because its client would never read
-// the new topic.
+// session is one membership in the consumer group. It ends when the [ingress] stops or the node loses
+// contact with the Raft quorum. It also ends when a topic is recreated, because its Kafka client would
+// never read the new topic.
 type session struct {
 	*ingress
 	cluster string // Kafka's cluster ID
@@ -137,7 +137,7 @@ func (s *session) poll() {
 		fetches := s.member.PollFetches(ctx)
 		cancel()
 		s.dispatch(fetches)
-		if now := s.in.Rules(); now != rules { // choose each partition's position again, because a newer log version stores more about each position
+		if now := s.in.Rules(); now != rules { // the cluster has upgraded its log version, which may store more about each position, so choose the positions again
 			rules = now
 			s.relocateAll()
 		}

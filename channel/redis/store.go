@@ -143,6 +143,9 @@ func respondsWithoutTLS(o *redis.Options) bool {
 // Close implements [channel.RemoteStore].
 func (s *store) Close() error { return s.client.Close() }
 
+// A delivery claims its deduplication key before it runs, and settles the claim once the key has been
+// processed. A claim that is not settled in time lapses, so that another owner can take the key.
+//
 // A claim is stored in a Redis key, which expires when the claim is no longer needed. The key's value is
 // the text "OWNER REST". For a settled claim, REST is "settled". Otherwise REST is a number of
 // milliseconds, and the claim lapses when the key's remaining lifetime falls to that number.

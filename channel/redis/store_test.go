@@ -56,14 +56,15 @@ func TestStore(t *testing.T) {
 	})
 }
 
-// rig is a channel with a Redis store. The test plays the HTTP server that the channel's step calls.
+// rig is a test fixture: a channel that keeps its deduplication keys in Redis. The channel's only step is
+// an HTTP request, and the test plays the server that receives it.
 type rig struct {
 	*testing.T
 	server  *redistest.Server
 	store   *store
 	channel *channel.Channel
-	lost    string // the expected error kind if another owner takes a delivery's key while the delivery runs
-	repeat  string // the expected error kind if that delivery is then repeated
+	lost    string // the expected error kind if another delivery claims a delivery's key while the first one still runs
+	repeat  string // the expected error kind if that first delivery is then repeated
 	step    func()
 	runs    int
 	env     *channel.Env
@@ -113,9 +114,9 @@ func (r *rig) deliver(key, kind string, runs int) {
 	}
 }
 
-// bothPolicies runs a test once with the allow policy and once with the deny policy. It tells the test
-// what to expect of a delivery while the store is unavailable: the error kind, and how often the step
-// runs.
+// bothPolicies runs a test once for each value of the channel's on_backend_error setting. While the store
+// is unavailable, "allow" processes deliveries without deduplication and "deny" rejects them. The test
+// receives what to expect of such a delivery: the error kind, and how often the step runs.
 func bothPolicies(t *testing.T, test func(r *rig, refused string, run int)) {
 	t.Run("allow", func(t *testing.T) { t.Parallel(); test(newRig(t, "allow"), "", 1) })
 	t.Run("deny", func(t *testing.T) { t.Parallel(); test(newRig(t, "deny"), "dedup_unavailable", 0) })
@@ -285,8 +286,9 @@ func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	}
 }
 
-// A claim's owner value also encodes the body's digest and the final status. The Redis scripts must
-// therefore store and return that value unchanged.
+// With the options that this test sets, the channel packs the body's digest and the step's final HTTP
+// status into the [fsm.Owner] value that is stored with a key. The Redis scripts must therefore store and
+// return that value unchanged.
 func TestKeyOptionsWorkInRedis(t *testing.T) {
 	r := newRig(t, "deny")
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Key", "compare_body": true}, "steps": [{"http": {"url": "http://server/", "answer": {"final_statuses": [402]}}}]}`))

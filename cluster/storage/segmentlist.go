@@ -54,9 +54,9 @@ func readSegments(path string, state *types.PersistentState) func(bucket, key, v
 	}
 }
 
-// isLatest returns an error if the list is older than the segment files. The list can be older because
-// Bolt falls back to its previous state if the newest state is damaged. The WAL would then delete the
-// unlisted files.
+// isLatest returns an error if a segment file was created after the list was written. That can happen
+// because Bolt falls back to its previous state if the newest state is damaged. Given such a list, the WAL
+// would delete the unlisted files.
 func (l *segmentList) isLatest(state types.PersistentState) error {
 	files, err := l.filer.List()
 	if err != nil {
@@ -70,8 +70,8 @@ func (l *segmentList) isLatest(state types.PersistentState) error {
 	return nil
 }
 
-// CommitState implements types.MetaStore. It waits for the pending fsync, because a segment
-// must not be listed as sealed before it is durable.
+// CommitState implements types.MetaStore. It first waits for any fsync of the log that is still running in
+// the background (see [lateFlush]), because a segment must not be listed as sealed before it is durable.
 func (l *segmentList) CommitState(state types.PersistentState) error {
 	if err := l.late.written(); err != nil {
 		return err

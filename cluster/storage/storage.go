@@ -28,7 +28,7 @@ const (
 	Bolt = "bolt"
 )
 
-// The names of the files in a data directory, apart from the identity and the lock.
+// The names of the files in a data directory, apart from [IdentityFile] and lockFile.
 const (
 	votesFile     = "votes.db"
 	VotesMarkFile = "votes.mark"
@@ -38,7 +38,7 @@ const (
 	SnapshotsDir  = "snapshots" // Raft's snapshot store dictates this name.
 	BacklogDir    = "backlog"
 
-	snapshotsKept = 1 // Payload files are kept only for the newest snapshot.
+	snapshotsKept = 1 // An older snapshot would be unusable, because the files that hold message payloads are kept only for the newest one.
 )
 
 // Directory is an open data directory.
@@ -64,7 +64,7 @@ type Config struct {
 	Dir      string
 	NodeID   string // must match the identity of an existing directory
 	LogStore string // WAL (the default) or Bolt
-	Private  bool   // whether the node listens only on loopback; the identity records whether that was true at every start
+	Private  bool   // whether the node listens only on loopback; [Identity.Private] records whether that was true at every start
 	Memory   *budget.Memory
 	Logger   *slog.Logger
 	Tuning

@@ -19,7 +19,8 @@ func AddressOwner(remote string) uint64 {
 	return maphash.Bytes(addressSeed, bytes[:])
 }
 
-// owners groups connections by their owner. The lock of [Clients] guards it.
+// owners groups connections by their owner, which is the client's API key or its address. The lock of
+// [Clients] guards it.
 type owners struct {
 	sockets map[uint64][]*socket
 	total   int

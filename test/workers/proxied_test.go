@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// proxy puts a proxy between the site's workers and a node. The proxy passes each request to the first
+// proxy puts a proxy between the scenario's workers and a node. The proxy passes each request to the first
 // callback, and each response to the observers. The returned counter holds the number of connections that
 // the workers have opened.
 func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
@@ -47,7 +47,8 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 }
 
 // invalidLease simulates a restored cluster, which rejects earlier leases with invalid_token. The worker
-// must cancel the handler at the first such rejection, so that its only slot is free for the next message.
+// handles one message at a time. It must cancel the handler at the first such rejection, so that it can
+// take the next message.
 func invalidLease(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(9), MaxRetries: new(0)})
 	const foreign = "from-another-cluster"
@@ -71,7 +72,7 @@ func invalidLease(t *testing.T, k kind, on target) {
 }
 
 // idleSlots checks that the number of receive requests to a rate-limited queue depends on the number of
-// messages, and not on the number of the worker's slots.
+// messages, and not on how many messages the worker can handle at once (its slots).
 func idleSlots(t *testing.T, k kind, on target) {
 	const messages, slots = 30, 40
 	s := newSite(t, k, on.nodes, client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}})

@@ -157,8 +157,8 @@ func (l *Role) begin(next *tenure) {
 // prepare applies an entry of the new term, which proves that all earlier entries are applied
 // too. In a new cluster it then initializes the state machine.
 func (l *Role) prepare(next *tenure) error {
-	// Check the clocks first, because the cluster's log time will continue from this node's log time. If that
-	// time lagged, new messages would get old timestamps and expire early.
+	// Check the clocks first, because this node's clock will timestamp the cluster's log entries from now on.
+	// If that clock lagged, new messages would get old timestamps and expire early.
 	if _, err := l.cfg.Clock.Compare(); err == logtime.ErrClocksUnknown {
 		return err
 	}

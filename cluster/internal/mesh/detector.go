@@ -19,13 +19,15 @@ const (
 	recordsFile         = "members.json"
 	recordsSaveInterval = 5 * time.Second
 
-	// copyWarningTime is how long the cluster's status keeps warning about a process that was rejected as a
-	// copy. Such a process soon exits. If the warning ended at that moment, an operator would miss it.
+	// copyWarningTime is how long the cluster's status keeps warning about a process that was rejected because
+	// it runs on an outdated or cloned copy of a member's data directory. Such a process soon exits. If the
+	// warning ended at that moment, an operator would miss it.
 	copyWarningTime = 10 * time.Minute
 )
 
-// copyDetector wraps a [stalecopy.Guard]. It saves the guard's records in a file, and also remembers the
-// recent rejections and the addresses of the processes that have connected.
+// copyDetector wraps a [stalecopy.Guard], which decides which process may act as each member. It saves the
+// guard's record of each member in a file. It also remembers the recent rejections and the addresses of
+// the processes that have connected.
 type copyDetector struct {
 	*stalecopy.Guard
 	path  string

@@ -11,7 +11,8 @@
 //   - If dialing fails, the peer has received no request.
 //   - A frame is written at most once. [ErrNotSent] means that none of its bytes left this node.
 //   - Raft addresses are member ids, never network addresses.
-//   - Every Raft request, including a heartbeat, reaches Raft through its main goroutine.
+//   - Every Raft request reaches Raft through Raft's main goroutine. That includes heartbeats, for which
+//     hashicorp/raft would otherwise use a fast path.
 //
 // The package does not interpret the contents of frames. DESIGN.md gives the reasons.
 package peer

@@ -9,7 +9,7 @@ import (
 // AppliedIndex returns the index of the last applied batch or restored snapshot.
 func (r *Replica) AppliedIndex() uint64 { return r.index.Load() }
 
-// Rules returns the version that the cluster has adopted, as far as this node has applied the log.
+// Rules returns the log version that the cluster has upgraded to, as far as this node has applied the log.
 func (r *Replica) Rules() fsm.Version { return fsm.Version(r.rules.Load()) }
 
 // Restores returns how many snapshots this process has restored.
@@ -18,8 +18,8 @@ func (r *Replica) Restores() uint64 { return r.restored.Load() }
 // NextBatch returns a channel that is closed after the next batch has been applied.
 func (r *Replica) NextBatch() <-chan struct{} { return r.moved.Wait() }
 
-// DocumentsChanged returns a channel that is closed at the next change of a document or of the
-// membership.
+// DocumentsChanged returns a channel that is closed at the next change of the membership or of a document.
+// A document is a stored piece of configuration, such as a channel or an API key.
 func (r *Replica) DocumentsChanged() <-chan struct{} { return r.documents.Wait() }
 
 // NowMs returns the clock's time in milliseconds, clamped to the range that the log can hold.
@@ -35,7 +35,7 @@ func (r *Replica) Grows(c *fsm.Command) bool {
 	return r.m.Grows(r.NowMs(), c)
 }
 
-// LogTimeMs returns the time of the last applied entry.
+// LogTimeMs returns log time, which is the latest timestamp of any applied entry.
 func (r *Replica) LogTimeMs() int64 {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -64,7 +64,8 @@ func (r *Replica) Receivable(spool, queue string) (p fsm.Prospect, nowMs int64) 
 	return r.m.Receivable(spool, queue, nowMs), nowMs
 }
 
-// KnowsReceiveKey reports whether a receive with this key has been granted messages.
+// KnowsReceiveKey reports whether the state machine remembers an earlier receive that leased messages
+// under this idempotency key.
 func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool {
 	if key == (fsm.Fingerprint{}) {
 		return false
@@ -97,8 +98,8 @@ func (r *Replica) Hash() (index, hash uint64) {
 	return r.m.AppliedIndex(), r.m.Hash()
 }
 
-// Read runs a query on this node's state. An expensive query runs on an image, so that it does
-// not block Apply.
+// Read runs a query on this node's state. An expensive query runs on a point-in-time copy (an
+// [fsm.Image]), so that it does not block Apply.
 func (r *Replica) Read(q fsm.Query) fsm.Answer {
 	if q.Light() {
 		r.mu.RLock()
@@ -151,9 +152,10 @@ func (r *Replica) Upgraded() bool {
 }
 
 // Ration returns two limits that apply while memory is critically low. count is how many messages the
-// command c may handle, and moves is how many messages a dead-letter move in c's queue may handle. Only if
-// exhausted is true does count also allow for the memory that receipts (the records that make requests
-// repeatable) would use.
+// command c may handle, and moves is how many messages a dead-letter move in c's queue may handle.
+//
+// If exhausted is true, count also limits the creation of receipts, which are the records by which the
+// state machine recognizes a repeated request. See [fsm.Machine.RationExceptReceipts].
 func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -164,8 +166,9 @@ func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	return ration(r.NowMs(), c), r.m.Ration(r.NowMs(), &fsm.Command{Op: fsm.OpDeadLetter, Spool: c.Spool, Queue: c.Queue})
 }
 
-// WithReserve calls f with the result of [fsm.Machine.Reserve]. It holds the replica's lock during the
-// call, so the value is still current when f stores it, and cannot overwrite a newer value.
+// WithReserve calls f with the result of [fsm.Machine.Reserve]: the extra bytes that the stored messages
+// may come to need when they are leased, retried or failed. It holds the replica's lock during the call,
+// so the value is still current when f stores it, and cannot overwrite a newer value.
 func (r *Replica) WithReserve(f func(bytes int64)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -2,7 +2,8 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// Corrupt applies a batch that is in no log. Tests of whole nodes use it to make a state diverge.
+// Corrupt applies a batch of commands directly to this replica, bypassing the Raft log. Tests of whole
+// nodes use it to make one node's state diverge.
 func (r *Replica) Corrupt(b fsm.Batch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

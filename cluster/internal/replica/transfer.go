@@ -13,8 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
-// receivingStore is the snapshot store that Raft uses. It rewrites a snapshot from the leader so that the
-// snapshot refers to this node's payload files. No payload is then on the disk twice.
+// receivingStore is the snapshot store that Raft uses. A stored snapshot can refer to message payloads in
+// separate payload files instead of containing them. receivingStore rewrites a snapshot from the leader so
+// that it refers to this node's payload files. No payload is then on the disk twice.
 type receivingStore struct {
 	raft.SnapshotStore
 	replica *Replica
@@ -50,7 +51,7 @@ type receivingSink struct {
 	index uint64
 	to    deferringSink
 
-	intake *backlog.Intake // nil before the first write and after the transfer has ended
+	intake *backlog.Intake // finds a place in this node's files for each payload; nil before the first write and after the transfer has ended
 	pipe   *io.PipeWriter
 	done   chan error
 }
@@ -126,7 +127,7 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // The intake references the old state, which may have to be freed before the new state fits.
+		s.intake = nil // Drop the intake, because it keeps the old state machine in memory, and the old and new states may not both fit.
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

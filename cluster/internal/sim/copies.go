@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// This file is the part of the ledger that tracks which machines have a copy of each message.
+// This file is the part of the [ledger] that tracks which machines have a copy of each message. A message
+// is "acknowledged" once its send has succeeded, and "acked" once a consumer has acked it.
 
 // copies records which machines have a message.
 type copies struct {

@@ -36,7 +36,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 // for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
-	synctest.Wait() // Wait until all nodes are idle, so that no node has checked its payload files but not yet truncated its log.
+	synctest.Wait() // Wait until all nodes are idle. Otherwise a node that has just found its payload files intact could truncate its log after the damage, and lose a good copy.
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()

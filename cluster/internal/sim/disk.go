@@ -98,7 +98,8 @@ func (f *file) Sync() error {
 	return nil
 }
 
-// awaitIdle returns when no fsync is in progress, including one that a write has just deferred.
+// awaitIdle returns when no fsync is in progress. That includes an fsync that a write has just started in
+// the background.
 func (d *disk) awaitIdle() {
 	time.Sleep(time.Nanosecond)
 	d.syncing.enter()

@@ -1,13 +1,13 @@
 // Package snapshotter decides when a node compacts its payload files and takes a snapshot, and how much of
-// the log it keeps.
+// the log it keeps. Payload files hold the message payloads that were moved out of memory.
 //
 // Invariants:
 //
 //   - The cost of all snapshots is linear in the bytes written. This holds because a snapshot is due only
 //     after the log, or the unused space in payload files, has grown by the size of the last snapshot. The
 //     exceptions are an idle node and a disk that is low on space.
-//   - Each compaction step is followed by a snapshot, because only a snapshot frees the files that the
-//     step has emptied.
+//   - Each compaction step is followed by a snapshot. The files that the step has emptied cannot be
+//     deleted before then, because the previous snapshot still refers to them.
 //   - The log is never cut beyond the last snapshot or the applied index.
 //
 // DESIGN.md gives the reasons.

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// testCluster is a fake cluster with one state machine. Its local list of documents is always empty, as on
-// a follower that has fallen behind.
+// testCluster is a fake cluster with one state machine. Its local list of stored API keys is always empty,
+// as on a follower that has fallen behind.
 type testCluster struct {
 	machine *fsm.Machine
 	index   uint64
@@ -117,7 +117,7 @@ func TestLookupsAreLimited(t *testing.T) {
 
 // TestDocumentFields fails when a field is added to Document. Nodes of the first release ignore an unknown
 // field, and drop it when they rewrite the document. A command that writes a new field must therefore set
-// [fsm.Command.Since].
+// [fsm.Command.Since], so that the cluster rejects the command until all nodes know the field.
 func TestDocumentFields(t *testing.T) {
 	var fields []string
 	for i := range reflect.TypeFor[Document]().NumField() {

@@ -55,19 +55,19 @@ type Op struct {
 	Payload      string    `json:"payload,omitempty"` // the payload that was sent or received
 	DelaySeconds int       `json:"delaySeconds,omitempty"`
 	WaitSeconds  int       `json:"waitSeconds,omitempty"`
-	TokenOp      int64     `json:"tokenOp,omitempty"` // the id of the operation that issued this request's lease or handle
+	TokenOp      int64     `json:"tokenOp,omitempty"` // the id of the operation that issued this request's token, which is a lease or a handle
 	TokenMessage string    `json:"tokenMessage,omitempty"`
-	ByHandle     bool      `json:"byHandle,omitempty"`   // whether the token is a handle instead of a lease
+	ByHandle     bool      `json:"byHandle,omitempty"`   // whether the token is a handle, which identifies a message in any state, instead of a lease
 	Expect       string    `json:"expect,omitempty"`     // the error kind that the client provoked on purpose, or ExpectDelivery
 	Settings     *Settings `json:"settings,omitempty"`   // the settings in the request or the response
 	StaleRead    bool      `json:"staleRead,omitempty"`  // whether the request asked for the node's local state
 	DeleteMode   string    `json:"deleteMode,omitempty"` // force or drain
 
-	Envelope            // the envelope of a send
+	Envelope            // what a sent message carries besides its payload
 	Batch        int64  `json:"batch,omitempty"` // the id of the first operation in the same batch request
 	LeaseSeconds int    `json:"leaseSeconds,omitempty"`
 	PerGroup     int    `json:"perGroup,omitempty"`
-	Settles      string `json:"settles,omitempty"` // the lease that a repeatable settlement settles
+	Settles      string `json:"settles,omitempty"` // the lease that this request ends, if the request (such as an ack) is marked as safe to repeat
 	Reason       string `json:"reason,omitempty"`
 
 	Invocation string `json:"invocation,omitempty"` // the id of the SDK call that an SQS request belongs to

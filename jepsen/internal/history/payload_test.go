@@ -28,7 +28,7 @@ func TestDamagedPadding(t *testing.T) {
 }
 
 func TestPaddingsAreFoundInAFile(t *testing.T) {
-	// The second padding is damaged, and the last one is truncated.
+	// A padding is the N dots that follow "~N". The second padding is damaged, and the last one is truncated.
 	got := maps.Collect(Paddings([]byte("a~3...b~2./~c~1.d~9..")))
 	if want := map[int]int{3: 3, 15: 1}; !maps.Equal(got, want) {
 		t.Errorf("the lengths by offset are %v, want %v", got, want)

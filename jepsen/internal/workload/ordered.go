@@ -25,8 +25,8 @@ type Bounded interface {
 	Limit(messages int) <-chan struct{}
 }
 
-// orderedPipeline passes grouped messages through three queues by ack-and-send, without
-// deduplication keys between the stages.
+// orderedPipeline passes grouped messages through three queues, without deduplication keys between the
+// stages. Each stage uses ack-and-send, which atomically acks a message and sends it to the next queue.
 type orderedPipeline struct {
 	idle          chan *producer // groups that have no send in progress
 	keys          receiveKeys

@@ -20,7 +20,7 @@ const (
 	ExitNothing = 3 // No message was available.
 	ExitRefused = 4 // The server rejected the request, so nothing changed.
 	ExitUnknown = 5 // Something may have changed.
-	ExitRemoved = 6 // For serve only: the node was removed from the cluster, or its data directory was retired.
+	ExitRemoved = 6 // For serve only: the node was removed from the cluster, or must not run because its data directory could endanger the cluster's data.
 )
 
 const exitCodesHelp = `Exit codes:

@@ -184,7 +184,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			if !r.answer.keyed.Load() { // Without a receive key, a retry would lease another message.
+			if !r.answer.keyed.Load() { // A receive key makes a retry return the same messages. Without one, a retry would lease another message.
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
 			notef(r.stderr, "retrying: %s", oneLine(err))

@@ -12,8 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Files is the set of payload files that a snapshot refers to, and that must therefore be kept.
-// It implements [snapshot.Places], and is safe for concurrent use.
+// Files is the set of payload files that a snapshot refers to, and that must therefore be kept. Payload
+// files hold the message payloads that were moved out of memory. Files implements [snapshot.Places], and
+// is safe for concurrent use.
 type Files struct {
 	dir   string // the store's directory; if empty, Place finds only the files in the used map
 	store *Store // nil in an offline tool

@@ -45,7 +45,7 @@ type request struct {
 	held      int64         // what the reservation already holds
 	need      int64         // the bytes that must be available before the step is granted, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
-	transfer  *transfer     // nil unless the step is part of a transfer
+	transfer  *transfer     // nil unless the request is reading from or writing to its client; see [Reservation.BeginTransfer]
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A transfer is stalled if its reservation grows in steps and has not grown for stalledAfter. Any transfer
-	// is slow once its total duration reaches slowAfter.
+	// A [transfer] is stalled if its [Reservation] takes memory in steps and has not grown for stalledAfter.
+	// Any transfer is slow once its total duration reaches slowAfter.
 	stalledAfter = time.Second
 	slowAfter    = 3 * time.Second
 	// reclaimInterval is how often the pool looks for stalled or slow transfers while requests wait.
@@ -26,7 +26,7 @@ type Client interface {
 // determines how long the reservation holds its memory. The pool's lock guards all fields.
 type transfer struct {
 	client      Client
-	account     *account // nil while the reservation holds nothing
+	account     *account // the memory account of the reservation's owner; nil while the reservation holds nothing
 	held        int64
 	begunAt     time.Time
 	grownAt     time.Time // zero unless the reservation has grown during the transfer

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// lapseMargin is added to a channel's timeout to get the time after which an unsettled claim on a key
+	// A delivery claims its deduplication key before it runs, and settles the key (marks it as processed)
+	// afterwards. lapseMargin is added to a channel's timeout to get the time after which an unsettled claim
 	// expires. The margin lets a delivery that uses the whole timeout still settle its key.
 	lapseMargin  = 10 * time.Second
 	maxKeyBytes  = 256
@@ -30,8 +31,8 @@ type Env struct {
 	Append   func(ctx context.Context, m Message) error
 	// DoAll applies commands in order, in as few log entries as possible.
 	DoAll   func(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	Rules   func() fsm.Version                 // returns the log version that the cluster has adopted
-	Channel func(name string) (*Channel, bool) // finds the target of a channel_call
+	Rules   func() fsm.Version                 // returns the log version that the cluster has upgraded to
+	Channel func(name string) (*Channel, bool) // finds the channel that a channel_call step delivers to
 	// Observe counts an event. Its err argument is set only for EventStoreError. Observe may be nil.
 	Observe func(channel string, e Event, err error)
 	Tracer  trace.Tracer // nil disables tracing
@@ -43,7 +44,8 @@ type Env struct {
 	Memory *MemoryStore
 	// Replicated is the store that keeps keys in the cluster's replicated state. It may be nil. It also serves
 	// as a fallback: if a channel's own store fails to settle the key of a successful delivery, the channel
-	// settles the key here. The fallback applies only to a channel that has an [OtherStores.Cluster] lookup.
+	// settles the key here. Only a channel that also looks up its keys in this store (see
+	// [OtherStores.Cluster]) uses the fallback.
 	Replicated Store
 
 	// unsettled records the deliveries that have succeeded, but whose keys no store has settled yet. It maps a
@@ -91,9 +93,9 @@ func New(name string, c *Config, store Store, env *Env) *Channel {
 	return &Channel{name: name, config: c, store: store, env: env, limiter: newLimiter(c.RateLimit), slots: newSlots(c.MaxConcurrency)}
 }
 
-// Deliver applies the guards in this order: rate limit, authentication, origin, validation, deduplication,
-// concurrency. It then runs the workflow, and returns the body as it is after the last step. The error is
-// a [*Refusal], or the error of one of d's check functions.
+// Deliver checks a delivery in this order: rate limit, authentication, origin, validation, deduplication,
+// concurrency. It then runs the channel's steps, and returns the body as it is after the last step. The
+// error is a [*Refusal], or the error of one of d's check functions.
 func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err error) {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = w3c.Extract(ctx, propagation.HeaderCarrier(d.Header))
@@ -208,8 +210,8 @@ func (ch *Channel) Unchecked() bool {
 }
 
 // appendAtOnce claims the key, appends the message and settles the key in one log entry. It ignores the
-// channel's allow or deny policy for store errors. The queue is unavailable whenever the store is, so the
-// delivery could not succeed under either policy.
+// on_backend_error setting, which can let a delivery proceed while the store is unavailable. This store
+// and the queue are in the same replicated state, so the queue would be unavailable too.
 func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()

@@ -21,7 +21,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// spool is a test's own spool with the queue "q". Its fault rules affect no other test.
+// spool is a test's own spool with the queue "q". Faults that the test injects into it affect no other
+// test.
 type spool struct {
 	*client.Client
 	t          *testing.T

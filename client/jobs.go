@@ -29,7 +29,7 @@ type Job struct {
 	// job opens.
 	AsOf string `json:"asOf"`
 
-	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: redrive each message to the queue it failed in
+	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: move each message back to the queue that it failed in
 	PerSecond        int  `json:"perSecond,omitempty"`        // for MoveAll: the maximum rate, or 0 for no limit
 	RestartRetention bool `json:"restartRetention,omitempty"` // for RecoverAll: retention counts from the recovery
 

@@ -29,12 +29,13 @@ const (
 	// requests may still respond to probes, so a search could otherwise choose it again.
 	avoidFor = 30 * time.Second
 	// shortcutTimeout is the timeout of a probe, and of a retriable request that goes directly to the leader.
-	// It exceeds the time that the other nodes need to replace a hung leader.
+	// It exceeds the time that the other nodes need to replace a hung leader, so a retry can reach the new
+	// leader.
 	shortcutTimeout = 3 * time.Second
 	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only if the
-	// leader has responded within this time. The write could still reach a leader that has just hung. A
-	// follower would have forwarded it to the same leader, because followers take longer than freshFor to
-	// notice a hang.
+	// leader has responded within this time. The leader may still have hung since then, but the direct route
+	// is no worse in that case: followers take longer than freshFor to notice a hang, so they would forward
+	// the write to the same leader.
 	freshFor = time.Second
 )
 

@@ -63,8 +63,8 @@ type Config struct {
 	// limit.
 	Memory *budget.Memory
 
-	// ScrubRate is how many bytes of payload files the node checks per second. Zero means
-	// [DefaultScrubRate], and a negative rate disables scrubbing.
+	// ScrubRate is how many bytes of its on-disk message payloads the node checks for damage per second. Zero
+	// means [DefaultScrubRate], and a negative rate disables these checks.
 	ScrubRate int64
 
 	// SegmentBytes is the size of the log's files, or 0 for the default. Tests lower it to fill
@@ -87,7 +87,7 @@ type tuning struct {
 	pingInterval   time.Duration // how often a node pings each peer
 	peerTimeout    time.Duration // how long a connection may be silent before it is closed
 	confirmTimeout time.Duration // the timeout of one leadership check
-	turnTimeout    time.Duration // how long a message is reserved for a woken long poll before another long poll is woken
+	turnTimeout    time.Duration // how long a woken long poll has to receive the available message before another long poll is woken for it
 
 	goneAfter    time.Duration // how long a member may be silent before it is reported and can be replaced
 	promoteAfter time.Duration // how long a new node has to keep up before it votes

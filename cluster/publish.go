@@ -14,8 +14,9 @@ func (n *Node) newRouter() *publish.Router {
 	}}
 }
 
-// route proposes commands through the topic router, because at least one of them names a topic. All
-// attempts share one deadline.
+// route proposes commands through the node's router, which evaluates a topic's subscription filters for
+// each publish. It is used if at least one command names a topic. The router's retries all share one
+// deadline.
 func (n *Node) route(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()

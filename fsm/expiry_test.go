@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newExpiryRig returns a rig with the queue "q", which has a retention of a minute, and the
+// newExpiryRig returns a test state machine with the queue "q", which has a retention of a minute, and the
 // queue "dead".
 func newExpiryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 	r := newRig(t)
@@ -22,7 +22,8 @@ func newExpiryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 
 func keepingExpired(s *fsm.Settings) { s.DeadLetterQueue, s.DeadLetterExpired = "dead", true }
 
-// pass advances time, sweeps, and applies the tasks that a leader would propose.
+// pass advances time and processes the expiries that are due. It then applies the background commands that
+// a leader would propose, such as dead-letter moves.
 func (r *rig) pass(seconds int64) {
 	r.t.Helper()
 	r.nowMs += seconds * 1_000

@@ -1,11 +1,11 @@
 package fsm
 
 // Found is the result of a search for a message. If the message existed but is gone, State and all of the
-// message's times are zero. The exception is CreatedAtMs, which a search by key still sets.
+// message's times are zero. The exception is CreatedAtMs, which a search by deduplication key still sets.
 type Found struct {
 	Queue string // the queue's name
 	MessageInfo
-	KeyFreeAtMs int64 `json:",omitempty"` // in a search by key: when the key's window ends
+	KeyFreeAtMs int64 `json:",omitempty"` // in a search by key: when the key's deduplication window ends
 }
 
 // findMessage looks up the message with the id query.Message.

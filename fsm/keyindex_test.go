@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestClaimsAreLikeAMap compares the index with a map. The index grows until it splits into shards, and
-// then shrinks again. Some keys repeat, some have the same 32-bit hash, and some hash to neighboring
-// slots.
+// TestClaimsAreLikeAMap compares a queue's index of deduplication keys with a map. The index grows until
+// it splits into shards, and then shrinks again. Some keys repeat, some have the same 32-bit hash, and
+// some hash to neighboring slots.
 func TestClaimsAreLikeAMap(t *testing.T) {
 	const inverse = 0x0e8b2f51 // the inverse of the factor in partOf, modulo 2^32, so that the test can make a key with a chosen hash
 	random := rand.New(rand.NewPCG(1, 2))

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// cargo is an optional field or setting that a command can carry, with the version that introduced it.
+// cargo is an optional field or setting that a command can carry, with the log version that introduced it.
 type cargo struct {
 	field string // the name of a field of Command or JobOrder
 	since fsm.Version
@@ -125,7 +125,8 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 	}
 }
 
-// A cluster on version 26 rejects the delivery options and changes nothing.
+// A cluster at log version 26 rejects the commands that need log version [fsm.DeliveryOptions], and
+// changes nothing.
 func TestDeliveryOptionsWaitForAdoption(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(26, false))

@@ -2,8 +2,9 @@ package fsm
 
 import "iter"
 
-// keyedLeases indexes the leases that were granted under a receive key. An entry is removed when its lease
-// ends. After that, only the key's receipt shows that the key was used.
+// keyedLeases indexes the leases that were granted under a receive key. A client sends that key with a
+// receive, so that a retry returns the same leases. An entry is removed when its lease ends. After that,
+// only the machine's [receipts] show that the key was used.
 type keyedLeases struct {
 	byKey    tree[keyedLease]
 	byNumber treeMap[uint64, keyedLease]
@@ -27,7 +28,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // Positions can be equal if an expired key was reused before its old leases were swept.
+	return a.number < b.number // Positions can be equal if an expired key was reused before the machine removed its old, expired leases.
 }
 
 func newKeyedLeases() keyedLeases {

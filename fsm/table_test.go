@@ -70,7 +70,8 @@ func (p *plainTable) check(t *testing.T, random *rand.Rand) {
 }
 
 // TestTableIsLikeASortedSlice grows a table to several pages and shrinks it again, with values of every
-// width. These changes must not affect the copies that images hold.
+// width. These changes must not affect earlier copy-on-write copies of the table, such as an [Image]
+// holds.
 func TestTableIsLikeASortedSlice(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var now plainTable

@@ -13,9 +13,9 @@ type tenant struct {
 	name                     string
 	waiting, pending, failed uint64
 
-	// The following fields are zero unless the tenant has a waiting message.
+	// The following fields are zero unless the tenant has a waiting (visible or delayed) message.
 	candidate timed // the waiting message with the earliest visibility time
-	turnMs    int64 // the later of the candidate's visibility time and the time of the tenant's last grant
+	turnMs    int64 // the turn time, which orders tenants with equally many leases: the later of the candidate's visibility time and the time at which the tenant last got a lease
 }
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
@@ -77,7 +77,7 @@ func (s *tenants) add(name string, number uint64, x *message) tenantID {
 	if id, ok := s.ids.Get(name); ok {
 		was = s.get(id)
 	} else {
-		was = tenant{id: s.freeID(), name: strings.Clone(name)} // Clone the name, so that it does not keep the whole envelope in memory.
+		was = tenant{id: s.freeID(), name: strings.Clone(name)} // Clone the name, because it is a substring of the message's [Envelope] and would keep all of that in memory.
 		s.ids.Set(was.name, was.id)
 	}
 	t := was
@@ -115,9 +115,9 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone sets a tenant's turn time to grantedMs, the time of its latest grant, unless the turn time is
-// already later. A tenant without waiting messages needs no update, because its next message cannot become
-// visible before grantedMs.
+// postpone sets a tenant's turn time to grantedMs, the time at which it last got a lease, unless the turn
+// time is already later. A tenant without waiting messages needs no update, because its next message
+// cannot become visible before grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)

@@ -111,8 +111,9 @@ func TestALateRenewalNeedsAFreeSlot(t *testing.T) {
 	r.ok(late)
 }
 
-// An earlier release stored the group id of a message in an SQS standard queue as protocol data. That
-// group id must not become the message's tenant after an upgrade.
+// An earlier release stored the MessageGroupId of a message in an SQS standard queue as opaque data in the
+// message's envelope. The SQS API now uses that id as the tenant, but a message that was stored earlier
+// must not get a tenant after an upgrade.
 func TestEarlierMessagesBelongToTheUnnamedTenant(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.DeliveryOptions, false))

@@ -1,12 +1,12 @@
 package fsm
 
 // untouched holds the messages of a queue that were sent without a delay and have not changed since.
-// Nearly all messages of a backlog are untouched. Their times ascend with their numbers, and the rest of
-// their state is identical. They are therefore stored in columns, sorted by number, and need no other
-// index.
+// Nearly all messages of a backlog are untouched. Their creation times ascend with their message numbers,
+// and the rest of their state is identical. They are therefore stored in columns, sorted by number, and
+// need no other index.
 //
-// The columns are divided into chunks. A chunk from an earlier epoch may be shared with an [Image], so it
-// is copied before it changes.
+// The columns are divided into chunks. Taking an [Image], a point-in-time copy of the machine, starts a
+// new epoch. A chunk from an earlier epoch may be shared with an image, so it is copied before it changes.
 type untouched struct {
 	epoch uint64
 	count int

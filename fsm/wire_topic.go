@@ -121,7 +121,7 @@ func (d *decoder) numbers() (numbers []uint64) {
 	return numbers
 }
 
-// concernsTopics reports whether the result has a field that [Topics] introduced.
+// concernsTopics reports whether the result has a field that log version [Topics] introduced.
 func (r *Result) concernsTopics() bool {
 	return r.Topic != nil || len(r.Targets) > 0 || r.Publication != nil ||
 		slices.ContainsFunc(r.Deliveries, func(d Delivery) bool { return d.Publication != nil })

@@ -3,9 +3,9 @@ package fsm
 // messageCredit is how much [Job.Credit] a rate-limited job spends to move one message.
 const messageCredit = 1000
 
-// work handles the next few messages of a queue's current job. It sets ID.Queue in the result to the
-// number of the queue that now holds those messages. For a redrive, ID.Queue is zero, because a redrive
-// has many target queues.
+// work handles the next few messages of a queue's current bulk [Job]. It sets ID.Queue in the result to
+// the number of the queue that now holds those messages. ID.Queue is zero for a redrive, which returns
+// each message to the queue that it failed in and so has no single target.
 func (m *Machine) work(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -69,8 +69,9 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 	return more
 }
 
-// moveOrSkip handles one message of a move. It reports false if the message must wait for the next OpWork. That
-// happens if the job's rate limit is reached, or if the command has processed too many expiries.
+// moveOrSkip handles one message of a move. It reports false if the message must wait for the next OpWork.
+// That happens if the job's rate limit is reached, or if the command has used up *work, its budget for
+// removing expired messages from the front of ordered groups.
 func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x message, work *int) bool {
 	blocked := false
 	if x.group != nil {

@@ -88,7 +88,7 @@ func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
 // runBatch proposes the plan's commands and writes the response. It calls the succeeded callback to build
 // the result of each command that was not rejected.
 func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
-	settled := true // Recycle the plan only if every command has a result, because the broker may still be using a command that has none.
+	settled := true // Recycle the plan only if no command ended with an error. After an error, the broker may still be using the command.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
 			if p := c.problemOfOutcome(o); p != nil {

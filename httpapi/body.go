@@ -102,8 +102,8 @@ var errNoBodyMemory = errors.New("no memory is available for the body")
 // readUpTo reads the body until it ends or maxBytes have been read. It reserves memory piece by piece, so
 // that a stalled client holds little more memory than the bytes that it has sent.
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
-	// The first plain.MaxBytes of a body need no memory reservation, because the connection's own buffer is
-	// already that large. Most bodies are no longer than that.
+	// The first plain.MaxBytes of a body are not counted against the memory budget for bodies, because the
+	// connection's own buffer is already that large. Most bodies are no longer than that.
 	headBytes := min(maxBytes, plain.MaxBytes)
 	if maxBytes > headBytes && plain.HasArrived(c.r) {
 		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {

@@ -111,7 +111,8 @@ func fields(t testing.TB, w *httptest.ResponseRecorder) map[string]any {
 	return got
 }
 
-// sealed returns a token that the fake broker's cluster accepts.
+// sealed returns a signed token of the given sort, such as a lease, that the fake broker's cluster
+// accepts.
 func sealed(sort fsm.TokenSort) string {
 	return fsm.Sealer{}.Seal(fsm.Token{Sort: sort, Moves: 3, Queue: 1, Message: 2})
 }

@@ -31,8 +31,8 @@ func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 	}
 }
 
-// scopedReceiveKey binds a receive key to the request's API key, so that another client cannot
-// obtain the leases by using the same receive key.
+// scopedReceiveKey binds a receive key to the request's API key. A receive that repeats an earlier receive
+// key gets the same leases, so another client could otherwise obtain them by using that key.
 func (c *request) scopedReceiveKey() fsm.Fingerprint {
 	apiKey, _ := bearer(c.r.Header["Authorization"])
 	digest := apikey.DigestOf(apiKey)
@@ -83,9 +83,10 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	conn := plain.Of(c.r)
 	closed := c.clientGone()
 	switch {
-	// If the client seems to be gone and there is no plain.Conn to check for a reset, respond as if there were
-	// no message. A receive with a receive key is the exception, because a 204 would wrongly say that the key
-	// is still unused.
+	// The client may have closed only its sending side and still be reading. Only a plain.Conn can tell, by
+	// checking for a TCP reset after the write. Without one, respond as if there were no message, and release
+	// the leases below. A receive with a receive key is the exception, because a 204 would wrongly say that
+	// the key is still unused.
 	case closed && conn == nil && !c.hasReceiveKey():
 		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
@@ -132,8 +133,9 @@ func (c *request) setLeaseEnd(r *fsm.Result) {
 	}
 }
 
-// setLeaseRemaining sets the header with the time that remains until endMs. It counts from this node's
-// log time or from the result's log time, whichever is later.
+// setLeaseRemaining sets the header with the time that remains until endMs. Lease deadlines refer to log
+// time, the clock that timestamps log entries. The header counts from this node's estimate of log time, or
+// from the result's timestamp if that is later.
 func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	nowMs := max(c.s.broker.NowMs(), r.AtMs)
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))

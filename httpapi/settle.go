@@ -7,12 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// settle handles the operations that change one message by its lease or handle, such as ack and
-// renew.
+// settle handles the operations that change one message, such as ack and renew. The request identifies the
+// message by its lease, or by a handle, which refers to a message in any state (see [fsm.Token]).
 func settle(c *request) *problem {
 	if c.op.command == fsm.OpRelease {
-		// A take-back is a release that identifies the leased message by its handle, so the handle is treated as a
-		// lease.
+		// The take-back operation ends another consumer's lease, so its caller has only a handle. The state
+		// machine's release needs a lease, so treat the handle as one.
 		c.token.Sort = fsm.Lease
 	}
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {

@@ -66,7 +66,7 @@ func TestSQSCredentialsFollowTheirSources(t *testing.T) {
 	}
 }
 
-// forgetfulBroker is a node that has not applied any document yet.
+// forgetfulBroker simulates a node that lags behind, and has not applied any stored API key yet.
 type forgetfulBroker struct{ currentBroker }
 
 func (forgetfulBroker) Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
@@ -102,8 +102,8 @@ func TestSQSReadsNoBodyWithoutCredentials(t *testing.T) {
 func TestSQSCredentialsNeedMasterKeys(t *testing.T) {
 	r := newSQSRig(t, withKeys(t))
 	wantProblem(t, do(r.Server, "GET", "/v1/key/sqs", "", asAdmin...), 404, "sqs_keys_disabled")
-	// A server that accepts any API key issues credentials without a master key. The server under test must
-	// reject those credentials.
+	// A server that accepts any API key issues AWS credentials even without the master key from which they are
+	// normally derived. The server under test must reject those credentials.
 	r.want("InvalidClientTokenId", r.serve(signedSend(newSQSRig(t).credentials("all-key"), time.Now())))
 }
 

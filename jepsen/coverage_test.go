@@ -23,8 +23,8 @@ var testDirs = map[string]string{
 	"mesh": "cluster/internal/mesh",
 }
 
-// Every row of the table in COVERAGE.md must name a test, schedule or run, and each of these
-// must exist.
+// Every row of the table in COVERAGE.md must name a Go test, a fault schedule of the simulator, or a run
+// of this harness. Each of these must exist.
 func TestCoverageTableIsTrue(t *testing.T) {
 	text, err := os.ReadFile("COVERAGE.md")
 	if err != nil {

@@ -19,9 +19,10 @@ const Version = 5
 // versionOf returns the lowest format version that can hold the state, so that earlier releases can read
 // the snapshot for as long as possible.
 //
-//   - Version 2 added documents.
-//   - Version 3 added the log version that the cluster has adopted.
-//   - Version 4 added the delivery options, and the gaps in message ids that a restore leaves.
+//   - Version 2 added documents, which are stored configuration such as channels and API keys.
+//   - Version 3 added the log version that the cluster has upgraded to.
+//   - Version 4 added the fields of log version [fsm.DeliveryOptions], and the gaps in message ids that a
+//     restore leaves.
 //   - Version 5 added the fields of log version 28.
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
@@ -78,7 +79,7 @@ func blockSum(previous uint32, frame, payload []byte) uint32 {
 // after it.
 type blockWriter struct {
 	w   io.Writer
-	buf []byte // space for the frame, followed by the payload
+	buf []byte // space for the block's frame (its kind, length and checksum), followed by the payload
 	sum uint32
 	err error
 }
@@ -134,7 +135,7 @@ type blockReader struct {
 	sum   uint32
 
 	version uint32
-	places  Places // the files that the snapshot may refer to
+	places  Places // the files of message payloads that the snapshot may refer to
 }
 
 func (b *blockReader) damaged(format string, args ...any) error {

@@ -47,8 +47,9 @@ func TestARejectedDeadLetterIsRetriedAsANewRecord(t *testing.T) {
 	}
 	w.produce(0, "a", "b")
 	w.awaitCommitted(0, 2)
-	// The Kafka client measures a record's timeout from the record's first attempt, so each retry must use a
-	// new record. The dead letter's timestamp must therefore not be earlier than the end of the fault.
+	// The Kafka client measures a record's timeout from the record's first attempt, so each retry of a dead
+	// letter must create a new record. Only a retry after the fault can succeed, so the stored record's
+	// timestamp must not be earlier than the end of the fault.
 	if first := w.deadLetters(2)[0]; first.Timestamp.Before((<-mended).Truncate(time.Millisecond)) {
 		t.Errorf("the dead letter is of %v, when it could be none yet", first.Timestamp)
 	}
@@ -140,7 +141,7 @@ func TestARecreatedDeadLetterTopicReceivesLetters(t *testing.T) {
 		t.Fatal(err)
 	}
 	await.Until(w, "a letter in another topic", func() bool {
-		w.produce(0, "b") // keep producing, because a letter that is written during the deletion is lost with the old topic
+		w.produce(0, "b") // keep producing, because a dead letter that is written during the deletion is lost with the old topic
 		id, n := state()
 		return n > 0 && id != before
 	})

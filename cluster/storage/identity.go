@@ -19,8 +19,8 @@ const (
 	IdentityFile = "node.json"
 	lockFile     = "lock"
 
-	// A data directory has FirstFormat until its log holds a command that the first release does not support.
-	// The format then changes, and the first release refuses to start on the directory.
+	// A data directory has FirstFormat until its log holds a command that spoolraft's first release does not
+	// support. The format then changes, so that the first release refuses to start on the directory.
 	FirstFormat = 1
 	LastFormat  = 2
 )
@@ -34,15 +34,15 @@ type Identity struct {
 	Founders     []member.ID `json:"founders,omitempty"` // the initial members, until this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict       bool        `json:"strict,omitempty"`    // see MadeLenient
+	Strict       bool        `json:"strict,omitempty"`    // false if the first release created the directory; see [MadeLenient]
 	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
-	Started      int64       `json:"started,omitempty"`   // the number of the latest start
+	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally its time in milliseconds; see [Identity.start]
 	Starts       []int64     `json:"starts,omitempty"`    // the numbers of recent starts, oldest first
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
 	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
-	Successor    string      `json:"successor,omitempty"` // the cluster that was recovered from this directory
+	Successor    string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
-	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the version that a node may need to read the log; not set in FirstFormat
+	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
 }
 
 // ErrRemoved says that the node was removed from its cluster.

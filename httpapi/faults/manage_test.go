@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
-// Each bad rule is rejected with a sentence that gives the reason.
+// Each invalid fault injection rule is rejected with a sentence that gives the reason.
 func TestBadRules(t *testing.T) {
 	tests := []struct{ rule, message string }{
 		{``, "one JSON object"},

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// WrapSQS is [Injector.Wrap] for the handler of the SQS API. A rule selects an action by the
-// name of the corresponding operation of /v1.
+// WrapSQS is [Injector.Wrap] for the handler of the SQS API. A fault rule selects an SQS action by the
+// name of the corresponding operation in the native /v1 API.
 func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !i.hasRules() {

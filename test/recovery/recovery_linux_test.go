@@ -99,8 +99,8 @@ func BenchmarkFillANewNode(b *testing.B) {
 }
 
 // BenchmarkRepair damages 100 different payloads on each node. A client immediately leases the first half
-// of the damaged messages, and the nodes' scrubbers have to find the other half. The benchmark then
-// consumes the remaining messages.
+// of the damaged messages. The nodes' scrubbers, which check the payload files in the background, have to
+// find the other half. The benchmark then consumes the remaining messages.
 func BenchmarkRepair(b *testing.B) {
 	c := start(b, true, "--scrub-rate", "64MiB")
 	c.fill(*diskMiB * mib / 5) // This is small enough that no send is rejected.

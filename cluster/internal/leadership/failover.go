@@ -23,7 +23,7 @@ const (
 	// limits the age of the positions on which the follower bases an election.
 	canvassTime = 200 * time.Millisecond
 	// rivalTime is how long a follower delays its own election for each rival, so that the rival can start
-	// first. See [tally] for what a rival is.
+	// first. A rival is a voter that would be a better candidate; see [tally].
 	rivalTime = 200 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ type FailoverConfig struct {
 
 	DiskStalled   func() bool
 	LastHeartbeat func() time.Time     // see [peer.Transport.LastHeartbeat]
-	IsCalledBy    func(member.ID) bool // see [peer.Transport.IsCalledBy]
+	IsCalledBy    func(member.ID) bool // reports whether a member has a Raft connection to this node; see [peer.Transport.IsCalledBy]
 	StartElection func() bool          // see [peer.Transport.StartElection]
 }
 

@@ -1,5 +1,7 @@
-// Package mesh maintains a link to every other member, and stores the status that each member last
-// reported. It also decides which process may act as a member, and whether a member keeps up with the log.
+// Package mesh maintains a connection (a link) to every other member, and stores the status that each
+// member last reported. It decides whether a member keeps up with the log. It also decides which process
+// may act as a member, because a process may have been started on an outdated or cloned copy of the
+// member's data directory.
 //
 // Invariants:
 //

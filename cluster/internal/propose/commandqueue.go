@@ -5,11 +5,11 @@ import "slices"
 // smallCommandBytes is the size up to which a command may overtake larger ones.
 const smallCommandBytes = 8 << 10
 
-// commandQueue holds the commands that wait for a log entry or a frame. Its owner must
-// synchronize access.
+// commandQueue holds the commands that wait to be put into a log entry or, on a follower, into a frame
+// that forwards them to the leader. Its owner must synchronize access.
 type commandQueue struct {
 	items     []*Item
-	commands  int // the number of commands, counting each command of a bundle separately
+	commands  int // the number of commands, counting each send or ack in a bundle (a combined command; see [fsm.Bundled]) separately
 	bytes     int
 	copyBytes int // the part of the bytes field that [Item.Charge] added for copies of published messages
 	small     int // the number of small items
@@ -45,7 +45,7 @@ func (q *commandQueue) count(i *Item, sign int) {
 }
 
 // drain empties the queue and returns its items. It does not claim them with [Item.take], so they may
-// include withdrawn items.
+// include items whose callers have withdrawn them.
 func (q *commandQueue) drain() []*Item {
 	items := q.items
 	*q = commandQueue{}
@@ -94,8 +94,8 @@ func (q *commandQueue) take() (b batch) {
 }
 
 // takeSmall removes a batch of small commands from the queue, even if large commands are ahead of them.
-// The commands of one call keep their order. Commands of different calls may be reordered, because the
-// calls are concurrent: neither caller has had a response.
+// Commands that were submitted in one DoAll call keep their order. Commands of different calls may be
+// reordered, because the calls are concurrent: neither caller has had a response.
 func (q *commandQueue) takeSmall() (b batch) {
 	if q.small == 0 {
 		return b

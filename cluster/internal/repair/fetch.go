@@ -29,7 +29,7 @@ const (
 	copyGone    = 2 // the member has applied at least as much of the log as the requester, and the message no longer exists
 	copyUnknown = 3 // the member's log is behind the requester's, so it may not have applied the message yet
 	copyFailed  = 4 // the member has met an I/O error
-	copyGuessed = 5 // unconfirmed bytes with the right checksum follow (see [backlog.Reread]); sent only if the requester supports [fsm.PayloadIdentity]
+	copyGuessed = 5 // bytes follow that have the right checksum but may belong to another message (see [backlog.Reread]); sent only if the requester supports log version [fsm.PayloadIdentity]
 )
 
 const (
@@ -175,8 +175,8 @@ func decodeCopies(data []byte, want []fsm.Stored) ([]copyResponse, error) {
 	return responses, nil
 }
 
-// fetcher asks the other members for payloads. It implements [backlog.Peers]. It has links of its
-// own, so that large responses never delay pings or forwarded commands.
+// fetcher asks the other members for payloads. It implements [backlog.Peers]. It opens its own connections
+// (links) to them, so that large responses never delay pings or forwarded commands.
 type fetcher struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh

@@ -116,8 +116,8 @@ func (c *client) resubscribe() {
 	}
 }
 
-// auditTopic receives all messages from the subscribed queues and checks them against the ledger. The
-// clients must have stopped.
+// auditTopic receives all messages from the subscribed queues and checks them against the run's record of
+// publishes and subscription changes. The clients must have stopped.
 func (c *client) auditTopic() error {
 	if c.run.Publishers == 0 {
 		return nil

@@ -34,7 +34,7 @@ func (r *run) settle() bool {
 		r.eventually(r.finishRemovals) &&
 		r.eventually(r.ensureQueues) &&
 		r.eventually(r.ensureTopic) &&
-		(r.small == nil || r.eventually((&client{run: r}).drain)) && // Drain the queues, so that the state fits the small disk.
+		(r.small == nil || r.eventually((&client{run: r}).drain)) && // If one machine has a small disk, drain the queues, so that the state fits on that disk.
 		r.eventually(r.converged) &&
 		r.checkTenants()
 	r.enlargeDisk()
@@ -118,7 +118,8 @@ func (r *run) pauseClients() bool {
 	})
 }
 
-// finishRemovals removes the machines that are leaving, and turns them into spares.
+// finishRemovals removes the machines that are leaving from the cluster, and turns them into spares, which
+// can join again later.
 func (r *run) finishRemovals() error {
 	for _, m := range r.where(func(m *machine) bool { return m.role == leaving }) {
 		leader := r.leader()

@@ -171,7 +171,7 @@ func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
 }
 
 // readBinary decodes the item from s and returns the first error. It continues to decode after an error,
-// because the caller needs the group even of an invalid item.
+// because the caller needs an invalid item's ordered group in order to reject the group's later items too.
 func (item *Send) readBinary(s scanner) (err error) {
 	flags := s.byte()
 	if flags&^allSendFlags != 0 {

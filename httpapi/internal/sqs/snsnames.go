@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// nativeTopicName returns the native name of an SNS topic, or "" if the name is invalid.
+// nativeTopicName returns the name that an SNS topic has in the native /v1 API, or "" if the name is
+// invalid.
 func nativeTopicName(name string) string {
 	switch base, fifo := strings.CutSuffix(name, fifoSuffix); {
 	case len(name) > fsm.MaxTopicNameBytes || !fsm.ValidTopicName(base) || strings.Contains(base, ":"):
@@ -78,9 +79,10 @@ func (c *Call) locateSubscription() *wire.Error {
 	return c.enterTopic(account, native)
 }
 
-// enterTopic sets the call's topic, and sets the call's spool to the spool that the account identifies. It
-// returns an error for an unknown account. Without that error, a request for another account's topic could
-// reach a topic of the same name in the caller's own spool.
+// enterTopic sets the call's topic. Each spool appears as one AWS account, so enterTopic also sets the
+// call's spool to the one that the account identifies. It returns an error for an unknown account. Without
+// that error, a request for another account's topic could reach a topic of the same name in the caller's
+// own spool.
 func (c *Call) enterTopic(account, native string) *wire.Error {
 	own := c.Spool
 	c.Topic = native
@@ -95,9 +97,9 @@ func (c *Call) enterTopic(account, native string) *wire.Error {
 	return err
 }
 
-// TopicSubject returns the spool and the native topic name that an SNS request appears to refer to. Like
-// [Call.Subject], it is only a guess. It may return the account from an ARN in place of the spool's name;
-// see [IsAccountOf].
+// TopicSubject returns the spool and the native topic name that an SNS request appears to refer to. It
+// does not consider the request's API key, so the result is only a guess. It may return the account from
+// an ARN in place of the spool's name; see [IsAccountOf].
 func (c *Call) TopicSubject() (spool, topic string) {
 	r := &c.Request
 	ofSubscription, _ := splitSubscriptionARN(r.SubscriptionArn)

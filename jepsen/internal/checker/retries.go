@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// checkExclusive verifies that a message has at most one live lease at a time, and that all responses that
-// return the same lease belong to the same receive key.
+// checkExclusive verifies that a message has at most one live lease at a time. It also verifies that two
+// responses return the same lease only if their receives had the same receive key, which marks one as a
+// retry of the other.
 func (l *ledger) checkExclusive(r *report) {
 	r.Checked = len(l.grants)
 	for _, o := range l.h.Ops {
@@ -28,8 +29,8 @@ func (l *ledger) checkExclusive(r *report) {
 	}
 }
 
-// checkRetries verifies delays, backoff, retry counts and failure reasons. It compares only log times, so
-// it needs no tolerance for clock faults.
+// checkRetries verifies delays, backoff, retry counts and failure reasons. It compares only the timestamps
+// that the cluster gave its log entries (log times), so it needs no tolerance for clock faults.
 func (l *ledger) checkRetries(r *report) {
 	for _, s := range inOrder(l.stays) {
 		first := s.grants[0]
@@ -62,7 +63,7 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	if prev.settled != nil && prev.settled.Reason != "" {
 		reason = prev.settled.Reason
 	}
-	if l.failed(prev) { // The previous delivery failed the message, so a recovery must have made this delivery possible.
+	if l.failed(prev) { // The previous delivery left the message failed. It can have been delivered again only after a recover operation, which resets these values.
 		retries, reason = 0, ""
 	}
 	if next.Retries != retries {
@@ -91,6 +92,6 @@ func (l *ledger) visibleFrom(g *grant) int64 {
 	return ended
 }
 
-// mayOmitReasons reports whether a node may have been full, in which case the leader drops
-// failure reasons.
+// mayOmitReasons reports whether a node's disk may have been full, in which case the leader drops failure
+// reasons.
 func (l *ledger) mayOmitReasons() bool { return l.diskMayFill() }

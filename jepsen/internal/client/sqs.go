@@ -73,7 +73,8 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 	o.ErrorKind, o.Error, o.RetryAfter = code, e.Message, time.Duration(ms)*time.Millisecond
 }
 
-// sqsName returns the name that SQS clients use for a queue. Histories hold the native name.
+// sqsName returns the name that SQS clients use for a queue. The recorded history uses the queue's name in
+// the native /v1 API instead.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
 // nativeID converts an SQS MessageId to the form of a native message id. The two numbers in the result

@@ -50,8 +50,8 @@ func (p *pair) pump(from, to *net.TCPConn, l Link, d dice.Dice, isResponse bool)
 	reading.Wait()
 }
 
-// read reads chunks and applies the link's condition to each: it either resets the connection
-// or queues the chunk with a delay.
+// read reads chunks and applies the link's simulated network [Condition] to each: it either resets the
+// connection or queues the chunk with a delay.
 func (p *pair) read(from *net.TCPConn, queue *wire, l Link, d dice.Dice, isResponse bool) {
 	buf := make([]byte, chunkBytes)
 	for {

@@ -11,7 +11,7 @@ type Kind struct {
 	Shape   string // the error's name in the JSON protocol
 	Code    string // the error's name in the query protocol
 	Status  int
-	Outcome string // the label in metrics and logs; it equals the label of the same error in /v1, if there is one
+	Outcome string // the label in metrics and logs; it equals the label of the same error in the native /v1 API, if there is one
 }
 
 const legacy = "AWS.SimpleQueueService."

@@ -106,7 +106,7 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 }
 
 // survey updates the store's health. It returns the files that need repair, in the order of their
-// messages, and the number of extents in the current state.
+// messages, and the number of extents ([fsm.Extent]) in the current state.
 func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

@@ -41,15 +41,16 @@ func (p *parser) forwardHeaders(at string, raw []byte) []string {
 	return names
 }
 
-// load is the state of a delivery that passes from one step of the workflow to the next.
+// load is the state of a delivery (an incoming event of a channel) that passes from one step of the
+// workflow to the next.
 type load struct {
 	body        []byte
 	contentType string      // "" if unknown
 	headers     http.Header // the forwarded headers, and the Content-Encoding of the body
-	group       string      // "" for none
-	key         string      // "" for none
+	group       string      // the ordered group of the messages that the steps store; "" for none
+	key         string      // the deduplication key; "" for none
 	keyHeader   string      // the forwarded header that holds the key; "" for none
-	quoteKey    bool        // servers get the key as a quoted string
+	quoteKey    bool        // HTTP steps send the key as a quoted string
 	fromRecord  bool        // the delivery is a Kafka record, so no client waits for a response
 	answer      *Answer
 	delivery    *Delivery // the delivery as it arrived, before any step replaced the body
@@ -159,14 +160,14 @@ func (l *load) forwardTo(r *http.Request) {
 	}
 }
 
-// message builds what an enqueue step stores. Signatures are left out, because anyone who
-// can read the queue could otherwise replay the delivery.
+// message builds what an enqueue step stores. Signature headers are left out, because anyone who can read
+// the queue could otherwise replay the delivery.
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)
-	// Queues cannot store attributes until the cluster has adopted the log version ChannelOptions, so until
-	// then the message gets none. A delivery can have headers before then, because a webhook channel forwards
-	// headers by default.
+	// Queues cannot store attributes until the cluster has upgraded to log version [fsm.ChannelOptions], so
+	// until then the message gets none. A delivery can have headers before then, because a webhook channel
+	// forwards headers by default.
 	if len(l.headers) == 0 && l.group == "" && tenant == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}
@@ -201,5 +202,5 @@ func neededToDecode(mediaType string) bool {
 	return parameters["boundary"] != "" || !slices.Contains([]string{"", "utf-8", "utf8", "us-ascii"}, strings.ToLower(parameters["charset"]))
 }
 
-// adopted reports whether the cluster has adopted a log version.
+// adopted reports whether the cluster has upgraded to log version v or later.
 func (ch *Channel) adopted(v fsm.Version) bool { return ch.env.Rules != nil && ch.env.Rules() >= v }

@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// Refusal describes why a delivery did not succeed. Its message is shown to the client, and never contains
-// the key or an address. If the status is 503, 507 or below 500, the channel's steps did not run and never
-// will for this delivery. With any other status, some of them may have run.
+// Refusal describes why a delivery (an incoming event of a channel) did not succeed. Its message is shown
+// to the client, and never contains the deduplication key or an address. If the status is 503, 507 or
+// below 500, the channel's steps did not run and never will for this delivery. With any other status, some
+// of them may have run.
 type Refusal struct {
 	Status     int
 	Kind       string
@@ -59,8 +60,8 @@ func (e temporaryError) Unwrap() error { return e.error }
 
 func temporaryf(format string, args ...any) error { return temporaryError{fmt.Errorf(format, args...)} }
 
-// isTemporary reports whether an error is temporary and not caused by the delivery. It also
-// examines errors from called channels.
+// isTemporary reports whether an error is temporary and not caused by the delivery. It also examines the
+// errors of other channels that a step has called.
 func isTemporary(err error) bool {
 	var p temporaryError
 	var r *Refusal
@@ -88,8 +89,8 @@ func NotFound() *Refusal {
 	}
 }
 
-// duplicate returns the refusal for a settled key. Its status is 200 for webhooks, because
-// providers treat 409 as a failure and retry until they disable the endpoint.
+// duplicate returns the refusal for a key whose delivery has already completed. Its status is 200 for
+// webhooks, because providers treat 409 as a failure and retry until they disable the endpoint.
 func (ch *Channel) duplicate() *Refusal {
 	status := 409
 	if ch.config.Signature != nil {
@@ -108,8 +109,8 @@ func keyReused() *Refusal {
 	}
 }
 
-// rejectedBefore returns the refusal for a repeated key whose first delivery ended with a final status.
-// The refusal has that same status.
+// rejectedBefore returns the refusal for a repeated key whose first delivery ended with a status that a
+// step lists in final_statuses. The refusal has that same status.
 func rejectedBefore(status int) *Refusal {
 	return &Refusal{
 		Status: status, Kind: KindFinalStatus,

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// RemoteStore is a store that the process holds a connection to.
+// RemoteStore is a store of deduplication keys that the process holds a connection to.
 type RemoteStore interface {
 	Store
 	Close() error
@@ -25,7 +25,7 @@ var ErrAccessDenied = errors.New("access was denied")
 // contain the URL's secrets.
 type OpenStore func(ctx context.Context, url string) (RemoteStore, error)
 
-// Intake holds the settings and functions through which an ingress delivers records to a loaded channel.
+// Intake holds the settings and functions through which an [Ingress] delivers records to a loaded channel.
 // The channel applies the same guards to records as to HTTP requests.
 type Intake struct {
 	Channel   string
@@ -39,8 +39,9 @@ type Intake struct {
 	Concurrency int
 	// Deliver returns once the delivery has an outcome. See [OutcomeOf].
 	Deliver func(ctx context.Context, d *Delivery) ([]byte, error)
-	// Read makes this node the only reader of a source. The returned [Reading] processes each record of the
-	// source exactly once. Read is nil if the channel does not support exactly-once reading.
+	// Read makes this node the only reader of a source, such as a Kafka partition. The returned [Reading]
+	// processes each record of the source exactly once. Read is nil if the channel does not support
+	// exactly-once reading.
 	Read func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
@@ -49,7 +50,7 @@ type Intake struct {
 	// returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil, the ingress uses
 	// Read instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
-	// ClusterID and Rules return the cluster's ID and its adopted log version. They are optional.
+	// ClusterID and Rules return the cluster's ID and its current log version. They are optional.
 	ClusterID func() string
 	Rules     func() fsm.Version
 	// Quorum returns nil if this node can reach a leader that has a quorum. It is optional.

@@ -19,7 +19,7 @@ type keptLease struct {
 	delivery *Delivery
 	client   *Client
 
-	ctx    context.Context // ends when the lease is lost or the drain deadline passes
+	ctx    context.Context // ends when the lease is lost, or when a stopping consumer's drain deadline passes
 	cancel context.CancelCauseFunc
 
 	stopRenewing func() // stops the renewals and waits for a renewal in progress
@@ -109,7 +109,7 @@ func (l *keptLease) renewBefore(ctx context.Context, end time.Time) time.Duratio
 			return renewed
 		}
 		if leaseGone(err) {
-			go l.loseAfterSettlements() // In a new goroutine, so that keptLease.close never waits for an abandoned handler's request.
+			go l.loseAfterSettlements() // Use a new goroutine, because this waits for the handler's settlement, and keptLease.close must not wait for a handler that the consumer has abandoned.
 			return 0
 		}
 		if ctx.Err() == nil {

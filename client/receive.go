@@ -98,7 +98,7 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 // on a receive whose outcome is unknown; otherwise its messages wait for their leases to expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 	if c.isLegacy() {
-		return nil // The client sends no receive keys to a legacy cluster.
+		return nil // The client sends no receive keys to an older cluster that does not support them.
 	}
 	deliveries, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if err != nil && !errors.Is(err, ReceiveKeySpent) && !errors.Is(err, RateLimited) {

@@ -11,9 +11,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A follower rejects entries to keep disk space for a snapshot, unless the quorum needs that follower.
-// The test keeps all payloads in memory, so the follower cannot free space by deleting payload files.
-// After the backlog is deleted, no client writes to the cluster.
+// A follower rejects log entries to keep disk space for a snapshot, unless the quorum needs that follower.
+// The test keeps all payloads in memory, so the follower cannot free space by deleting payload files. Once
+// the backlog is deleted, the follower must get the leader's snapshot although no client writes to the
+// cluster.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 	t.Parallel()
 	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.

@@ -57,7 +57,7 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 // bundlesWith reports whether c may be in the same bundle as the command in the parameter first. Other
 // code must be able to tell, without decoding a bundle, which queue the bundle changes and how much memory
 // it adds. Commands that would prevent that are excluded. [Command.Needs] does not look inside a bundle
-// either, so any option that needs a later version than [Bundles] must be excluded here too.
+// either, so any option that needs a later log version than [Bundles] must be excluded here too.
 func (c *Command) bundlesWith(first *Command) bool {
 	switch {
 	case c.Op != first.Op || c.Spool != first.Spool:

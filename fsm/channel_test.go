@@ -19,7 +19,8 @@ func put(name, text string) fsm.Command {
 	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: name, Payload: text}
 }
 
-// newChannelRig returns a rig with the channel "in" and a machine that never sweeps.
+// newChannelRig returns a test fixture with the channel "in". Its machine never sweeps, so expired claims
+// on deduplication keys stay in the state.
 func newChannelRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.ok(put("in", "{}"))

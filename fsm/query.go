@@ -54,7 +54,7 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
-	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, which a job can use as its cutoff; not set in a sum over queues
+	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, by which a job can exclude later messages; not set in a sum over queues
 
 	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
 	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.
@@ -70,9 +70,9 @@ type Stats struct {
 	// [VisibilityTimeouts] on.
 	Exhausted uint64 `json:",omitempty"`
 
-	// Tenants counts the named tenants that have a message. QuietSinceMs is when the longest-waiting quiet
-	// tenant began to wait. A tenant is quiet if it has a visible message but no lease. Both fields are 0 in a
-	// queue without named tenants.
+	// Tenants counts the tenants that have a message, not counting the messages without a tenant. QuietSinceMs
+	// is when the longest-waiting quiet tenant began to wait. A tenant is quiet if it has a visible message
+	// but no lease. Both fields are 0 if no message in the queue has a tenant.
 	Tenants      uint64 `json:",omitempty"`
 	QuietSinceMs int64  `json:",omitempty"`
 
@@ -94,7 +94,7 @@ type MessageInfo struct {
 	ID               MessageID
 	State            MessageState
 	Retries          uint32
-	Moves            uint32 // needed to build a handle
+	Moves            uint32 // the number of state changes so far, which a [Token] for the message must carry
 	CreatedAtMs      int64
 	VisibleAtMs      int64 // if delayed or visible
 	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
@@ -109,7 +109,7 @@ type MessageInfo struct {
 // Failure is why a message has failed. The numeric values are part of the snapshot format.
 type Failure uint8
 
-// The causes of a failure. The value is 0 for a message that failed before the cluster adopted the log
+// The causes of a failure. The value is 0 for a message that failed before the cluster upgraded to log
 // version [FailureCauses].
 const (
 	FailedByCall  Failure = 1 // its consumer explicitly marked it as failed
@@ -131,7 +131,7 @@ const (
 	QueryMessages QueryKind = 4 // Queue, State, Limit, AfterMessage -> Messages, More
 	QueryInspect  QueryKind = 5 // Token (handle) -> Messages[0], Payload
 
-	// Queries on documents take no Spool.
+	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
 	QueryDocuments QueryKind = 7 // Document, Limit, After -> Revision, Documents, More
 
@@ -184,8 +184,8 @@ type Query struct {
 
 func (q *Query) abandoned() bool { return q.Abandoned != nil && q.Abandoned() }
 
-// Needs returns the lowest version that understands every part of the query. An earlier node
-// would ignore an unknown field, and answer a different query.
+// Needs returns the lowest log version that understands every part of the query. A node with an earlier
+// version would ignore an unknown field, and answer a different query.
 func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
@@ -243,11 +243,11 @@ type DocumentInfo struct {
 	Claims      ClaimStats // set only for a channel
 }
 
-// ClaimInfo describes the claim on one of a channel's keys.
+// ClaimInfo describes the claim that a delivery holds on one of a channel's deduplication keys.
 type ClaimInfo struct {
 	Owner      Owner
 	Settled    bool
-	LapsesInMs int64 // 0 if the claim is settled or has lapsed
+	LapsesInMs int64 // the time until an unsettled claim expires; 0 if it is settled or has expired
 }
 
 // Light reports whether the query is cheap enough to run while the machine is locked. Other

@@ -1,8 +1,8 @@
 package fsm
 
-// queue holds a queue's settings, messages and indexes. A queue from an earlier epoch may be shared with
-// an [Image], so the machine copies it before changing it (see Machine.own). A [topic] is also stored as a
-// queue.
+// queue holds a queue's settings, messages and indexes. Taking an [Image], a point-in-time copy of the
+// machine, starts a new epoch. A queue from an earlier epoch may be shared with an image, so the machine
+// copies it before changing it (see Machine.own). A [topic] is also stored as a queue.
 type queue struct {
 	epoch       uint64
 	number      uint64
@@ -25,7 +25,7 @@ type queue struct {
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
 	late        timeline // waiting messages whose retention starts later than their creation, ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // where firstKeptFromCreation resumes its search
+	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -48,7 +48,7 @@ type queue struct {
 
 	changes        uint64 // the sequence number of the latest change to a message; see [Point]
 	lastReceiveMs  int64
-	unnamedGrantMs int64 // when a message without a tenant was last leased; set only from version [Tenants] on
+	unnamedGrantMs int64 // when a message without a tenant was last leased; set only from log version [Tenants] on
 	gaps           []Gap // the message numbers that restores skipped; the slice is replaced, never modified
 
 	metadata       Metadata
@@ -197,8 +197,8 @@ func (q *queue) replace(number uint64, old, x message) message {
 	return q.replaceGranted(number, old, x, 0)
 }
 
-// replaceGranted is like [queue.replace]. If the change grants a lease, grantedMs is the time of the
-// grant.
+// replaceGranted is like [queue.replace]. If the change leases the message, grantedMs is the time at which
+// the lease begins.
 func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) message {
 	x = q.kept(old, x)
 	q.unindex(number, old)
@@ -292,7 +292,7 @@ func (q *queue) unindex(number uint64, x message) {
 	}
 }
 
-// remembered returns the claim of a key whose window has not ended.
+// remembered returns the [claim] of a deduplication key whose window has not ended.
 func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 	c, ok := q.claims.get(key)
 	return c, ok && nowMs < c.atMs+q.windowMs()
@@ -301,8 +301,8 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
 // remember claims an unused deduplication key for a message. The key may still have an expired claim. From
-// version [SparingSweeps] on, that claim stays until the sweep reaches it. Under earlier rules, this
-// method first removes that claim and all older claims, of which there can be millions.
+// log version [SparingSweeps] on, that claim stays until [queue.sweep] reaches it. Under earlier versions,
+// this method first removes that claim and all older claims, of which there can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
 		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {
@@ -312,9 +312,10 @@ func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	q.claims.add(claim{key: key, message: number, atMs: nowMs})
 }
 
-// resume advances log time after an outage. It also restarts the windows of the keys and receipts that the
-// last entries before the outage created. The clients that sent those entries could not retry during the
-// outage, so the outage must not count toward their windows.
+// resume advances the machine's clock after an outage. The last entries before the outage may have created
+// deduplication keys and [receipts], and resume restarts the windows for which those are remembered. The
+// clients that sent those entries could not retry during the outage, so the outage must not count toward
+// their windows.
 func (m *Machine) resume(c *Command) Result {
 	was := m.nowMs
 	if m.nowMs = max(was, c.AtMs); m.nowMs == was {

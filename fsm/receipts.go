@@ -7,17 +7,19 @@ import (
 
 const repeatWindowMs = RepeatWindowSeconds * 1000
 
-// receipts remembers the repeatable settlements and the keyed receives of the last [RepeatWindowSeconds].
-// Each is identified by a fingerprint of its request. Receipts are stored outside the queues, because the
-// last ack deletes a draining queue and the receipt for that ack must survive.
+// receipts remembers the repeatable settlements and the keyed receives of the last [RepeatWindowSeconds],
+// so that the machine recognizes their retries. The record of one such request is called a receipt, and is
+// identified by a fingerprint of the request. Receipts are stored outside the queues, because the last ack
+// deletes a draining queue and the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
 	sent    tree[sentReceipt] // the messages that ack-and-sends appended
 	content uint64            // sum of the digests of the entries in the sent tree
 
 	// unpaid counts the receipts whose memory is not yet balanced by memory that was freed. It rises by one
-	// for each new receipt, and falls by one for each ack, discard or expired receipt. Only [Machine.Ration]
-	// reads it. It is not replicated, and begins at 0 after a restore.
+	// for each new receipt, and falls by one for each ack, discard or expired receipt. [Machine.Ration] uses
+	// it to limit new receipts while a node is almost out of memory. It is not replicated, and begins at 0
+	// after a restore.
 	unpaid int
 }
 
@@ -98,8 +100,8 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 
 // receiptKey identifies a settlement by its encoding in the log. A different operation on the same lease
 // therefore finds no receipt, and is rejected because the lease is stale. The key leaves out the trace
-// context and the route, because they can differ between attempts. It also leaves out the reason, because
-// a leader may omit it.
+// context and the [Route], because they can differ between attempts. It also leaves out the failure
+// reason, because the leader removes that text while the cluster is full.
 func (c *Command) receiptKey() Fingerprint {
 	request := *c
 	request.Trace, request.Reason = TraceContext{}, ""

@@ -5,7 +5,8 @@ import (
 	"strconv"
 )
 
-// This file finds payloads by message id and by [Place], for scrubbing, repair and transfer.
+// This file finds payloads by message id and by [Place] (the file that holds them), so that a node can
+// verify them, repair them and send them to peers.
 
 // String returns the id as the API shows it.
 func (id MessageID) String() string {
@@ -134,9 +135,9 @@ func (q *queue) storedIn(r *run, yield func(Stored) bool) bool {
 	return true
 }
 
-// Payload returns the stored text of a message, or the text's location if it is not in memory. It reports
-// false if the message does not exist, or if the text's length or checksum differs from want.Bytes or
-// want.Sum.
+// Payload returns the stored text of a message, which is its payload with any trace context and envelope.
+// If the text is not in memory, Payload returns its location instead. It reports false if the message does
+// not exist, or if the text's length or checksum differs from want.Bytes or want.Sum.
 func (m *Machine) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	q, ok := m.queues.Get(want.ID.Queue)
 	if !ok {

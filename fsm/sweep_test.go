@@ -30,7 +30,7 @@ func TestOneCommandAfterAnOutage(t *testing.T) {
 		return messages, keys
 	}
 
-	again := r.ok(keyedSend("q", string(rune(n-1)))) // The last key has expired, and the spool is not full.
+	again := r.ok(keyedSend("q", string(rune(n-1)))) // This send must succeed: its key has expired, and so have the messages that filled the spool.
 	if messages, keys := left(); messages+keys < n {
 		t.Errorf("one send left %d of %d messages, and %d of as many keys", messages, n, keys)
 	}

@@ -24,7 +24,8 @@ const (
 	twoEnqueues = `"steps": [{"enqueue": {"queue": "q"}}, {"enqueue": {"queue": "q"}}]}`
 )
 
-// startHost gives the rig a new host, as after a restart or on another node.
+// startHost gives the test fixture a new [host.Host] to run its channels, as after a restart or on another
+// node.
 func (r *rig) startHost(n host.Node, open channel.OpenStore) {
 	h := host.Start(host.Config{Node: n, Stores: map[string]channel.OpenStore{channel.BackendRedis: open}, Logger: slog.New(slog.DiscardHandler)})
 	r.Cleanup(func() { h.Close(context.Background()) })
@@ -133,8 +134,8 @@ func (s *fakeRedis) Settle(ctx context.Context, c channel.Claim, window time.Dur
 	return s.MemoryStore.Settle(ctx, c, window)
 }
 
-// newFakeRedisRig returns a fake Redis, and a rig whose channel "in" keeps its keys there with the deny
-// policy.
+// newFakeRedisRig returns a fake Redis, and a test fixture whose channel "in" keeps its keys there. The
+// channel denies deliveries while that store fails.
 func newFakeRedisRig(t *testing.T, steps string) (*rig, *fakeRedis) {
 	r, store := &rig{T: t, node: newNode(t, false), steps: steps}, newFakeRedis()
 	r.startHost(r.node, store.open)
@@ -177,7 +178,7 @@ func TestKeysSurviveTheFirstChangeOfStoreAfterAnUpgrade(t *testing.T) {
 		r.connector("redis://h:1")
 		r.useStore("deny", "store")
 		r.expect("k", "")
-		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // Adopting this log version changes no document, so the host does not reload the channel.
+		r.node.do(fsm.AdoptRules(fsm.KeyStores, false)) // Upgrading to this log version changes no stored configuration, so the host does not reload the channel.
 		time.Sleep(10 * time.Second)
 		r.useStore("deny", "")
 		r.expect("k", channel.KindDuplicate)
@@ -226,8 +227,8 @@ func TestAnExactlyOnceReadingSkipsKeysOfThePreviousStore(t *testing.T) {
 	})
 }
 
-// laggingNode simulates a node that can reach the leader, but whose local copies of the documents are no
-// longer updated.
+// laggingNode simulates a node that can reach the leader, but whose local copies of the documents (the
+// stored configurations) are no longer updated.
 type laggingNode struct {
 	*node
 	documents map[fsm.DocumentKind][]fsm.DocumentInfo

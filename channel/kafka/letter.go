@@ -15,12 +15,13 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// A dead letter has the headers of the failed record, followed by these headers.
+// A dead letter is a copy of a failed Kafka record in a dead-letter topic. It has the headers of that
+// record, followed by these headers.
 const (
 	errorHeader  = "Spoolraft-Error"
 	originHeader = "Spoolraft-Origin"
-	// groupHeader names the group in which the record failed. Several groups may share a
-	// dead-letter topic.
+	// groupHeader names the consumer group in which the record failed. Several groups may share a dead-letter
+	// topic.
 	groupHeader = "Spoolraft-Group"
 	// droppedHeader names the parts that were removed because the letter was too large for its
 	// topic.
@@ -57,8 +58,8 @@ func letterOptions() []kgo.Opt {
 	}
 }
 
-// deadLetter writes a failed record to its dead-letter topic. It retries until it succeeds or
-// the run ends, and reports whether it succeeded.
+// deadLetter writes a failed record to its dead-letter topic. It retries until it succeeds or r, the task
+// that processes the record's partition, ends. It reports whether it succeeded.
 func (s *session) deadLetter(r *run, record *kgo.Record, why error) bool {
 	topic := s.config.DeadLetterOf(record.Topic)
 	for wait := s.newBackoff(); ; {

@@ -20,16 +20,16 @@ type Restoration struct {
 	Replace  bool   // move an existing data directory aside
 }
 
-// Restore bootstraps a single-node cluster from a backup. Tokens of the old cluster are invalid in the new
-// cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If Restore moves an
-// existing directory aside, it returns that directory's new path as the second result. After an error,
-// nothing has changed.
+// Restore bootstraps a single-node cluster from a backup. The leases and handles of the old cluster are
+// invalid in the new cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If
+// Restore moves an existing directory aside, it returns that directory's new path as the second result.
+// After an error, nothing has changed.
 func (r Restoration) Restore(m *fsm.Machine) (clusterID, aside string, err error) {
 	return r.RestoreFrom(context.Background(), func(func(*fsm.Machine) error) (*fsm.Machine, error) { return m, nil })
 }
 
-// RestoreFrom is like [Restoration.Restore], but handles a backup of any size. It calls load
-// once it knows that the directory is usable. Messages whose payloads the backup left out are
+// RestoreFrom is like [Restoration.Restore], but the backup need not fit into memory. It calls load once
+// it knows that the directory is usable. If the backup left out a damaged payload, that message is
 // discarded.
 func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, aside string, err error) {
 	if err := (&Config{NodeID: r.NodeID, Dir: r.DataDir, LogStore: r.LogStore}).complete(); err != nil {

@@ -9,9 +9,9 @@ import (
 
 // watchdog detects a stalled disk. Raft's heartbeats do not use the disk, so a leader with a stalled disk
 // would keep its leadership while every write waits. If a write takes longer than w.slow, the watchdog
-// silences the node so that the other nodes elect a new leader. If it takes longer than w.dead, the
-// watchdog stops the node. The watchdog also probes an idle disk, so that it detects a stall before a
-// request is affected.
+// silences the node (stops its Raft traffic) so that the other nodes elect a new leader. If it takes
+// longer than w.dead, the watchdog stops the node. The watchdog also probes an idle disk, so that it
+// detects a stall before a request is affected.
 type watchdog struct {
 	slow, dead time.Duration
 	probe      func() // writes to the disk and fsyncs

@@ -12,7 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// waitsRig connects a state machine to a list of waiters, without a cluster.
+// waitsRig is a test fixture that connects a state machine to a list of waiters (long polls), without a
+// cluster.
 type waitsRig struct {
 	w   *List
 	rnd *rand.Rand

@@ -67,7 +67,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// Each deduplication key gets the fault the configured number of times, regardless of other requests.
+// A rule with firstOfKey injects its fault into that many requests for each deduplication key, regardless
+// of other requests.
 func TestFirstOfKey(t *testing.T) {
 	busy := newServer(t)
 	busy.broker.code = fsm.CodeDedupInFlight

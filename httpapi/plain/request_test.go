@@ -14,8 +14,8 @@ import (
 const plainText = "POST /v1/spools/default/queues/orders/send?handle=true HTTP/1.1\r\n" +
 	"Host: localhost:8080\r\nauthorization: Bearer k\r\nX-odd-nAme: \t a b \r\nContent-Length: 5\r\n\r\n12345"
 
-// TestPlainRequests checks which requests count as plain, and the length that read reports for
-// each.
+// TestPlainRequests checks which requests count as plain (simple enough to bypass net/http's server), and
+// the length that read reports for each.
 func TestPlainRequests(t *testing.T) {
 	line, rest, _ := strings.Cut(plainText, "\r\n")
 	with := func(field string) string { return line + "\r\n" + field + "\r\n" + rest }

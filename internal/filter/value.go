@@ -9,8 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// kind is the set of types that a value has. It is a set because a native attribute can be both a string
-// and a number. The set is empty for a value that is missing from the message.
+// kind is the set of types that a value has. It is a set because an attribute that was sent through
+// spoolraft's own API can match as both a string and a number. The set is empty for a value that is
+// missing from the message.
 type kind uint8
 
 const (

@@ -29,7 +29,7 @@ type Config struct {
 	Tasks     *lifecycle.Tasks
 	Log       *slog.Logger
 
-	DataDir   string // holds the checker's records
+	DataDir   string // the directory in which the [Checker] stores what it remembers about other members
 	Restarted bool   // whether the data directory had Raft state when this process started
 	BaseIndex uint64 // the last log index when this process started
 
@@ -65,7 +65,8 @@ func New(cfg Config) *Mesh {
 	return m
 }
 
-// Checker returns the part of the mesh that detects stale copies and clones.
+// Checker returns the part of the mesh that detects a process which runs on a stale copy or a clone of a
+// member's data directory.
 func (m *Mesh) Checker() *Checker { return m.checker }
 
 // Contact holds this node's information about another member.

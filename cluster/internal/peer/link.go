@@ -20,7 +20,8 @@ var (
 	ErrBroken = errors.New("the link broke before the response arrived")
 )
 
-// Link is the requesting end of a frame connection.
+// Link is the requesting end of a connection between two nodes. Each request and each response on it is a
+// [Frame].
 type Link struct {
 	Peer member.ID
 

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file decides when the batcher proposes an entry. DESIGN.md gives the reasons.
+// This file decides when the [Batcher] proposes the queued commands as a Raft log entry. An entry is in
+// flight from then until it has been applied or has failed. DESIGN.md gives the reasons.
 
 const (
 	// holdTime is how long the batcher may delay the next entry, so that the callers of the previous entry can
@@ -75,14 +76,14 @@ func (b *Batcher) next() *proposal {
 }
 
 // mayAddEntry reports whether the batcher may propose an entry while others are in flight. The cluster's
-// version must allow this, and fewer than maxEntriesInFlight may be in flight. There are two further
+// log version must allow this, and fewer than maxEntriesInFlight may be in flight. There are two further
 // conditions:
 //
 //   - No fsync is in progress. The new entry would otherwise block Raft's main goroutine, which also
 //     commits entries.
-//   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. An older entry suggests an outage.
-//     After an outage, [fsm.OpResume] restarts only the deduplication windows that began within that time
-//     before the last entry.
+//   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. An older entry suggests an outage. The
+//     clients of all entries in flight may have to retry after the outage, so [fsm.OpResume] restarts
+//     their deduplication windows. It does so only for entries within MaxOverlapMs of the last entry.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }
@@ -96,8 +97,8 @@ func (b *Batcher) yields() bool {
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
 }
 
-// overlapsSmallEntries reports whether the network is slow and the cluster's version allows
-// several entries in flight.
+// overlapsSmallEntries reports whether the network is slow and the cluster's log version allows several
+// entries in flight.
 func (b *Batcher) overlapsSmallEntries() bool {
 	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// rig is a router on a simulated follower. The follower applies the leader's commands only when the test
-// calls catchUp.
+// rig is a test fixture with a [Router] on a simulated follower. The follower applies the leader's
+// commands only when the test calls catchUp.
 type rig struct {
 	*Router
 	t                testing.TB

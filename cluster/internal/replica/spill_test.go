@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The test never spills payloads in the background, which simulates a disk that cannot keep up. Even then,
-// the smallest node must have enough memory for its current payloads plus the payloads that a snapshot in
-// progress still references, no matter when that snapshot began.
+// The test never spills payloads from memory to disk in the background, which simulates a disk that cannot
+// keep up. Even then, a node with the minimum memory budget must be able to hold its current payloads plus
+// the payloads that a snapshot in progress still references, no matter when that snapshot began.
 func TestPayloadsAloneDoNotFillASmallNode(t *testing.T) {
 	t.Parallel()
 	const limit, payloadBytes = 64 << 20, 256 << 10

@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// These tests cover the cases that the model in TestEnumeration leaves out: earlier releases, long
-// histories of starts, outdated configurations, and nodes that return after a copy was admitted.
+// These tests cover the cases that the model in TestEnumeration leaves out: earlier releases, nodes that
+// have restarted many times, outdated configurations, and nodes that return after a copy of their data
+// directory was admitted in their place.
 
 const b, c member.ID = "b/1", "c/1"
 

@@ -100,8 +100,8 @@ func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wir
 	return nil
 }
 
-// routeOf returns a route that lists the DelaySeconds of each queue that subscribes to t. It returns nil
-// if no subscribed queue has a delay.
+// routeOf returns the [fsm.Route] for a publish to t, which lists the DelaySeconds of each subscribed
+// queue. It returns nil if no subscribed queue has a delay.
 func (c *Call) routeOf(t topic) (*fsm.Route, *wire.Error) {
 	var delays []fsm.QueueDelay
 	for i := range t.Subscriptions {

@@ -13,8 +13,8 @@ import (
 // somewhere in the cluster.
 const inFlightGrace = int64(20 * time.Second)
 
-// maxOverlap is the largest difference in log time between two entries that are in flight
-// together.
+// maxOverlap is the largest difference between the timestamps of two log entries that the leader
+// replicates at the same time.
 const maxOverlap = int64(250 * time.Millisecond)
 
 // claimed is a message that was appended under a key.

@@ -59,8 +59,8 @@ func (l *ledger) checkReplay(r *report, first, replay *history.Op) {
 	}
 }
 
-// checkReceipts verifies that all attempts of a settlement report the same outcome, and that a lease is
-// settled in only one way. Whether the reported outcome really happened is left to checkTotals.
+// checkReceipts verifies that all attempts of a repeatable settlement report the same outcome, and that a
+// lease is settled in only one way. Whether the reported outcome really happened is left to checkTotals.
 func (l *ledger) checkReceipts(r *report) {
 	for _, g := range inOrder(l.grants) {
 		for _, o := range g.attempts {

@@ -23,7 +23,7 @@ type Mutant struct {
 	Breaks string   // a short description of what the bug breaks
 	Args   []string // the flags of a run that detects the bug
 	Finder []string // the checkers, of which at least one must report the bug
-	Rules  []string // the simulator rules, of which the bug must violate at least one
+	Rules  []string // the rules that the cluster simulator checks, of which the bug must violate at least one
 	Quick  bool     // whether a run of a few seconds detects the bug
 	Edits  []Edit
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// RetrySafe reports whether a workload uses receive keys and repeatable settlements. Its
-// clients repeat every request until they know the outcome, even after the run has ended.
+// RetrySafe reports whether a workload uses receive keys and repeatable settlements, which make receives
+// and settlements safe to retry. Its clients repeat every request until they know the outcome, even after
+// the run has ended.
 func RetrySafe(name string) bool { return name == Delivery || name == OrderedPipeline }
 
 // resolveWithin is the timeout of one unit of work in a retry-safe workload. It is shorter than the 120
-// seconds for which the server remembers receive keys and receipts, so that the server recognizes every
-// retry.
+// seconds for which the server remembers receive keys and repeatable settlements, so that the server
+// recognizes every retry.
 const resolveWithin = 100 * time.Second
 
 // resolver repeats the requests of one unit of work until their outcomes are known.
@@ -76,7 +77,7 @@ func (s resolver) ackAll(got *history.Op) {
 }
 
 // forward acks a delivery and sends a new message to the queue, in one ack-and-send request. The new
-// message has the delivery's envelope, and its payload with the suffix [history.Forwarded].
+// message has the delivery's [history.Envelope], and its payload with the suffix [history.Forwarded].
 func (s resolver) forward(got *history.Op, d history.Delivery, queue string, keyed bool) {
 	r := client.SendRequest{Queue: queue, Payload: d.Payload + history.Forwarded, Envelope: d.Envelope}
 	if keyed {

@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// savedContext holds the connection settings for one cluster.
+// savedContext is a context: a named set of connection settings for one cluster.
 type savedContext struct {
 	API   string `json:"api"`
 	Key   string `json:"key,omitempty"`

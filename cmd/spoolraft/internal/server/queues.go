@@ -20,8 +20,9 @@ const (
 	declareWait    = 5 * time.Second // the pause between attempts if the remaining files need an operator's action
 )
 
-// declaring wraps a node so that it reports ready only once the queues and topics in its queue files
-// exist. A client that waits for readiness expects to be able to use those queues and topics.
+// declaring wraps a node so that it reports ready only once the queues and topics that the operator has
+// declared in files exist. A client that waits for readiness expects to be able to use those queues and
+// topics.
 type declaring struct {
 	*cluster.Node
 	declared atomic.Bool

@@ -13,7 +13,7 @@ import (
 
 // Step limits one step of a compaction.
 type Step struct {
-	LivePercent int64 // A file is compacted only if less than this percentage of it is live.
+	LivePercent int64 // A file is compacted only if less than this percentage of it is live (still needed by a message).
 	Bytes       int64 // The step writes at most this much.
 }
 
@@ -57,11 +57,12 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	return w
 }
 
-// Compact runs one step of compaction, beginning with the sparsest files. Payloads can be spilled
-// concurrently.
+// Compact runs one step of compaction, beginning with the sparsest files. The store can spill payloads
+// from memory to disk at the same time.
 //
-// Compact does nothing while the original files of the last step still exist. A backup or a transfer can
-// keep those files on disk for as long as it reads them, and further steps could fill the disk meanwhile.
+// Compact does nothing while the original files of the last step still exist. A backup or a transfer to
+// another node can keep those files on disk for as long as it reads them, and further steps could fill the
+// disk meanwhile.
 //
 // Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].
@@ -118,7 +119,8 @@ func (c *Compactor) waiting(live map[*file]int64) bool {
 	return false
 }
 
-// liveBytes returns how many bytes of each file an image needs.
+// liveBytes returns how many bytes of each file belong to the messages in image, a point-in-time copy of
+// the state machine.
 func liveBytes(image *fsm.Image) map[*file]int64 {
 	live := make(map[*file]int64)
 	for run := range image.Placed() {

@@ -12,7 +12,7 @@ const (
 	BackendMemory = "memory"
 )
 
-// Connector is the parsed configuration of a key store.
+// Connector is the parsed configuration of a key store, in which channels keep their deduplication keys.
 type Connector struct {
 	Type    string // always "cache"
 	Backend string

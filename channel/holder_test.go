@@ -19,7 +19,8 @@ func withBody(key, body string) *channel.Delivery {
 	return d
 }
 
-// bothStores runs a test with the memory store and with the replicated one.
+// bothStores runs a test twice: with deduplication keys in the memory store, and with them in the
+// replicated store.
 func bothStores(t *testing.T, test func(r *rig)) {
 	t.Run("memory", func(t *testing.T) { test(newRig(t, httpStep)) })
 	t.Run("replicated", func(t *testing.T) {

@@ -16,7 +16,8 @@ type Proposer interface {
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 }
 
-// ReplicatedStore keeps claims in the cluster's own state.
+// ReplicatedStore is a [Store] that keeps a channel's claims on deduplication keys in the cluster's
+// replicated state.
 type ReplicatedStore struct{ proposer Proposer }
 
 // NewReplicatedStore returns a store that sends its commands through p.
@@ -25,7 +26,7 @@ func NewReplicatedStore(p Proposer) *ReplicatedStore { return &ReplicatedStore{p
 func command(op fsm.Op, c Claim, window time.Duration) *fsm.Command {
 	return &fsm.Command{
 		Op: op, Name: c.Channel, Key: c.Key, Owner: c.Owner, WindowSeconds: uint32(window / time.Second),
-		MaxKeys: math.MaxUint32, // only the nodes' memory limits the number of keys
+		MaxKeys: math.MaxUint32, // no quota; only the memory of the nodes limits the keys
 	}
 }
 
@@ -70,8 +71,8 @@ func (s *ReplicatedStore) Release(ctx context.Context, c Claim) error {
 	return s.end(ctx, command(fsm.OpReleaseClaim, c, 0))
 }
 
-// end settles or releases a claim. It returns ErrClaimLost if the state machine rejects the command, which
-// includes the case that the channel has been deleted.
+// end proposes a command that marks a claimed key as processed or frees it. It returns ErrClaimLost if the
+// state machine rejects the command, for example because the channel has been deleted.
 func (s *ReplicatedStore) end(ctx context.Context, cmd *fsm.Command) error {
 	r, err := s.proposer.Do(ctx, cmd)
 	switch {
@@ -116,7 +117,8 @@ func Append(p Proposer) func(ctx context.Context, m Message) error {
 	}
 }
 
-// unsentMessage returns the step error for a message whose command was not confirmed.
+// unsentMessage returns the error with which a channel's step fails if the cluster did not confirm the
+// command that stores a message.
 func unsentMessage(err error) error {
 	if errors.Is(err, fsm.ErrUnknown) {
 		return temporaryf("it is unknown whether the message was stored")

@@ -48,9 +48,9 @@ func failureReason(err error) string {
 	return fmt.Sprint(err) // Unlike err.Error, fmt.Sprint does not panic if err holds a nil pointer.
 }
 
-// handle runs the handler in its own goroutine, so that the consumer can abandon it after its timeout
-// or the drain deadline. Losing the lease only cancels the handler's context: the worker still waits
-// for the handler to return.
+// handle runs the handler in its own goroutine, so that the consumer can abandon it after its timeout, or
+// when the time allowed for a shutdown runs out. Losing the lease only cancels the handler's context: the
+// worker still waits for the handler to return.
 func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	ctx, cancel := context.WithCancel(leased)
 	defer cancel()

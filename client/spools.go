@@ -17,8 +17,9 @@ type SpoolSettings struct {
 	Suspended           *bool  `json:"suspended,omitempty"` // A suspended spool rejects every request for its queues.
 }
 
-// Spool describes an existing spool. A quota of 0 means no limit. Only keys with the admin
-// scope see quotas and usage. Other keys can get counts from [Client.Stats].
+// Spool describes an existing spool, which is a namespace of queues and topics with its own quotas. A
+// quota of 0 means no limit. Only API keys with the admin scope see quotas and usage. Other keys can get
+// counts from [Client.Stats].
 type Spool struct {
 	Name                string     `json:"name"`
 	Suspended           bool       `json:"suspended"`

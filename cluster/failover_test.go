@@ -110,7 +110,7 @@ func TestAStalledLeaderEndsNoLease(t *testing.T) {
 	t.Parallel()
 	var disk *hangingLog
 	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.clockLimit = time.Hour // This lets log time follow the test's clocks.
+		cfg.tuning.clockLimit = time.Hour // Tolerate the test's clock jumps, so that the timestamps of log entries follow them.
 		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 		if name == "a" {
 			cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
@@ -192,8 +192,8 @@ func TestANodeThatSleptThroughAWindow(t *testing.T) {
 	c.settled()
 }
 
-// A send is committed only after an outage as long as the deduplication window. A retry at that
-// time must still be recognized as a duplicate.
+// An outage as long as the deduplication window delays the commit of a send. A retry right after the
+// outage must still be recognized as a duplicate.
 func TestAKeySurvivesAnOutage(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, func(_ string, cfg *Config) { cfg.tuning.clockLimit = 24 * time.Hour })

@@ -1,6 +1,6 @@
 package fsm
 
-// Limits of [Command.Attempt].
+// Limits of [Command.Attempt], which numbers a client library's attempts at one send, starting from 1.
 const (
 	MaxAttempt = 16
 	// AttemptWindowSeconds is the longest time for which a queue remembers the key of a send that has an
@@ -27,8 +27,8 @@ type invocations struct {
 	claims claims
 	// seen holds the set of attempt numbers that were applied under each key. It is indexed by the number of
 	// the message that was stored under the key. A key under which only attempt 1 was applied has no entry.
-	// The sets cannot be stored in the chunks of the claims field, because the sets change and those chunks
-	// are shared with images of the machine.
+	// The sets cannot be stored in the claims field, because they change, and that field shares its memory
+	// with each [Image] of the machine.
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }

@@ -30,7 +30,7 @@ func TestWhyMessagesFailed(t *testing.T) {
 	}
 }
 
-// A moved message keeps its origin until it fails and is moved again.
+// A moved message keeps its origin, the record of where it failed, until it fails and is moved again.
 func TestMovedMessagesSayWhereTheyFailed(t *testing.T) {
 	r := newJobRig(t)
 	r.create("third", func(s *fsm.Settings) { s.MaxRetries = 1 })

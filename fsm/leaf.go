@@ -9,7 +9,7 @@ import (
 const (
 	leafRows   = 128
 	maxColumns = 13
-	leafBytes  = 136 // the size of a leaf's struct without the base array, plus its entry in a page
+	leafBytes  = 136 // the size of a leaf's struct without the base array, plus its entry in the parent [page]
 	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
@@ -35,9 +35,10 @@ func keyOf[R row](r *R) rowKey {
 	return rowKey{first: (*r)[0]}
 }
 
-// leaf holds consecutive rows of a [table]. Each field is stored as its difference from the column's base
-// value. Each column uses only as many bytes per row as its values in this leaf need. A column whose
-// values are all equal needs no bytes.
+// leaf holds consecutive rows of a [table]. A row consists of numeric fields and one value of type V,
+// called its reference. Each field is stored as its difference from the column's base value. Each column
+// uses only as many bytes per row as its values in this leaf need. A column whose values are all equal
+// needs no bytes.
 type leaf[R row, V comparable] struct {
 	epoch  uint64
 	base   R

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// members lists the message numbers of each ordered group, in about 5 bytes per message. A
-// group exists exactly as long as it has a message.
+// members lists the message numbers of each ordered group, in about 5 bytes per message. An ordered group
+// is a set of messages that are delivered in the order in which they were sent. A group exists exactly as
+// long as it has a message.
 type members struct {
 	segments tree[segment]
 	groups   int
@@ -69,8 +70,8 @@ func (m *members) locate(group *Fingerprint, number uint64) (s segment, i int, n
 	return s, i, m.firstFrom(group, number+1)
 }
 
-// add appends a message to a group. It returns the group's shared fingerprint, and whether
-// the message is the head.
+// add appends a message to a group. It returns the group's shared fingerprint, and whether the message is
+// the group's first (its head).
 func (m *members) add(group *Fingerprint, number uint64) (shared *Fingerprint, head bool) {
 	s, exists := m.floor(group, number)
 	switch {

@@ -51,7 +51,7 @@ type Placed struct {
 	Bytes uint32
 	Sum   uint32 // its checksum, CRC-32C
 
-	layout stored // says whether a trace context or an envelope precedes the payload
+	layout stored // says whether a trace context or an [Envelope] precedes the payload
 }
 
 // Matches reports whether b has the length and checksum of the payload.
@@ -208,7 +208,7 @@ func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Pla
 }
 
 // Withhold removes from a receive's result each message whose payload could not be read, and returns the
-// leases of those messages as the first list. To preserve the order within groups, it also removes each
+// leases of those messages as the first list. To keep each message group in order, it also removes each
 // later message that may belong to the same group as an unread one. It returns those leases as the second
 // list. If no message is left, the result becomes [CodeEmpty].
 func (r *Result) Withhold() (unread, behind []Token) {
@@ -219,8 +219,8 @@ func (r *Result) Withhold() (unread, behind []Token) {
 		unread = append(unread, lease(r.ID, r.Moves))
 	}
 	// The messages of a group are consecutive in a result. The group of an unread message is unknown, because
-	// its envelope could not be read either. The loop therefore assumes that an unread message belongs to the
-	// same group as the next message.
+	// the group's name is in the envelope, which is stored with the unreadable payload. The loop therefore
+	// assumes that an unread message belongs to the same group as the next message.
 	kept, afterUnread, blocked := r.Deliveries[:0], false, ""
 	for _, d := range r.Deliveries {
 		if d.placed != nil {

@@ -18,7 +18,7 @@ func (b Backoff) valid() bool {
 
 // WaitMs returns the wait before the given retry, where the first retry is 1. The wait lies between d/2
 // and d, where d = min(max, initial × 2^(retry−1)). The jitter is a fixed hash of the message's id and of
-// its count of state changes, so every node computes the same wait.
+// moves, its count of state changes, so every node computes the same wait.
 func (b Backoff) WaitMs(retry uint32, id MessageID, moves uint32) int64 {
 	if b == (Backoff{}) {
 		return 0

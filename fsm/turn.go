@@ -1,6 +1,7 @@
 package fsm
 
-// This file decides which tenant a receive serves. TENANTS.md explains the rule.
+// This file decides which tenant a receive serves. A sender can label each message with a tenant, and the
+// queue shares its leases fairly among those tenants. TENANTS.md explains the rule.
 
 // turn is a tenant's position in the line for the next lease. A receive considers only the turns whose
 // atMs is not in the future. It serves the lowest of those turns, comparing first load, then atMs, then
@@ -17,7 +18,8 @@ func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
 }
 
-// firstTurn returns the lowest turn among the named tenants that hold at least minLoad leases.
+// firstTurn returns the lowest turn among the named tenants that hold at least minLoad leases. Messages
+// without a tenant are not considered; see [queue.unnamedTurn].
 func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
 	k, ok := s.turns.ceiling(rowKey{first: minLoad})
 	return turn{k.first, int64(k.second), k.third}, ok

@@ -15,7 +15,7 @@ func (c *Command) valid() bool {
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && c.DataBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
-		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // Only the settings of the first release can have defaults.
+		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // A log version can change the defaults only of the queue settings that the first release had.
 		has&hasTime != 0 && c.AtMs < 0,
 		has&hasCount != 0 && (c.Count < 1 || c.Count > MaxReceiveCount),
 		has&hasMaxBytes != 0 && c.MaxBytes > MaxPayloadBytes,
@@ -48,9 +48,10 @@ func (c *Command) valid() bool {
 	return true
 }
 
-// validMark reports whether the fields that update a mark (a stored read position) are valid. The offset
-// must not overflow when it is advanced. Generation 0 means that a new reader takes the mark over. After
-// and Offset must then be 0, because that reader does not know the position yet.
+// validMark reports whether the fields that update a mark are valid. A mark is a channel's stored read
+// position in a source such as a Kafka partition. The offset must not overflow when it is advanced.
+// Generation 0 means that a new reader takes the mark over. After and Offset must then be 0, because that
+// reader does not know the position yet.
 func (c *Command) validMark() bool {
 	return c.Offset <= maxOffset && (c.Generation > 0 || c.Op == OpMoveMark && c.After == 0 && c.Offset == 0)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// TestRules compares two clusters on the same log version. One adopts the version after an upgrade, and
-// the other is bootstrapped with it.
+// TestRules compares two clusters on the same log version. One upgrades to that version, and the other is
+// bootstrapped with it.
 func TestRules(t *testing.T) {
 	settingsOf := func(r fsm.Result) fsm.Settings { return r.Queue.Settings }
 	wide := fsm.Patch{Set: fsm.FieldLeaseTimeout, To: fsm.Settings{LeaseTimeoutSeconds: 43_201}}

@@ -60,7 +60,7 @@ var (
 	pageParams = paramLimit.bit() | paramAfterName.bit()
 	listParams = paramMatch.bit() | pageParams
 
-	// receiveOptions are the parameters of a receive that need [fsm.DeliveryOptions].
+	// receiveOptions are the parameters of a receive that need log version [fsm.DeliveryOptions].
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()
 )
 
@@ -96,7 +96,7 @@ type queryValues struct {
 	state       fsm.MessageState
 	queues      []string
 	to          string // the node that should become the leader
-	instance    string // the instance id of a node
+	instance    string // the instance id, which distinguishes nodes with the same name
 	stale       bool   // whether a read of this node's own state is enough
 	id          fsm.MessageID
 	stableID    bool // whether the id field holds an [fsm.StableID]

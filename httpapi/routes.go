@@ -25,17 +25,17 @@ type operation struct {
 	name         string
 	method       string // "" for the operations that handle unrouted requests
 	path         string
-	public       bool             // needs no API key, and skips the common checks for /v1 requests
+	public       bool             // needs no API key, and its headers, query and body are not validated
 	cluster      bool             // concerns the cluster instead of a spool
 	spools       bool             // concerns spools themselves, even suspended ones
-	ownChecks    bool             // the handler performs the common checks for /v1 requests itself
+	ownChecks    bool             // the handler itself checks the API key and validates the request
 	documentKind fsm.DocumentKind // set if it concerns a channel, a connector or an API key
 	scope        Scope
 	orScope      Scope // another scope that is enough by itself
 	headers      headerSet
 	query        paramSet
 	body         bodyRule
-	command      fsm.Op // for a settlement, the command to propose; needed because all settlements share one handler
+	command      fsm.Op // for an ack, nack or other settlement, the command to propose; all settlements share one handler
 	run          func(*request) *problem
 }
 

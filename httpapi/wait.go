@@ -72,7 +72,7 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
-	if c.bodyMemory.Bytes() > 0 { // A client could hold the body's memory for a whole long poll, so allow the memory pool to interrupt the poll and reclaim it.
+	if c.bodyMemory.Bytes() > 0 { // The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim that memory, or a client could hold it for the whole poll.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 	w.await(retryAfterMs)
@@ -123,10 +123,10 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await registers the waiter with the Broker, so that it is woken when a message is available. A
-// rate-limited waiter is not registered until the cluster has adopted [fsm.RateLimitedWaits], because an
-// older leader would not wake it. Such a waiter instead sleeps until the rate limit allows the next
-// delivery.
+// await registers the waiter with the [Broker], so that it is woken when a message is available. A
+// rate-limited waiter is registered only if the cluster has upgraded to log version
+// [fsm.RateLimitedWaits], because an older leader would not wake it. Otherwise it sleeps until the rate
+// limit allows the next delivery.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {

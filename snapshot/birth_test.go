@@ -46,9 +46,8 @@ func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }
 
-// A message's birth is the record of where and when it was first stored. The birth survives every move and
-// every snapshot. Before log version 28, a message records only the queue where it last failed, so its
-// birth is lost after some moves.
+// The birth must survive every move and every snapshot. Before log version [fsm.PayloadIdentity], a
+// message records only the queue where it last failed, so its birth is lost after some moves.
 func TestABirthOutlastsEveryMove(t *testing.T) {
 	want := fsm.Birth{ID: fsm.MessageID{Queue: 2, Message: 1}, AtMs: startMs}
 	for rules, moves := range map[fsm.Version]int{fsm.PayloadIdentity: 5, fsm.DeliveryOptions: 3} {

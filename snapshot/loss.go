@@ -50,8 +50,8 @@ func (all Losses) Messages() (n uint64) {
 	return n
 }
 
-// Drop discards the listed messages from m. It may be used only on a state from which a new cluster
-// starts.
+// Drop discards the listed messages from m. It bypasses the Raft log, so it may be used only to prepare
+// the initial state of a new cluster.
 func (all Losses) Drop(m *fsm.Machine) {
 	for _, l := range all {
 		for i := range l.Count {

@@ -26,8 +26,8 @@ type Node interface {
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
 	Rules() fsm.Version // returns the log version that the cluster has adopted
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
-	// Documents returns this node's copy of the documents of one kind. The returned Go channel is closed when
-	// the documents or the cluster's members change.
+	// Documents returns this node's copy of the documents (replicated configurations) of one kind. The
+	// returned Go channel is closed when the documents or the cluster's members change.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 	// Alone reports whether the cluster has no other member.
 	Alone() bool
@@ -40,14 +40,14 @@ type Node interface {
 // Config configures a [Host].
 type Config struct {
 	Node   Node
-	Stores map[string]channel.OpenStore // opens the stores of each backend other than raft and memory
+	Stores map[string]channel.OpenStore // for each backend other than raft and memory, opens a key store, which holds deduplication keys
 	Kafka  channel.StartKafka
 	Name   string // the node's name, which Kafka brokers see
 	// InMemory makes memory the default key store while the node is the cluster's only member.
 	InMemory bool
 	Egress   Egress
-	// Open relaxes the security rules for development. Steps may then contain literal secrets, and may call
-	// link-local addresses and the cluster itself.
+	// Open relaxes the security rules for development. A channel's steps may then contain literal secrets, and
+	// may call link-local addresses and the cluster itself.
 	Open   bool
 	Logger *slog.Logger
 	Tracer trace.Tracer // nil disables tracing
@@ -75,7 +75,7 @@ type Host struct {
 	wake   chan struct{} // signals that the state of a connection to a key store has changed
 	stop   chan struct{}
 	loop   sync.WaitGroup
-	ending sync.WaitGroup  // tracks ingresses and connections until they have stopped
+	ending sync.WaitGroup  // tracks Kafka consumers (ingresses) and connections to key stores until they have stopped
 	ctx    context.Context // canceling it cancels every delivery
 	cancel context.CancelFunc
 
@@ -119,8 +119,8 @@ func newOwner() (o fsm.Owner) {
 // run loads the channels, and does so again whenever something has changed.
 func (h *Host) run() {
 	for {
-		// Read the store histories before the configurations, so that no history is newer than the configuration
-		// that it is compared with.
+		// A history lists the key stores that hold a channel's deduplication keys. Read the histories before the
+		// configurations, so that no history is newer than the configuration that it is compared with.
 		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)

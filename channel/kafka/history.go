@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// keepInHistory checks whether Kafka has truncated the partition's log below the position at. If so, it
-// returns the position of the truncation, and otherwise the position at itself. New records reuse the lost
-// offsets, so continuing at the old position would skip those records.
+// keepInHistory checks whether Kafka has truncated the partition's log below the given read position. If
+// so, it returns the position of the truncation. New records reuse the lost offsets, so continuing at the
+// old position would skip those records. Otherwise it returns the position unchanged.
 func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
 	if at.Offset <= 0 || at.Epoch < 0 || log.leaderEpoch < 0 {
 		return at, nil

@@ -142,7 +142,7 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 
 // noteEnd records the end offset of a partition that the group has assigned to this node. If the Kafka
 // client has dropped the partition after an error, that client will never read it again. In that case
-// noteEnd ends the session, so that a new client is created, and reports false.
+// noteEnd reports false and ends the [session], so that the node rejoins the group with a new client.
 func (s *session) noteEnd(id partitionID, end int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

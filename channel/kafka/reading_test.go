@@ -54,7 +54,8 @@ func (q *queue) do(c fsm.Command) fsm.Result {
 	return q.m.Apply(q.m.AppliedIndex()+1, fsm.Batch{NowMs: time.Now().UnixMilli(), Commands: []fsm.Command{c}})[0]
 }
 
-// adopt makes the cluster adopt the latest log version, which can store read positions in the Raft log.
+// adopt upgrades the cluster to the latest log version, which can store Kafka read positions in the Raft
+// log.
 func (q *queue) adopt() *queue { q.do(fsm.AdoptRules(fsm.LastVersion, false)); return q }
 
 func (q *queue) rules() fsm.Version {
@@ -292,7 +293,7 @@ func TestANodeThatLostItsPartitionUnnoticedStoresNothing(t *testing.T) {
 }
 
 // With the Envelope option, a message holds the record's key, headers and value. The test runs both before
-// and after the cluster has adopted the latest log version.
+// and after the cluster has upgraded to the latest log version.
 func TestAWholeRecordGoesIntoTheQueue(t *testing.T) {
 	for name, adopt := range map[string]func(*queue) *queue{"before": func(q *queue) *queue { return q }, "since": (*queue).adopt} {
 		t.Run(name, func(t *testing.T) {

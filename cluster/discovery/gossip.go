@@ -48,7 +48,7 @@ type Gossip struct {
 	mu      sync.Mutex
 	list    *memberlist.Memberlist
 	self    Peer
-	alive   map[string]Peer // indexed by the node's name in memberlist, which is its member id
+	alive   map[string]Peer // indexed by the node's name in memberlist, which is its [member.ID]
 	known   map[string]knownPeer
 	leaving map[string]bool // nodes to forget once they are no longer alive
 	seeds   map[string]bool // the resolved join addresses
@@ -299,8 +299,8 @@ func (g *Gossip) forget(id string) {
 	}
 }
 
-// forgetPredecessors drops the addresses of the nodes that p has replaced. These are the earlier instances
-// with p's node id that are no longer alive. The caller holds the lock.
+// forgetPredecessors drops the addresses of the nodes that p has replaced. These are the nodes that have
+// p's node id, started before p and are no longer alive. The caller holds the lock.
 func (g *Gossip) forgetPredecessors(p Peer) {
 	if p.ClusterID == "" {
 		return

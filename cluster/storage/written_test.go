@@ -13,8 +13,9 @@ type unflushed struct{ types.WritableFile }
 
 func (unflushed) Sync() error { return errors.New("flushed at once") }
 
-// An update of the segment list waits for the pending fsync. It must not wait if the current write has
-// no data yet, because that write may itself be waiting for the update.
+// An update of the WAL's list of segments waits for the pending fsync, so that no segment is listed as
+// sealed before it is durable. The update must not wait if the current write has no data yet, because that
+// write may itself be waiting for the update.
 func TestTheSegmentListWaitsForTheFsync(t *testing.T) {
 	late := &lateFlush{fault: newDiskFault(nil, nil)}
 	file := &lateFile{unflushed{}, late}

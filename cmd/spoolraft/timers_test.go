@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// A node re-executes itself with a larger timer slack, and keeps its process id.
+// A node re-executes itself with a larger timer slack, the time by which Linux may delay a timer to group
+// wakeups. The node must keep its process id.
 func TestServeRelaxesTimers(t *testing.T) {
 	needsProcesses(t)
 	if runtime.GOOS != "linux" {

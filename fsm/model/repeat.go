@@ -8,14 +8,16 @@ import (
 
 const repeatWindowMs = 120_000
 
-// grant records the leases that were granted under a receive key.
+// grant records the leases that were granted under a receive key. A receive that repeats the key gets the
+// same leases again.
 type grant struct {
 	key    fsm.Fingerprint
 	atMs   int64
 	leases []fsm.Token // only the fields Message and Moves are set
 }
 
-// receipt records a repeatable settlement that took effect.
+// receipt records that a settlement, such as an ack, took effect, so that a repeat of it can be
+// recognized. Only commands with [fsm.Command.Repeatable] leave a receipt.
 type receipt struct {
 	of   fsm.Command // the settlement's command, reduced by the function [request]
 	atMs int64
@@ -48,8 +50,8 @@ func (m *Model) forgetRepeats() {
 }
 
 // request returns the fields of a settlement that a repeat must match. It leaves out the trace context and
-// the route, because they can differ between attempts. It also leaves out the reason, because a leader
-// that is short of memory omits it.
+// the route (the result of a topic's filters), because they can differ between attempts. It also leaves
+// out the failure reason, because a leader that is short of memory omits it.
 func request(c *fsm.Command) fsm.Command {
 	r := *c
 	r.Trace, r.Route, r.Reason = fsm.TraceContext{}, nil, ""

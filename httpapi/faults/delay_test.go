@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Each rule reports the longest delay that a client waited through. A delay does not count if
-// the client disconnects, or if it retries while the first connection is still open.
+// Each fault rule that delays requests reports the longest delay that a client waited through. A delay
+// does not count if the client disconnects, or if it retries while the first connection is still open.
 func TestLongestWait(t *testing.T) {
 	const delayMs = 2000
 	servers := map[string]func(*testing.T) *server{

@@ -40,8 +40,9 @@ func retryWith(differs object) []attempt {
 	return append(numbers(1), attempt{header: "attempt=2; max=3", differs: differs})
 }
 
-// invocations lists test cases. Each case has a series of attempts that share one invocation ID, and the
-// number of messages that the server must store for them.
+// invocations lists test cases. Each case has a series of attempts that share one invocation ID, which an
+// SDK sends with every attempt of one call. It also has the number of messages that the server must store
+// for those attempts.
 var invocations = map[string]struct {
 	attempts []attempt
 	stored   int

@@ -19,7 +19,7 @@ var stops = flag.Int("stops", 5, "how often each worker is stopped under load")
 // target is the cluster that a scenario runs against.
 type target struct {
 	nodes  []*parts.Node
-	legacy bool // whether it runs release 175251d, which has no failure reasons, receive keys or receipts
+	legacy bool // whether it runs release 175251d, which has no failure reasons and cannot recognize a repeated receive or settlement
 }
 
 func TestWorkers(t *testing.T) {

@@ -32,7 +32,8 @@ type Config struct {
 	HandOver  func(context.Context, mesh.Eligibility) error // transfers leadership
 }
 
-// Monitor compares the voters' clocks, and decides whether log time can be trusted.
+// Monitor compares the voters' clocks, and decides whether log time can be trusted. Log time is the time
+// that stamps log entries; see [Clock].
 type Monitor struct{ cfg Config }
 
 // NewMonitor returns a monitor.

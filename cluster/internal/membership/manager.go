@@ -62,7 +62,7 @@ func NewManager(cfg Config) *Manager {
 	return &Manager{cfg: cfg, applicants: newApplicants(), changing: make(chan struct{}, 1)}
 }
 
-// Applicants returns the nodes that are asking this node to add them.
+// Applicants returns the nodes that are asking this node to add them to the cluster.
 func (m *Manager) Applicants() []member.ID { return m.applicants.current() }
 
 // Run changes the configuration one step at a time while this node leads.
@@ -104,8 +104,9 @@ func (m *Manager) step(current *raftview.Leadership, keptUp map[member.ID]time.T
 	return err == nil && c.Kind == ChangeRemove
 }
 
-// survey describes the members of the committed configuration and the applicants, and returns that
-// configuration's index. It also updates keptUp. If keptUp is nil, no member counts as caught up.
+// survey describes the members of the committed configuration and the nodes that are asking to join, and
+// returns that configuration's index. It also updates keptUp, which holds the time since which each
+// non-voter has kept up with the log. If keptUp is nil, no member counts as caught up.
 func (m *Manager) survey(current *raftview.Leadership, keptUp map[member.ID]time.Time) (servers []memberView, index uint64) {
 	committed := m.cfg.Raft.Committed()
 	for _, s := range committed.Servers {
@@ -190,7 +191,7 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 		if leader := m.cfg.Raft.RemoteLeader(); leader != "" {
 			return JoinResponse{Leader: leader, Why: "the leader is being asked"}
 		}
-		if isMember { // Accept an initial member that started late, because an election may need its vote.
+		if isMember { // Accept a member of the bootstrap configuration that started late, because an election may need its vote.
 			return JoinResponse{Welcome: true, Why: "waiting for a leader"}
 		}
 		why := m.describeNoQuorum()

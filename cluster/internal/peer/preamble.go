@@ -20,7 +20,8 @@ const (
 // Kind says what a connection is used for.
 type Kind uint8
 
-// These are the kinds of connections.
+// These are the kinds of connections. KindRaft carries Raft's RPCs, and KindLink carries the frames of a
+// [Link].
 const (
 	KindRaft Kind = 1
 	KindLink Kind = 2

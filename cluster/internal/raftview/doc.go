@@ -4,8 +4,8 @@
 // Invariants:
 //
 //   - Every method works before Raft has started. There are then no members and no leader.
-//   - A node serves only under a [Leadership], which begins after it has applied an entry of its
-//     own term.
+//   - A node serves as the leader only under a [Leadership], which begins after the node has
+//     applied an entry of its own term.
 //   - The committed configuration comes from the log, never from Raft, whose latest configuration
 //     may still be undone.
 //   - An [Identity] changes in memory only after the change is durable.

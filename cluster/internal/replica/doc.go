@@ -4,7 +4,7 @@
 // Invariants:
 //
 //   - Only this package locks the state machine. Other parts call the methods of [Replica], or
-//     read an image.
+//     read a point-in-time copy ([fsm.Image]).
 //   - An entry is applied only after it is durable on this node.
 //   - An entry or a snapshot that cannot be applied stops the node. Nothing is skipped, and
 //     nothing is applied afterwards.

@@ -28,13 +28,13 @@ type Config struct {
 	Stop     <-chan struct{} // ends the writing of a snapshot
 
 	ClusterID  func() string          // may be called under the lock
-	Clock      func() time.Time       // returns log time; may be called under the lock
+	Clock      func() time.Time       // returns log time, the clock that stamps log entries; may be called under the lock
 	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
 	Elected    func(term uint64) bool // reports whether this node is the leader, in a term later than the given one
 	Crowded    func() bool            // reports whether the current state and a restored one would not fit in memory together
 
 	Fatal      func(error)                           // receives the error after which nothing more is applied
-	OnVersion  func(fsm.Version)                     // is called before each batch with the version that the batch needs
+	OnVersion  func(fsm.Version)                     // is called before each batch with the log version that the batch needs
 	OnApplied  func(*fsm.Batch, *Applied)            // is called after each batch
 	OnResults  func(*raft.Log, *Applied)             // is called after OnApplied, to pass the results to the commands' callers
 	OnSnapshot func(bytes int64, took time.Duration) // is called after each snapshot that was written
@@ -49,14 +49,14 @@ type Replica struct {
 	failed error // once this is set, no more entries are applied
 
 	index        atomic.Uint64 // the index of the last applied batch or restored snapshot
-	rules        atomic.Uint32 // see [fsm.Machine.Rules]
+	rules        atomic.Uint32 // the cluster's log version; see [fsm.Machine.Rules]
 	restored     atomic.Uint64 // the number of snapshots restored so far
 	payloadBytes atomic.Int64  // the total size of the payloads that this process has applied
 	hashes       hashRing
 
 	toDisk    chan struct{}       // signals that payloads should spill to disk
 	moved     lifecycle.Broadcast // fired after each batch
-	documents lifecycle.Broadcast // fired when a document or the membership changes
+	documents lifecycle.Broadcast // fired when the membership or a stored document (such as a channel or an API key) changes
 
 	// Only Apply uses these fields.
 	batch   fsm.Batch    // a buffer for the decoded commands
@@ -73,12 +73,13 @@ func New(cfg Config) *Replica {
 	}
 }
 
-// Applied describes a batch that has been applied. Apply returns it to the proposer.
+// Applied describes a batch, the commands of one log entry, after it has been applied. Apply returns it to
+// the proposer.
 type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether this node is the leader and the previous batch is from an earlier term; that batch may have been committed only now
+	AfterLate   bool         // whether this node is the leader and the previous batch is from an earlier term, so that the election may have delayed that batch's commit
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
@@ -223,7 +224,7 @@ func (r *Replica) Err() error {
 	return r.failed
 }
 
-// needs returns the lowest version that understands a batch.
+// needs returns the lowest log version that supports every command of a batch.
 func needs(b *fsm.Batch) (v fsm.Version) {
 	for i := range b.Commands {
 		v = max(v, b.Commands[i].Needs())

@@ -12,7 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// event is something that happens at a node, and that a schedule can wait for.
+// event is something that happens at a node, and that a [Schedule], the script of a simulated run, can
+// wait for.
 type event string
 
 const (

@@ -12,9 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// maxTimeError is how far log time may be from the true time while one clock is wrong. Some error is
-// unavoidable, because the nodes treat clocks within five seconds of each other as agreeing, and log time
-// never goes back.
+// maxTimeError is how far log time, the clock that stamps log entries, may be from the true time while one
+// node's clock is wrong. Some error is unavoidable, because the nodes treat clocks within five seconds of
+// each other as agreeing, and log time never goes back.
 const maxTimeError = 10 * time.Second
 
 // ledger records the results that the clients have received, and checks each result against all earlier
@@ -56,7 +56,7 @@ func (m *message) acked() bool {
 type lease struct {
 	message         *message
 	id              fsm.MessageID
-	moves           uint32 // orders the leases within a queue
+	moves           uint32 // the message's count of state changes, which orders its leases within a queue
 	fromMs, untilMs int64  // in log time
 	released        bool   // The client may have ended the lease early.
 	acked           bool

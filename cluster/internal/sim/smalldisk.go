@@ -23,7 +23,7 @@ func (s Schedule) NeedsMounts() bool {
 
 // shrinkDisk restarts a voter on a small disk. It does so only if the cluster has at least three voters,
 // no membership change is in progress, no other disk is small, and the voter's data fits. The disk stays
-// small until the end of the next check.
+// small until the end of the next [run.check], which heals all faults.
 func shrinkDisk(m *machine, _ Step) {
 	r := m.run
 	if !r.mayMount || r.small != nil || m.role != voter || r.count(voter) < 3 || r.count(joining, replacing, leaving) > 0 {

@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's directory lacks log entries or a restart that this node has recorded for the member.
+	Stale             // The process's data directory lacks log entries or a restart that this node has recorded for the member.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -32,8 +32,8 @@ func (v Verdict) Objects() bool { return v == Stale || v == Duplicate }
 // Report is what a process says about itself.
 type Report struct {
 	Member    member.ID
-	Start     int64   // The start number, which identifies the process. The first release sends 0, so its processes cannot be checked.
-	Starts    []int64 // The recent start numbers that the process's directory records, oldest first.
+	Start     int64   // The start number, which identifies the process and grows with every restart. The first release sends 0, so its processes cannot be checked.
+	Starts    []int64 // The recent start numbers that the process's data directory records, oldest first.
 	Standing  Standing
 	HasLeader bool   // Whether it currently knows a leader.
 	Base      uint64 // The last log index when it started.

@@ -37,9 +37,10 @@ func (s *Store) RevokeCommand(id string) (*fsm.Command, error) {
 	return d.put(id, 0), nil
 }
 
-// Evict makes room for a new key by deleting the key that was revoked longest ago. It skips revoked
-// keys that a node still has in its key file. It reports whether it found a key to delete, in which
-// case the caller can try again to store the new key.
+// Evict makes room for a new key by deleting the key that was revoked longest ago. It skips a revoked key
+// that a node still has in its key file, because deleting the revocation would make that key valid again.
+// It reports whether it found a key to delete, in which case the caller can try again to store the new
+// key.
 func (s *Store) Evict() (found bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

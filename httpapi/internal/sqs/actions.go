@@ -29,7 +29,7 @@ const (
 type Action struct {
 	Service wire.Service
 	Name    string
-	Native  string // the name of the corresponding /v1 operation, by which fault rules select the action
+	Native  string // the name of the corresponding /v1 operation; fault injection rules select the action by this name
 	Access  Access
 	subject subject
 	result  bool // whether the XML response has a result element

@@ -21,8 +21,8 @@ type redrive struct {
 	receives uint32
 }
 
-// target returns the native name of the dead-letter queue. It ignores the ARN's account, which is checked
-// only when the policy is set.
+// target returns the name that the dead-letter queue has in spoolraft's own (native) API. It ignores the
+// ARN's account, which is checked only when the policy is set.
 func (r redrive) target() string {
 	_, native := parseARN(r.arn)
 	return native

@@ -11,9 +11,10 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// retryDomain is the first field of the input that is hashed into a retry key. The field's length prefix
-// contains zero bytes, which the native API does not allow in a deduplication string. A retry key
-// therefore never collides with the hash of a deduplication string.
+// retryDomain is the first field of the input that is hashed into a retry key, the deduplication key that
+// identifies an SDK's retries of one send. The /v1 API derives its deduplication keys by hashing a
+// client's string, which may not contain zero bytes. This field's length prefix does contain zero bytes,
+// so the two kinds of key never collide.
 const retryDomain = "sqs retry"
 
 // invocationOf returns the id that an SDK gives to all attempts of a call, and the number of

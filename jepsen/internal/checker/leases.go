@@ -46,15 +46,15 @@ func (m *message) deliveredBefore(j int) *lease {
 func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	until, by := never, (*history.Op)(nil)
 	expires := l.expires
-	// The variable final holds the first removal whose outcome is unknown. After such a removal, the message
-	// is either gone or still leased.
+	// The variable final holds the first removal, such as an ack, whose outcome is unknown. After such a
+	// removal, the message is either gone or still leased.
 	var final *history.Op
 	for _, o := range l.settles {
 		switch {
 		case o.Kind == history.Renew && o.Outcome == history.OK:
 			expires = max(expires, x.logTime(o.LeaseExpiresAt))
 		case o.ErrorKind == "stale_token" && final != nil && until == never && o.End < expires-x.tolerance:
-			return never, final // The removal must have succeeded, or the lease would still be valid.
+			return never, final // The server rejected the lease before its expiry, so the earlier removal must have succeeded.
 		case !ends(o.Kind) || !o.Applied():
 		case o.Outcome == history.OK && isFinal(o.Kind):
 			return never, o // The message was removed, so it must never be leased again.
@@ -102,8 +102,8 @@ func checkExclusive(x *index, r *report, a, b *lease) {
 // unknown outcome. If the message was delivered again, such an operation must have failed.
 func isUnknownRemoval(o *history.Op) bool { return isFinal(o.Kind) && o.Outcome == history.Unknown }
 
-// checkExpiry verifies, in log time, that lease b was not granted before the previous lease a
-// had ended.
+// checkExpiry verifies that lease b was not granted before the previous lease a had ended. It compares the
+// cluster's own timestamps (log time), not the times at which clients saw the responses.
 func checkExpiry(x *index, r *report, a, b *lease) {
 	if b.granted == 0 || a.expires == never {
 		return

@@ -167,7 +167,8 @@ func (l *ledger) heldUntil(g *grant) int64 {
 	return g.expires - l.tolerance
 }
 
-// countsRetry reports whether the lease ended in a nack or by expiry.
+// countsRetry reports whether the lease's end counts as a retry of the message, which is true of a nack
+// and of an expiry.
 func (g *grant) countsRetry() bool { return g.settled == nil || g.settled.Kind == history.Nack }
 
 // failed reports whether the message was in the failed state after the lease ended.

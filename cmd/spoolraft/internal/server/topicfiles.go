@@ -97,7 +97,8 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 			}
 			fields[i] = jsonField(setting.Name, value)
 		}
-		// The fields are parsed together, because filterOn decides which filters are valid.
+		// The fields are parsed together, because the field filterOn decides which values of the filter field are
+		// valid.
 		parsed, err := httpapi.ParseSubscription(jsonObject(fields))
 		if err != nil {
 			return mistake(queue.Line, "subscription %s: %v", queue.Name, err)

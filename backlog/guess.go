@@ -7,16 +7,16 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file recovers the payloads of messages that moved between queues before the cluster adopted
-// [fsm.PayloadIdentity].
+// This file recovers the payloads of messages that moved between queues before the cluster upgraded to log
+// version [fsm.PayloadIdentity].
 //
-// Such a move did not record the message's original id and time. A node that missed the move can therefore
-// recognize its own copy of the payload only by length and checksum. Such a match is called a guess. Among
-// millions of messages some guesses are wrong, so a guess is a last resort.
+// Such a move did not record the message's original id and time. A node that learns of the move only from
+// a snapshot can therefore recognize its own copy of the payload only by length and checksum. Such a match
+// is called a guess. Among millions of messages some guesses are wrong, so a guess is a last resort.
 //
-// The node stores a guessed payload at the payload's normal position, but with the first byte inverted.
-// Ordinary reads then fail the checksum, and a good copy from another member overwrites the guess. The
-// node also needs no separate record of its guesses, which a restart could lose.
+// The node stores a guessed payload at the payload's normal position in its file, but with the first byte
+// inverted. Ordinary reads then fail the checksum, and a good copy from another member overwrites the
+// guess. The node also needs no separate record of its guesses, which a restart could lose.
 
 const guessMask = 0xff
 

@@ -45,8 +45,9 @@ func colliding() (a, b string) {
 	}
 }
 
-// The intake copies payloads from the log for every kind of send. If two messages have different payloads
-// with equal checksums, the intake must not confuse them.
+// When a follower installs an outline, its [Intake] copies payloads from the follower's own log, for every
+// kind of send. If two messages have different payloads with equal checksums, the intake must not confuse
+// them.
 func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	leader := leaderMachine(t)
 	have, start := leader.Image(), leader.NowMs()
@@ -148,7 +149,8 @@ func TestTheFilesOfASnapshotKeepWhatALaterStateNeeds(t *testing.T) {
 	}
 }
 
-// interruptedMachine calls a function before each move.
+// interruptedMachine calls a function before each call of [fsm.Machine.Move], which records that payloads
+// are now stored in a file.
 type interruptedMachine struct {
 	*fsm.Machine
 	beforeMove func()
@@ -159,7 +161,8 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// A file's payloads are moved one run at a time, and an image must never be taken between those moves.
+// After a payload file is written, the machine learns of its payloads in several calls of Move, one for
+// each [fsm.Run]. An image (a point-in-time copy of the machine) must never be taken between those calls.
 // Such an image would refer to only some of the file's live payloads, so reclaiming space with it would
 // free the rest.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 // scratchBytes is how many bytes of payloads a tool may keep in memory.
 const scratchBytes = 256 << 20
 
-// Scratch lets a tool build a state that may not fit into memory, by spilling payloads to the
-// temporary directory. The zero value is ready to use.
+// Scratch lets a tool build a state that may not fit into memory, by moving payloads to the temporary
+// directory. The zero value is ready to use.
 //
 // Deprecated: Use [Forget] or an [Importer], which need less memory and no temporary copy.
 type Scratch struct{ store *Store }

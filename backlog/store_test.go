@@ -43,8 +43,8 @@ func open(t *testing.T) *Store {
 	return s
 }
 
-// Relieve spills enough payloads to disk that another spill is not needed at once, but no more. Payloads
-// of every size stay readable.
+// Relieve moves (spills) enough payloads from memory to disk that it need not run again at once, but no
+// more. Payloads of every size stay readable.
 func TestRelieve(t *testing.T) {
 	for name, payload := range map[string]string{"small": strings.Repeat("small", 50), "large": strings.Repeat("large", fileBytes/4)} {
 		t.Run(name, func(t *testing.T) {

@@ -11,8 +11,9 @@ type fakeClient struct{ interrupted atomic.Bool }
 
 func (c *fakeClient) Interrupt() { c.interrupted.Store(true) }
 
-// The pool interrupts a slow transfer that still makes progress only if the owner that is waiting for
-// memory holds less than the transfer's owner. The test runs in virtual time.
+// A transfer holds memory from a [Pool] while data moves to or from a client, and each request belongs to
+// an owner. If a transfer is slow but still makes progress, the pool interrupts it only for a waiting
+// owner that holds less memory than the transfer's owner. The test runs in virtual time.
 func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	for name, test := range map[string]struct {
 		owner    uint64
@@ -46,8 +47,8 @@ func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	}
 }
 
-// An owner that has used up its own share cannot use memory that another owner frees, so the pool must not
-// interrupt the other owner's transfer.
+// An owner that has reached the limit per owner (its share) cannot use memory that another owner frees, so
+// the pool must not interrupt the other owner's transfer.
 func TestATransferIsNotInterruptedInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, client := NewPool(100), new(fakeClient)

@@ -2,5 +2,6 @@ package channel
 
 // MaxKeys is how many deduplication keys a channel could remember in the first release.
 //
-// Deprecated: In the replicated store, only memory limits the number of keys now.
+// Deprecated: If a channel keeps its keys in the cluster's replicated state, only memory limits their
+// number now.
 const MaxKeys = 1_000_000

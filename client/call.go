@@ -93,8 +93,8 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 	}
 }
 
-// receiptWindow is how long the client trusts the server to remember a repeatable settlement. The
-// server remembers it for 120 seconds by its own clock.
+// receiptWindow is how long the client trusts the server to remember the result of a settlement, such as
+// an ack, that was sent as repeatable. The server remembers it for 120 seconds by its own clock.
 const receiptWindow = 100 * time.Second
 
 // attemptLog tracks whether any failed attempt at one change may have taken effect.

@@ -25,7 +25,7 @@ type TenantList struct {
 	ByBacklog bool
 }
 
-// Tenants lists the named tenants that have messages in a queue, by name.
+// Tenants lists the tenants that have messages in a queue, ordered by name unless l.ByBacklog is set.
 func (c *Client) Tenants(ctx context.Context, queue string, l TenantList) (Page[Tenant], error) {
 	q := List{Limit: l.Limit, After: l.After}.query()
 	if l.ByBacklog {

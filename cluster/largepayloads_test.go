@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The test sends more large payloads than would normally make a snapshot due, and then removes
-// them.
+// While large payloads are in memory, a snapshot would only rewrite them, so their log entries must not
+// count as space that a snapshot frees. They must count once the messages are deleted.
 func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	t.Parallel()
 	const sent = replica.MinRewriteBytes + 8<<20

@@ -10,8 +10,8 @@ import (
 )
 
 // TestAStuckFollowerIsKnownAtOnce checks that the status reports a stuck follower even if the leader has
-// no earlier samples of that follower's progress. The test covers two such leaders: one that has just
-// started, and one that runs an earlier release.
+// no earlier samples of its own progress to compare that follower with. The test covers two such leaders:
+// one that has just started, and one that runs an earlier release.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
 	log := new(refusingLog)

@@ -15,7 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds an image of the state
+const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds a copy-on-write view of the state (an [fsm.Image])
 
 // Read runs a linearizable query: it sees every change that was acknowledged before the read
 // began. A read changes nothing, so any error wraps [fsm.ErrNotApplied] or [fsm.ErrClosed].

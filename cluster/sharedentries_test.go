@@ -18,8 +18,8 @@ import (
 func TestPayloadsAreRarelyCopied(t *testing.T) {
 	const size, senders, each = 64 << 10, 12, 50
 	c := newCluster(t, 3, func(_ string, cfg *Config) {
-		// Disable scrubbing. Its allocations grow with the elapsed time, so they would distort the
-		// result on a busy machine.
+		// Disable scrubbing, the background check of stored files. Its allocations grow with the elapsed time, so
+		// they would distort the result on a busy machine.
 		cfg.tuning.Segment, cfg.ScrubRate = 32<<20, -1
 		withoutTimeouts(cfg)
 	})

@@ -9,14 +9,15 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// load drives a machine with many commands and adds up their footprints.
+// load drives a machine with many commands and adds up their estimated memory costs (see
+// [fsm.Command.Footprint]).
 type load struct {
 	testing.TB
 	m         *fsm.Machine
 	footprint int
 }
 
-// newLoad starts a machine on version 27 whose queue "q" has the dead-letter queue "dead".
+// newLoad starts a machine on log version 27 whose queue "q" has the dead-letter queue "dead".
 func newLoad(tb testing.TB) *load {
 	l := &load{TB: tb, m: started(tb)}
 	l.apply(fsm.AdoptRules(fsm.DeliveryOptions, false), fsm.Command{Op: fsm.OpCreateQueue, Queue: "dead"},
@@ -112,8 +113,8 @@ func TestBacklogMemory(t *testing.T) {
 	}
 }
 
-// TestRepeatMemory measures the memory that messages still use after they were received and acked. It
-// checks that this memory is freed after the repeat window.
+// TestRepeatMemory measures the memory that the machine uses to recognize retried receives and acks. It
+// checks that this memory is freed after [fsm.RepeatWindowSeconds].
 func TestRepeatMemory(t *testing.T) {
 	const n = 20_000
 	for _, tt := range []struct {

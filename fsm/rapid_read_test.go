@@ -163,13 +163,14 @@ func checkReceivable(t *rapid.T, s *subject, queue string, nowMs int64, want rec
 		t.Fatalf("%s at %d ms: a receive from %q gives %d; Receivable says %+v", s.name, nowMs, queue, want.first, got)
 	}
 	// If the queue limits the leases per tenant, the machine's prediction may be lower than the true number. A
-	// prediction of one receive is enough, because each long poll that is woken then wakes the next.
+	// prediction of one receive is enough, because the leader uses it to wake long polls, and each woken poll
+	// then causes the next to be woken.
 	if want.limited {
 		want.received = min(want.received, 1)
 	}
-	// If the first message of a group has expired but is not swept yet, the machine does not detect that the
-	// group's next message is ready. Its prediction may then be too low. That is acceptable if it predicts at
-	// least one receive, because the first receive removes all such expired messages.
+	// If the first message of a group has expired but has not been removed yet, the machine does not detect
+	// that the group's next message is ready. Its prediction may then be too low. That is acceptable if it
+	// predicts at least one receive, because the first receive removes all such expired messages.
 	dueMs, due := s.m.NextDueMs()
 	if hidden := due && dueMs <= nowMs && want.grouped && got.Visible > 0; got.Visible < want.received && !hidden {
 		t.Fatalf("%s at %d ms: %q has %d to receive; Receivable says %+v", s.name, nowMs, queue, want.received, got)

@@ -160,7 +160,7 @@ func (a *author) manageTopic(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// learnTopicUIDs is like learnUIDs, for topics.
+// learnTopicUIDs passes the UIDs of new topics to the model, as [trial.learnUIDs] does for queues.
 func (r *trial) learnTopicUIDs(t *rapid.T, cs []fsm.Command, got, want []fsm.Result) {
 	for i, c := range cs {
 		if got[i].Topic == nil || want[i].Topic == nil {
@@ -196,7 +196,8 @@ func topicSetup(t *rapid.T) []fsm.Command {
 }
 
 // TestTopicsAreLikeTheModel uses every command that can publish, while subscriptions, filters, queues and
-// quotas change. Some runs first try topic commands before the cluster has adopted topics.
+// quotas change. Some runs first try topic commands before the cluster has upgraded to log version
+// [fsm.Topics], which added topics.
 func TestTopicsAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)

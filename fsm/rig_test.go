@@ -17,8 +17,8 @@ type rig struct {
 
 const startMs = 1_700_000_000_000
 
-// newRig starts a machine with the sweep turned off, so that the tests show that no rule depends on the
-// sweep.
+// newRig starts a machine without the sweep, which normally applies a few overdue expiries with each
+// batch. The tests thereby show that no result depends on the sweep.
 func newRig(t *testing.T) *rig {
 	r := &rig{t: t, m: fsm.New(), nowMs: startMs}
 	fsm.SetSweepLimit(r.m, -1<<30)

@@ -119,7 +119,7 @@ func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 // payload that has no trace context or envelope.
 func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
 
-// enqueue stores the message of an accepted send, and claims its deduplication key. If q is a topic, it
+// enqueue stores the message of an accepted send, and records its deduplication key. If q is a topic, it
 // stores a copy in each target queue.
 func (m *Machine) enqueue(q *queue, c *Command) Result {
 	number := q.nextMessage

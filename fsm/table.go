@@ -14,8 +14,9 @@ const (
 // compressed: neighboring rows are similar, so most fields take two bytes or fewer. The zero value is an
 // empty table.
 //
-// The table is copy-on-write. A page or leaf whose epoch is older than the table's may be shared with an
-// [Image], so the table copies it before changing it.
+// The table is copy-on-write. The epoch is a counter that increases with each copy. A page or leaf whose
+// epoch is older than the table's may be shared with an [Image], which is a point-in-time copy of the
+// machine, so the table copies it before changing it.
 type table[R row, V comparable] struct {
 	epoch  uint64
 	shared bool // the pages slice is shared with an image

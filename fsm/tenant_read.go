@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// TenantInfo describes a named tenant of a queue.
+// TenantInfo describes one tenant of a queue. Messages without a tenant have no TenantInfo.
 type TenantInfo struct {
 	Name           string
 	Waiting        uint64 // visible and delayed messages

@@ -2,7 +2,8 @@ package fsm
 
 // Version identifies what a log can contain, and the rules by which the machine applies the log. Nodes
 // announce the latest version that they support, and nothing enters the log unless every member can read
-// it.
+// it. Once all members support a newer version, the cluster adopts it: the leader proposes an [AdoptRules]
+// command, and later entries are applied by the new rules.
 type Version uint8
 
 const (
@@ -26,9 +27,9 @@ const (
 	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped at this version or later; see [AdoptRules]
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
 	MessageTimes    Version = 26 // a delivery says when its message was created
-	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, keys from headers, secrets in steps, and signatures
+	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, deduplication keys from headers, secrets in channel steps, and webhook signatures
 	SparingSweeps   Version = 26 // a command processes only as many overdue expiries as its result depends on
-	Marks           Version = 26 // a channel's position in a source is stored in the log
+	Marks           Version = 26 // a channel's read position in a source, such as a Kafka partition, is stored in the log
 	FailureCauses   Version = 26 // a failed message records when and why it failed
 	Jobs            Version = 26 // bulk jobs, message searches, and the origin of a moved message
 	TraceContexts   Version = 26 // a message carries its sender's trace context
@@ -43,34 +44,37 @@ const (
 	ChannelOptions  Version = 27 // forwarded headers, Idempotency-Key options, and leader epochs in Kafka positions
 	PayloadRepair   Version = 27 // a snapshot for a peer leaves out payloads, which the peer then fetches
 
-	// PayloadIdentity makes a moved message remember its [Birth]. A node that supports this version also keeps
-	// the payloads from its own log when it installs a snapshot.
+	// PayloadIdentity makes a moved message remember its original id and creation time (its [Birth]). A node
+	// that supports this version also keeps the payloads from its own log when it installs a snapshot.
 	PayloadIdentity Version = 28
 
-	// ExpiryOptions adds [Settings.DeadLetterExpired]. It also changes the recovery of a grouped message: if
-	// the recovery restarts the message's retention, it restarts that of the group's later messages too.
+	// ExpiryOptions adds [Settings.DeadLetterExpired]. It also changes what happens when a failed message in a
+	// group is recovered (made visible again). If that restarts the message's retention, it also restarts the
+	// retention of the group's later messages.
 	ExpiryOptions Version = 28
 
-	// LeasedSkips makes a redrive that selects all states count the leased messages in [Job.Skipped].
+	// LeasedSkips changes a redrive, which is a job that moves messages back to the queues in which they
+	// failed. If the job selects all states, it counts the leased messages in [Job.Skipped].
 	LeasedSkips Version = 28
 
 	// RateLimitedWaits makes the leader wake one long poll for each token of a rate limit. A leader with an
 	// earlier version wakes all long polls at once.
 	RateLimitedWaits Version = 28
 
-	// ReplayEpochs adds Kafka's leader epoch to the stored position (the mark) of a dead-letter replay. A node
-	// with an earlier version would advance such a mark without updating its epoch.
+	// ReplayEpochs adds Kafka's leader epoch to the stored position (the mark) of a replay of a channel's
+	// dead-letter topic. A node with an earlier version would advance such a mark without updating its epoch.
 	ReplayEpochs Version = 28
 
-	// KeyStores adds [KeyStoresDocument] and [QueryClaim]. It also changes channels that forward a key header:
-	// each channel_call step of such a channel sends a different key.
+	// KeyStores adds [KeyStoresDocument] and [QueryClaim], with which a channel still finds its deduplication
+	// keys after it has switched to another store. It also changes channels that forward an idempotency key
+	// header: each channel_call step of such a channel sends a different key.
 	KeyStores Version = 28
 
 	// StableIDs gives each message a [StableID].
 	StableIDs Version = 28
 
-	// FirstOrigins makes a dead-lettered message keep its first [Origin] if it fails again. It also adds
-	// [Job.Blocked].
+	// FirstOrigins makes a dead-lettered message keep the record of where it first failed (its [Origin]) if it
+	// fails again. It also adds [Job.Blocked].
 	FirstOrigins Version = 28
 
 	// VisibilityTimeouts adds [Command.NoFailedState] and [Stats.Exhausted]. It also extends [Command.Late],
@@ -86,7 +90,7 @@ const (
 	// Tenants adds [Envelope.Tenant], [Settings.TenantConcurrency], [Job.Tenant] and [QueryTenants].
 	Tenants Version = 28
 
-	// Bundles adds [OpSendMany] and [OpAckMany].
+	// Bundles adds [OpSendMany] and [OpAckMany], which combine several sends or acks into one command.
 	Bundles Version = 28
 )
 
@@ -216,6 +220,6 @@ func (m *Machine) valid(c *Command) bool {
 // Rules returns the version that the cluster has adopted, or 0 for none.
 func (m *Machine) Rules() Version { return m.rules }
 
-// Upgraded reports whether the cluster was bootstrapped before [LaterDefaults], and so keeps
-// the defaults of the first release.
+// Upgraded reports whether the cluster was bootstrapped before log version [LaterDefaults], and so keeps
+// the queue defaults of the first release.
 func (m *Machine) Upgraded() bool { return m.defaults == DefaultSettings() }

@@ -64,8 +64,8 @@ type Query struct {
 	Queues []string `json:",omitempty"`
 }
 
-// Answer is the response to a [Query]. Each list of levels has one level for each time in TimesMs. TimesMs
-// omits the steps in which no sample was taken.
+// Answer is the response to a [Query]. Each list has one [Level], which holds the message counts, for each
+// time in TimesMs. TimesMs omits the steps in which no sample was taken.
 type Answer struct {
 	TimesMs []int64
 	Spool   []Level

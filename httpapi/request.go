@@ -37,7 +37,7 @@ type request struct {
 	start  time.Time
 	id     string
 	span   trace.Span // nil if the request is not traced
-	resume func()     // continues a parked long poll
+	resume func()     // continues a parked long poll, whose connection was taken from net/http to save memory while it waits
 	sqs    *sqs.Call  // nil unless the request is for the SQS API
 
 	key      *apikey.Key // nil until the request's API key has been found
@@ -49,7 +49,7 @@ type request struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // the send options from the headers; a settlement uses only their delay, and a search only their key
+	send         input.Send // the send options from the headers; an ack or other settlement uses only the delay, and a message search only the key
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none
@@ -98,7 +98,8 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *r
 }
 
 // runAndEnd calls the given function, and writes an error response if the function returns a problem. It
-// then ends the request, unless the function has parked the request.
+// then ends the request, unless the function has parked the request as a waiting long poll (see the resume
+// field).
 func (c *request) runAndEnd(run func() *problem) {
 	defer c.end()
 	if p := run(); p != nil {
@@ -261,8 +262,9 @@ func (c *request) readName(what, text string) (string, *problem) {
 	return text, nil
 }
 
-// loadSealer fetches the token sealer, and reports whether this node has one yet. A handler
-// must call it before it proposes a command whose response carries a token.
+// loadSealer fetches the [fsm.Sealer], which creates and verifies lease and handle tokens, and reports
+// whether this node has one yet. A handler must call it before it proposes a command whose response
+// carries a token.
 func (c *request) loadSealer() bool {
 	var ok bool
 	c.sealer, ok = c.s.broker.Sealer()

@@ -48,8 +48,8 @@ func set(ctx context.Context, r *channel.Reading, value int64) error {
 	return r.MoveTo(ctx, value)
 }
 
-// mark is a partition's read position as it is stored in the Raft log. Unlike a commit in Kafka, it is
-// part of every backup.
+// mark is a partition's read position as it is stored in the Raft log. Unlike an offset that is committed
+// to Kafka, it is part of every spoolraft backup.
 type mark struct {
 	offset *channel.Reading
 	// origin records which cluster and which Kafka leader epoch the offset belongs to. Its upper 31 bits
@@ -59,8 +59,8 @@ type mark struct {
 	// self is the value that identifies this cluster in origin.
 	self int64
 	// epochs says whether the mark stores leader epochs. It is false while the cluster may have older nodes,
-	// which move the offset without updating the epoch. The stale epoch would then make the log look
-	// truncated.
+	// which move the offset without updating the epoch. The stale epoch would then make the Kafka partition
+	// look truncated.
 	epochs bool
 }
 
@@ -68,7 +68,7 @@ const epochBits = 1<<32 - 1
 
 // takeMark makes this node the only writer of a partition's mark, in place of the partition's previous
 // reader. It returns nil if the partition cannot have a mark. The mark stores epochs once the cluster has
-// adopted the log version epochsSince.
+// upgraded to the log version that epochsSince names.
 func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog, epochsSince fsm.Version) (*mark, error) {
 	if log.topicID == noTopicID {
 		return nil, nil
@@ -88,8 +88,8 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// If the mark already has an epoch, the cluster must have adopted epochsSince, even if this node has not
-		// applied the log entry of that adoption yet.
+		// If the mark already has an epoch, the cluster must have upgraded to log version epochsSince, even if
+		// this node has not applied the log entry of that upgrade yet.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }

@@ -53,7 +53,7 @@ func mentions(text string, parts ...string) bool {
 }
 
 // The test grants the user exactly the ACLs that docs/reference/channels.md lists, one at a time. The
-// ingress must report each ACL that is still missing.
+// channel's Kafka consumer must report each ACL that is still missing.
 func TestPermissions(t *testing.T) {
 	kafkatest.Need(t)
 	t.Parallel()

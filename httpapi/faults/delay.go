@@ -32,9 +32,9 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay pauses a request for d. If the request is a send and its client neither disconnects nor retries
-// meanwhile, the client's timeout must be longer than d. In that case, delay records d in the longestWait
-// of each delay rule that fired.
+// delay pauses a request for d. It also records d in the longestWait statistic of each delay rule that
+// fired, if the request is a send and its client neither disconnected nor retried during the pause. Such a
+// client's timeout must be longer than d.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return
@@ -76,7 +76,8 @@ func hasLeft(r *http.Request) bool {
 	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())
 }
 
-// forget removes a finished request's plan from the sends in progress.
+// forget removes a finished request from the table of sends in progress. The plan p holds the faults that
+// were chosen for that request.
 func (i *Injector) forget(p *plan) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -73,7 +73,7 @@ func TestMetricsReference(t *testing.T) {
 	must(t, err)
 	_, err = c.CreateQueue(t.Context(), "keyed", client.Settings{DedupWindowSeconds: new(60)})
 	must(t, err)
-	for range 256 { // enough log entries for a state digest
+	for range 256 { // enough log entries for the node to sample its state's hash
 		_, err = c.Send(t.Context(), "keyed", client.Message{Key: "order-1", Tenant: "acme"})
 		must(t, err)
 	}

@@ -134,7 +134,7 @@ func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (tim
 	}
 
 	for _, r := range readings {
-		if r.logTime.Sub(next.time) > c.limit { // That peer remembers a later agreement.
+		if r.logTime.Sub(next.time) > c.limit { // That peer's log time is ahead, so it remembers a later agreement of the clocks.
 			next.time, next.basis = r.logTime, byElapsedTime
 		}
 	}

@@ -29,9 +29,9 @@ type Status struct {
 
 	Knows     fsm.Version    `json:"LastOp,omitempty"` // the latest log version that the sender supports
 	Noted     fsm.Version    `json:",omitempty"`       // the log version that the sender's data directory records
-	Adopted   fsm.Version    `json:",omitempty"`       // the version that the cluster has adopted, according to the sender's state
+	Adopted   fsm.Version    `json:",omitempty"`       // the log version that the cluster has switched to, according to the sender's state
 	LastFrame peer.FrameType `json:",omitempty"`       // the highest frame type that the sender supports
-	LogTimeMs int64          `json:",omitempty"`       // the sender's log time, or 0 if it is not trusted
+	LogTimeMs int64          `json:",omitempty"`       // the time with which the sender would stamp log entries, or 0 if it does not trust that time
 	Version   string         `json:",omitempty"`
 	API       string         `json:",omitempty"` // API and Gossip are listen addresses; if the host is empty, use the host of the sender's peer address
 	Gossip    string         `json:",omitempty"`

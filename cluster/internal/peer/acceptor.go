@@ -16,7 +16,8 @@ import (
 
 const (
 	preambleTimeout = 5 * time.Second
-	// MaxHandshakes limits the connections that have not yet sent their preamble.
+	// MaxHandshakes limits the connections that have not yet sent their [Preamble], the opening message that
+	// identifies both nodes.
 	MaxHandshakes = 64
 )
 

@@ -19,8 +19,9 @@ import (
 //	entry:    term, type, time appended in Unix nanoseconds or 0, extensions, data
 //	response: number of requests answered, success, term, nanoseconds since the last one arrived
 //
-// A commit notice gets a response only if it is rejected. A response's number of requests never includes
-// commit notices.
+// A commit notice is a request without entries whose commit index is ahead of the leader's own. It lets
+// the follower apply an entry one round trip earlier (see notices.go). A commit notice gets a response
+// only if it is rejected. A response's number of requests never includes commit notices.
 
 // appendStreamMark is the first byte of an append stream. The Raft library starts its own connections with
 // a request type, and no request type has this value.

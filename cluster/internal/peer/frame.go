@@ -37,8 +37,8 @@ const (
 
 	// LastFrameType is the highest type that this version knows.
 	LastFrameType = FramePosition
-	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report
-	// the types that they support.
+	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report which frame
+	// types they support.
 	lastOriginalFrameType = FrameAdminAnswer
 )
 

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxForwards limits the number of frames that a follower has sent and that have no response yet.
+	// maxForwards limits the number of frames that a follower has sent to the leader and that have no response
+	// yet. A frame is one request that carries one or more forwarded commands.
 	maxForwards = 64
 	// maxForwardedBytes limits the total size of the frames without a response. Above the limit, the follower
 	// sends only small commands. Those small commands do not count toward the limit, because a steady load of
@@ -31,7 +32,7 @@ type Forwarder struct {
 	sent        func(commands int)
 	mu          sync.Mutex
 	queue       commandQueue
-	out         int // the number of frames with unsettled commands
+	out         int // the number of unsettled frames, in which some command has no outcome yet
 	outBytes    int // the size of the unsettled frames, except those sent while maxForwardedBytes was exceeded
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
@@ -152,8 +153,9 @@ func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 }
 
 // OnApplied delivers the results of forwarded commands as soon as this follower has applied their log
-// entry, without waiting for the leader's response. The entry's tickets say which results belong to which
-// frame (see [ticket]). OnApplied skips the commands whose results the leader has already sent.
+// entry, without waiting for the leader's response. The argument tickets is the entry's Raft extensions,
+// in which the leader has recorded which results belong to which frame (see [ticket]). OnApplied skips the
+// commands whose results the leader has already sent.
 func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()
@@ -165,7 +167,8 @@ func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	})
 }
 
-// release stops counting a frame whose commands are all settled, and sends further frames if they are due.
+// release stops counting a frame whose commands all have an outcome, and sends further frames if they are
+// due.
 func (f *Forwarder) release(fr *sentFrame) {
 	f.mu.Lock()
 	delete(f.frames, fr.id)

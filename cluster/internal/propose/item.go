@@ -13,7 +13,7 @@ import (
 type Item struct {
 	cmd   *fsm.Command
 	to    sink
-	slot  int // the item's position in its sink
+	slot  int // the number by which the item's [sink] identifies the command
 	call  callID
 	held  heldKeys
 	span  trace.Span // nil if the command is not traced
@@ -70,8 +70,8 @@ func (i *Item) settle(r fsm.Result, err error) {
 // bytes from [Item.Charge], so that the limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
-// small reports whether the item may overtake larger items. A bundle is small if the average size of its
-// commands is small.
+// small reports whether the item may overtake larger items. A command that combines several sends or acks
+// (a bundle) is small if their average size is small.
 func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
 
 // encodedBytes estimates the length of the item's encoding.
@@ -81,9 +81,9 @@ func (i *Item) encodedBytes() int {
 
 const itemOverheadBytes = 64
 
-// callID identifies the DoAll call that a command belongs to. Commands of the same call may share a
-// deduplication key without being rejected as concurrent duplicates. A command that is submitted alone has
-// the zero callID.
+// callID identifies the call of [Dispatcher.DoAll] that a command belongs to. Commands of the same call
+// may share a deduplication key without being rejected as concurrent duplicates. A command that is
+// submitted alone has the zero callID.
 type callID struct {
 	from   *Receiver // nil if the call was made on this node
 	number uint64

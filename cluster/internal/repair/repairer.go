@@ -23,7 +23,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// scrubIntervals is the shortest time between two passes of the scrubber, in ping intervals.
+// scrubIntervals is the shortest time between two passes of the scrubber, as a multiple of
+// [Config.Interval]. The scrubber rereads stored data in the background to find damage.
 const scrubIntervals = 60
 
 // Config holds what a [Repairer] needs from its node.
@@ -91,7 +92,8 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 	var reported backlog.Health
 	lifecycle.Every(r.cfg.Interval, stop, func() {
 		// Start scrubbing only after the log has been applied. Until then, the state may still contain messages
-		// that later entries remove, and whose payloads were therefore never fetched.
+		// that later entries remove, and whose payloads were therefore never fetched. The scrubber would find
+		// those payloads missing.
 		if r.cfg.ScrubRate > 0 && r.cfg.Ready() == nil {
 			scrub()
 		}
@@ -126,9 +128,9 @@ func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 	}
 }
 
-// hasSpace reports whether the disk has space for fetched payloads. Fetching may use half of the disk's
-// reserve, which leaves the other half to the log, snapshots and compaction. If the other members have
-// disks of the same size, their payloads fit on this disk without using the reserve.
+// hasSpace reports whether the disk has space for fetched payloads. A node keeps some disk space free (the
+// reserve) for the log, snapshots and compaction. Fetching may use half of that reserve. If the other
+// members have disks of the same size, their payloads fit on this disk without using the reserve.
 func (r *Repairer) hasSpace() bool {
 	free, err := r.cfg.Disk.MeasureFree()
 	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {

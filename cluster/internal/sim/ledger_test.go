@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// story feeds a ledger with client results for two keyed messages.
+// story is a test scenario. It reports client results for two keyed messages to a [ledger], which checks
+// them for violations.
 type story struct {
 	*ledger
 	a, b *message

@@ -29,7 +29,7 @@ func TestUninformedFollowerKeepsTraces(t *testing.T) {
 	}
 }
 
-// testGate returns the gate of a node that has not adopted any log version yet.
+// testGate returns the [Gate] of a node whose state is still at the base log version.
 func testGate(t *testing.T) (*Gate, *parttest.Node) {
 	n := parttest.New(t, nil)
 	return New(Config{

@@ -115,7 +115,7 @@ func (l *ledger) checkDeadLetters(r *report) {
 	}
 }
 
-// checkProgress verifies that long polls are woken, and that paused queues grant nothing.
+// checkProgress verifies that long polls are woken, and that paused queues deliver nothing.
 func (l *ledger) checkProgress(r *report) {
 	paused := l.pauses()
 	for _, o := range l.h.Ops {

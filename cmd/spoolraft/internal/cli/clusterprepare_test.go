@@ -14,7 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 )
 
-// inEmptyHome runs the test in an empty directory, which also holds the saved contexts.
+// inEmptyHome runs the test in an empty directory, which also holds the CLI's saved contexts (its named
+// connection settings).
 func inEmptyHome(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)

@@ -102,7 +102,8 @@ func TestLifetimes(t *testing.T) {
 	}
 }
 
-// TestDerivationIsStable pins the derivation, because a change would invalidate all issued credentials.
+// TestDerivationIsStable pins the AWS credentials that are derived from an API key, because a change would
+// invalidate all issued credentials.
 func TestDerivationIsStable(t *testing.T) {
 	master, digest := []byte("master"), sha256.Sum256([]byte("key"))
 	if id, secret := DeriveID(master, digest), DeriveSecret(master, digest); id != "NV5QVWYCCZSX7GEYYYV4MS2O" || secret != "jZKZAP0mxQq9xni5-gcRtvhDCKiCcZ34hZKJsW-lYIw" || !ValidID(id) {

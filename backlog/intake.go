@@ -35,8 +35,8 @@ type Intake struct {
 	inMemory uint64 // the size of the payloads that stay inline in the snapshot instead of going to a file
 
 	log              Log
-	fromMs, toMs     int64  // the earliest and latest birth times of the messages in the log
-	shapes           shapes // the length and checksum of each local payload, for guesses; empty if the state has adopted [fsm.PayloadIdentity]
+	fromMs, toMs     int64  // the earliest and latest times at which the messages in the log were sent
+	shapes           shapes // the length and checksum of each local payload, for guesses; empty from log version [fsm.PayloadIdentity] on
 	fromLog, guesses carry
 
 	planned *file
@@ -133,8 +133,9 @@ func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *f
 	return text, placed, ok
 }
 
-// planAbsent reserves a position for a payload that this node's state lacks. It also records
-// whether to look for the payload in the log or among the guesses.
+// planAbsent reserves a position in a planned file for a payload that this node's state lacks. It also
+// records whether [Intake.Finish] should look for the payload in the log, and whether it should look for a
+// guess.
 func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	mayGuess := in.shapes.has(p)
 	if !mayBeLogged && !mayGuess {

@@ -50,8 +50,8 @@ func (s *Scrubber) randomStart() (start fsm.MessageID) {
 }
 
 // scrub checks the stored payloads, starting at the given message id, and reports whether it reached the
-// last payload. It does not retain an [fsm.Image] during the pass, because an image prevents the deletion
-// of files whose messages have since been consumed.
+// last payload. It does not retain a copy of the state (an [fsm.Image]) during the pass, because that copy
+// would prevent the deletion of files whose messages have since been consumed.
 func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 	var reader fsm.PlaceReader
 	var extent []fsm.Stored

@@ -20,7 +20,7 @@ func (m *machine) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// reader is a channel that reads a source into the queue "q".
+// reader is a channel that reads records, such as those of a Kafka partition, into the queue "q".
 type reader struct {
 	*testing.T
 	m       *machine

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// ErrKeysOfOthers means that the store's user may access only the keys of certain channels. The store may
-// still work for those channels.
+// ErrKeysOfOthers means that the account with which this node logs in to a store may access only the
+// deduplication keys of certain channels. The store may still work for those channels.
 var ErrKeysOfOthers = errors.New("the store's user may not access the keys of this channel")
 
 // Try tests a store by claiming, settling and releasing keys that belong to no channel. A

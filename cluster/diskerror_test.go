@@ -136,9 +136,9 @@ func TestLogCannotBeWritten(t *testing.T) {
 	c.stop(name(leader))
 }
 
-// The disk stores an entry, but has no space for the mark file that records the log's end. The node must
-// stop, because an error would make Raft treat the stored entry as rejected. After a restart, the node has
-// the entry.
+// The disk stores an entry, but has no space for the mark file, which records the index of the log's last
+// entry. The node must stop, because returning an error would make Raft assume that the entry was not
+// stored. After a restart, the node has the entry.
 func TestNoSpaceForTheLogMark(t *testing.T) {
 	t.Parallel()
 	const full = "/dev/full"

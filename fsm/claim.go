@@ -2,6 +2,9 @@ package fsm
 
 import "encoding/binary"
 
+// A claim is a channel's hold on a deduplication key while it processes a delivery. The channel settles
+// the claim to mark the key as processed, or releases it to free the key.
+//
 // These are the inclusive upper bounds on a claim's two durations. The lapse time is how long an unsettled
 // claim blocks other owners. The window is how long a settled key counts as a duplicate.
 const (

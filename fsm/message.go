@@ -4,13 +4,14 @@ package fsm
 type message struct {
 	payload         stored
 	createdAtMs     int64
-	firstVisibleMs  int64        // the start of retention (see firstVisible); 0 if stored before [VisibleFirst]
+	firstVisibleMs  int64        // the start of retention (see [message.firstVisible]); 0 if stored before log version [VisibleFirst]
 	dueMs           int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
-	firstReceivedMs int64        // 0 if not received since [DeliveryOptions]
+	firstReceivedMs int64        // when it was first received under log version [DeliveryOptions] or later; 0 if it has not been
 	group           *Fingerprint // nil if ungrouped
-	// change is the value that queue.changes had when this message last changed; see [Point].
+	// change is the value that the queue's change counter had when this message last changed. A bulk job uses
+	// it to exclude the messages that changed after a [Point].
 	change           uint64
-	tenant           tenantID // not hashed; see [tenants]
+	tenant           tenantID // left out of the state's hash, because tenant ids differ between nodes
 	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if delayed or visible, the backoff included in dueMs
 	moves            uint32
 	retries          uint16
@@ -39,8 +40,8 @@ func (x message) digest(number uint64) uint64 {
 	return uint64(d)
 }
 
-// leaseOver reports whether the message's lease has expired, even if the sweep has not noticed
-// yet.
+// leaseOver reports whether the message's lease has expired, even if the machine has not processed that
+// expiry yet.
 func (x message) leaseOver(nowMs int64) bool {
 	return x.state == StatePending && x.dueMs != 0 && x.dueMs <= nowMs
 }

@@ -213,8 +213,8 @@ func (m *messages) waiting() int {
 	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len() + m.named.count + m.namedReady.Len()
 }
 
-// visible returns the number of messages that are visible at nowMs, which must not be before
-// log time.
+// visible returns the number of messages that are visible at nowMs, which must not be before the machine's
+// current time.
 func (m *messages) visible(nowMs int64) int {
 	return m.visiblePlain(nowMs) + m.visibleNamed(nowMs) + m.grouped.count + m.queued.dueBy(nowMs)
 }

@@ -131,7 +131,7 @@ func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 }
 
 // fanOut stores a copy of a published message in each target queue, and returns the numbers of those
-// queues. The copies share one text in memory.
+// queues. The copies share the string named text, so the payload is in memory only once.
 func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, payload stored) (targets []uint64) {
 	sp, _ := m.spools.Get(t.spool)
 	for i := range t.topic.subscriptions {

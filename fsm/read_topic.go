@@ -15,7 +15,7 @@ type TopicStats struct {
 	// FilterRevision changes whenever a filter is added, changed or removed. It is 0 while no
 	// subscription has a filter.
 	FilterRevision uint64
-	IDs            IDSpace // turns a publish id into the StableID of its [Publication]
+	IDs            IDSpace // turns the id of a publish into [Publication.StableID]
 
 	// QueryTopics leaves the following fields empty.
 	Metadata      Metadata           `json:",omitzero"`

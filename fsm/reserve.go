@@ -7,7 +7,7 @@ package fsm
 const (
 	chargedBytes   = 64 // the largest size of a message's record and index entries
 	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
-	groupedBytes   = 24 // extra for a grouped message, which leaves gaps in the columns when it is removed
+	groupedBytes   = 24 // extra for a message in an ordered group, whose removal leaves a gap in the queue's compact storage (see [untouched])
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
 	tenantRowBytes = 48 // a tenant's record and its entry in the delivery order, without its name
 
@@ -36,10 +36,11 @@ func (q *queue) reserve() int64 {
 }
 
 // These limits apply while a cluster is almost out of memory. They bound the new state that
-// [Machine.Reserve] does not cover.
+// [Machine.Reserve] does not cover. One kind of such state is a receipt: the record of a settlement or a
+// receive that lets a client repeat the request safely (see [receipts]).
 const (
 	spareReceipts = 50_000
-	spareMessages = 10_000 // the allowance for keyed leases and moved messages, shared by all queues
+	spareMessages = 10_000 // the allowance for moved messages, leases under a receive key, and the groups and tenants of ack-and-sends; shared by all queues
 	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
@@ -84,7 +85,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		if c.Envelope.Tenant() != "" {
 			return m.spare(q.tenants.len())
 		}
-	case OpDeadLetter, OpWork: // A move needs memory to record the message's origin. It can also split a group or a sequence of adjacent payloads.
+	case OpDeadLetter, OpWork: // A move needs memory to record the message's [Origin]. It can also divide an ordered group or a [run] of adjacent payloads between two queues, and each queue needs a record for its part.
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {
 			return m.spare(to.messages.len())
 		}

@@ -27,16 +27,16 @@ func (c *request) authorize(need Scope) *problem {
 		return p
 	}
 	// Charge the request's memory to this key only the first time that the request is authorized. A request
-	// that has waited is authorized again, but it has reserved memory by then, so the memory's owner must not
-	// change.
+	// that has waited is authorized again (see [request.authorizeAgain]). By then it holds memory that is
+	// charged to an owner, and that owner must not change.
 	if c.key == nil && !c.bodyRead {
 		c.chargeTo(ownerOf(digest))
 	}
 	return c.admit(k, digest, need)
 }
 
-// admit checks that an API key permits the request. It also counts the connection toward that key's share
-// of connections, and rejects the request if the key cannot get another connection.
+// admit checks that an API key permits the request. It also counts the connection toward the number of
+// connections that the key may hold, and rejects the request if the key cannot get another one.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
 	p := c.permit(k, need)
 	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest)) {
@@ -59,7 +59,7 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	return nil
 }
 
-// rejectOwnChannel rejects a request that a channel of this cluster sent.
+// rejectOwnChannel rejects a request that an http step of one of this cluster's own channels sent.
 func (c *request) rejectOwnChannel() *problem {
 	if mark := c.r.Header[host.MarkHeader]; len(mark) > 0 && c.s.channels != nil && c.s.channels.OwnCall(mark[0]) {
 		return problemOwnChannel

@@ -15,7 +15,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 )
 
-// simulatedRuns is the number of seeds that the simulator may try for one bug.
+// simulatedRuns is the number of seeds that the cluster simulator may try in order to find one
+// deliberately planted bug.
 const simulatedRuns = 1000
 
 // simulatorFailure matches the line with which the simulator reports a failed run.

@@ -15,17 +15,17 @@ const (
 	recordMessage = 3
 	recordClaim   = 4
 
-	recordChannel      = 5 // This and the following kinds need version 2.
+	recordChannel      = 5 // This and the following kinds need format version 2.
 	recordChannelClaim = 6
 	recordConnector    = 7
 	recordAPIKey       = 8
 
-	recordMark = 9 // a channel's position in a source of records; from version 3 on
+	recordMark = 9 // a channel's position in a source of records; from format version 3 on
 
-	recordReceipt = 10 // from version 4 on
+	recordReceipt = 10 // the record of a settlement or receive that a client may repeat; from format version 4 on
 
-	recordKeyStores = 11 // from version 5 on
-	recordTopic     = 12 // from version 5 on
+	recordKeyStores = 11 // the stores that may hold a channel's deduplication keys; from format version 5 on
+	recordTopic     = 12 // from format version 5 on
 )
 
 // Each constant settingsVN is the log version whose queue settings were added in format version N. A
@@ -146,7 +146,8 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 // message's retention started. The flag needs format version 3.
 const keptFrom = 16
 
-// elsewhere is a flag in a message's state byte. It is set if the payload is in another file.
+// elsewhere is a flag in a message's state byte. It is set if the payload is in a payload file, and the
+// record holds only its location.
 const elsewhere = 32
 
 // traced is a flag in a message's state byte. It is set if the payload begins with a trace context. The

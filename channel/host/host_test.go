@@ -93,7 +93,7 @@ func (n *node) Alone() bool       { return n.alone.Load() }
 func (n *node) ClusterID() string { return "c" }
 func (n *node) Upgraded() bool    { return false }
 
-// remote is a fake Redis that can be unreachable.
+// remote is a fake Redis store for deduplication keys. The test can make it unreachable.
 type remote struct {
 	unreachable atomic.Bool
 	full        atomic.Bool // if set, the store responds but rejects every claim

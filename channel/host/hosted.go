@@ -14,12 +14,12 @@ import (
 // plan holds everything that a loaded channel depends on. The channel is reloaded only if its
 // plan changes.
 type plan struct {
-	version uint64      // the version of the channel's document
-	conn    *connection // nil if the channel needs no store, or its store is not available
+	version uint64      // the version of the replicated document that holds the channel's configuration
+	conn    *connection // the connection to the store of deduplication keys; nil if the channel needs no store, or its store is not available
 	problem problem     // why the channel cannot be loaded as configured; zero if it can
 	loading bool        // whether the first attempt to connect to the channel's store is still in progress
 
-	generation uint64 // the generation of the channel's [storeHistory]
+	generation uint64 // how often the channel has switched stores; see [storeHistory]
 }
 
 // same reports whether two plans are equal, ignoring the detail of a problem.
@@ -33,10 +33,10 @@ type hosted struct {
 	plan
 	name         string
 	config       *channel.Config  // nil if this version of spoolraft cannot parse the configuration
-	channel      *channel.Channel // nil while the channel is quarantined or loading
+	channel      *channel.Channel // nil while the channel is loading, or is quarantined (cannot be loaded, and rejects all deliveries)
 	previous     []previousStore
 	since        time.Time
-	ingress      channel.Ingress // nil if the channel reads no Kafka topic
+	ingress      channel.Ingress // the channel's Kafka consumer; nil if the channel reads no Kafka topic
 	ingressErr   error
 	tryAgain     time.Time // when to retry starting the ingress; zero if no retry is needed
 	failure      atomic.Pointer[failure]
@@ -65,8 +65,9 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	case config.Deduplication != nil:
 		p.conn, p.problem = h.storeOf(config.Deduplication)
 		p.loading = p.conn == nil && p.problem == problem{}
-		// A single node falls back to the memory store, unless the channel has the deny policy. That policy
-		// forbids the fallback, because the memory store has none of the connector's keys.
+		// If the configured store is unusable, the only node of a cluster falls back to a store in memory. That
+		// store has none of the earlier keys, so it would let duplicates through. A channel with Deny set rejects
+		// deliveries instead.
 		if p.problem.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
 			p.conn = h.inMemory
 		}

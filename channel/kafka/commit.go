@@ -37,9 +37,9 @@ func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch
 const (
 	// tagPrefix is followed by [ingress.clusterTag] and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag names neither a cluster nor a topic. Nodes that predate [fsm.ChannelOptions] recognize only
-	// this form. They treat a commit with any other metadata as an operator's reset, and move the read
-	// position in the Raft log (the [mark]) back to that commit.
+	// plainTag names neither a cluster nor a topic. Nodes that do not support log version [fsm.ChannelOptions]
+	// recognize only this form. They treat a commit with any other metadata as an operator's reset, and move
+	// the read position in the Raft log (the [mark]) back to that commit.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 

@@ -10,13 +10,14 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// updatesLogged is the minimum time between log lines about lost updates.
+// updatesLogged is the minimum time between log lines about records that were wrongly skipped as
+// duplicates; see [updates].
 const updatesLogged = time.Minute
 
-// updates detects updates that were wrongly skipped as duplicates. Most topics use an entity's ID as the
-// record key, so a second record with that key is an update and not a repeat. The field "last" is a hash
-// table that holds a hash of the most recently processed body for each key. Keys that share a slot
-// overwrite each other.
+// updates detects records that were wrongly skipped as duplicates. A channel can use a record's key as its
+// deduplication key. Most topics use an entity's ID as that key, so a second record with the key is an
+// update and not a repeat. The field "last" is a hash table that holds a hash of the most recently
+// processed body for each key. Keys that share a slot overwrite each other.
 type updates struct {
 	seed maphash.Seed
 

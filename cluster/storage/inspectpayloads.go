@@ -28,7 +28,7 @@ func (i *Inspection) checkPayloads(m *fsm.Machine) (lost snapshot.Losses) {
 	for s := range m.Image().Stored() {
 		done += int64(s.Bytes)
 		path := backlog.PathOf(s.In)
-		if path == "" || unreadable[path] { // A payload without a path came from the log, and was checked with its entry.
+		if path == "" || unreadable[path] { // A payload that is in no payload file came from the log, and was checked with its entry.
 			continue
 		}
 		i.Progress.tell("checking payloads", done, total)

@@ -37,8 +37,8 @@ func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 
-		// Once a node has run on the restored data, an operator may have moved that data aside deliberately. It
-		// must then no longer prevent a start in the parent directory.
+		// Restored data in a subdirectory prevents a start in the parent directory only until a node has run on
+		// that data. After that, an operator may have moved the data aside deliberately.
 		id, err := LoadIdentity(inside, "a")
 		if err != nil {
 			t.Fatal(err)

@@ -267,7 +267,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		switch c.Op {
-		case fsm.OpReceive, fsm.OpReceiveMany: // A receive needs a check only if it made failed messages visible. Otherwise [List.End] checks the queue.
+		case fsm.OpReceive, fsm.OpReceiveMany: // A receive with NoFailedState can make failed messages visible, here or in the dead-letter queue. Other receives need no check, because [List.End] checks the queue after a woken waiter's receive.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])
@@ -275,9 +275,9 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		case fsm.OpSetCaps, fsm.OpUpdateSpool:
 			touchSpool(c.Spool)
 		case fsm.OpWork, fsm.OpDeadLetter:
-			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Moving a group's first message away unblocks the rest of the group.
+			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Moving the first message of an ordered group to another queue makes the group's next message receivable.
 			if r := &results[i]; r.Code == fsm.CodeOK && r.ID.Queue == 0 {
-				touchSpool(c.Spool) // A redrive can move messages to any queue of the spool.
+				touchSpool(c.Spool) // A redrive returns each message to the queue in which it failed, which can be any queue of the spool.
 			} else {
 				touch(w.numbers[r.ID.Queue])
 			}

@@ -204,7 +204,8 @@ func (n *node) stop(t *testing.T) {
 	check(t, n.process.Wait())
 }
 
-// awaitReady waits until the node is ready and the cluster has adopted the version that the SQS API needs.
+// awaitReady waits until the node is ready and the cluster has upgraded to the log version that the SQS
+// API needs.
 func (n *node) awaitReady(t testing.TB) {
 	t.Helper()
 	await.UntilState(t, n.name+" to be ready", func() (bool, string) {

@@ -20,7 +20,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// kind is one of the three workers.
+// kind is one of the three worker implementations: the Go client, the Python client or "spoolraft work".
 type kind struct {
 	name    string
 	command func(queue string, flags []string) *exec.Cmd

@@ -17,7 +17,7 @@ type DiskConfig struct {
 	Log          *slog.Logger
 
 	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
-	Borrowed func() int64                                     // see [backlog.Compactor.Borrowed]
+	Borrowed func() int64                                     // the space that compaction uses temporarily; see [backlog.Compactor.Borrowed]
 }
 
 // Disk watches the free disk space, so that the leader can reject writes before the disk is full. A log
@@ -28,7 +28,7 @@ type Disk struct {
 	cfg DiskConfig
 
 	snapshot  atomic.Int64 // an upper bound on the next snapshot's size
-	step      atomic.Int64 // bytes that a compaction step should be able to write
+	step      atomic.Int64 // bytes that one step of the compaction of payload files should be able to write
 	full, low atomic.Bool
 
 	// These values are from the last check, so that a metrics scrape never waits for the disk.
@@ -46,8 +46,8 @@ func NewDisk(cfg DiskConfig) *Disk {
 // Full reports whether the free space is too small for any write.
 func (d *Disk) Full() bool { return d.full.Load() }
 
-// Low reports whether the free space has dropped to the disk reserve, which is the space that a node needs
-// in order to free more.
+// Low reports whether the free space has dropped to the disk reserve. The reserve is the space that a node
+// needs for a compaction step and a snapshot, which it must write before it can delete old files.
 func (d *Disk) Low() bool { return d.low.Load() }
 
 // FreeBytes returns the free space at the last check.

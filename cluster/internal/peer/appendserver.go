@@ -13,8 +13,9 @@ import (
 // maxMergedBytes limits the total size of the requests that a follower merges and stores with one fsync.
 const maxMergedBytes = 2<<20 - 64<<10
 
-// appendListener wraps the listener that the Raft library uses, so that this package can serve the
-// connections that are append streams.
+// appendListener wraps the listener that the Raft library uses, so that this package can serve append
+// streams itself. An append stream is a Raft connection that carries only a leader's AppendEntries
+// requests and their responses.
 type appendListener struct {
 	*streamLayer
 	inbox *inbox
@@ -52,7 +53,9 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request.
+// mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request. Some of
+// them may be commit notices: requests without entries, which let this follower commit an entry before the
+// leader has done so.
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
 	requests uint64 // the number of requests, not counting commit notices
@@ -90,7 +93,7 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	waiting, ended := make(chan *mergedAppend, 1), make(chan struct{})
 	defer func() {
 		close(waiting)
-		<-ended // Keep the connection registered until Raft has handled its requests; see [Transport.IsCalledBy].
+		<-ended // Wait, so that [Transport.IsCalledBy] counts this connection until Raft has handled its requests.
 	}()
 	go func() {
 		defer close(ended)

@@ -23,8 +23,8 @@ func NewSession(peer member.ID, conn net.Conn) *Session {
 
 // Serve passes each request to the function handle, which must not block. Serve returns when the
 // connection ends or handle fails. Once the peer has sent a ping, Serve also returns if the peer is silent
-// for longer than timeout. Without that timeout, the long polls of a dead node would stay in line ahead of
-// the long polls of live nodes.
+// for longer than timeout. Without that timeout, the long polls that a dead peer had forwarded would keep
+// waiting, and would be woken before the long polls of live nodes.
 func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 	written := make(chan struct{})
 	go func() {

@@ -96,8 +96,9 @@ func (f *filters) route(c *fsm.Command) {
 	c.Route = route
 }
 
-// tagAttributeType is the tag of a field in a message's protocol data. That field holds an attribute's
-// name, a space, and the data type that the attribute has in SQS and SNS.
+// tagAttributeType is the tag of a field that the SQS adapter stores with a message (see
+// [fsm.Envelope.ProtocolFields]). That field holds an attribute's name, a space, and the data type that
+// the attribute has in SQS and SNS.
 const tagAttributeType = 'a'
 
 func attributesOf(e fsm.Envelope) []filter.Attribute {

@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// PayloadsPart limits payloads to 1/PayloadsPart of the node's memory. Beyond that limit, the oldest
-// payloads spill to disk. While a snapshot is being written, the snapshot's copy of the state can keep the
-// same amount of payloads in memory in addition.
+// PayloadsPart limits the payloads in memory to 1/PayloadsPart of the node's memory. Beyond that limit,
+// the oldest payloads are moved ("spilled") to files on disk. While a snapshot is being written, the
+// snapshot's copy of the state can keep as many payload bytes again in memory.
 const PayloadsPart = 8
 
 // overheadBytes is the memory that a busy node of any size needs for the Go runtime, the log's buffers and
@@ -21,8 +21,8 @@ const overheadBytes = 32 << 20
 
 const spillRetry = 10 * time.Second
 
-// Shared gives the backlog access to a replica's state machine, under the replica's
-// lock.
+// Shared gives package backlog, which moves payloads to disk, access to a replica's state machine under
+// the replica's lock.
 type Shared struct {
 	r *Replica
 	m *fsm.Machine
@@ -91,8 +91,8 @@ func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error)
 }
 
 // payloadsShare returns how many bytes of payloads a node with the given memory limit keeps in memory. It
-// first subtracts overheadBytes from the limit, because a small node would otherwise report itself as full
-// while it writes a snapshot.
+// first subtracts overheadBytes from the limit. Otherwise a node with little memory would reach its limit
+// while it writes a snapshot, and report itself as full.
 func payloadsShare(limit int64) int64 {
 	return max(limit-overheadBytes, min(limit, overheadBytes)) / PayloadsPart
 }

@@ -29,9 +29,9 @@ func Generate(seed uint64) Schedule {
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
 		g.eventSteps, g.faults = append(g.eventSteps[:1], someOf(d, storageEventSteps)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
-	// Run publishers and tenant workers only if there are no payload files to damage. The damage steps take
-	// care to leave one intact copy of each producer's message, but they do not track the messages of these
-	// clients.
+	// Run publishers and tenant workers only if there are no payload files to damage. The steps that damage
+	// files leave one intact copy of each message from a producer. They do not track the messages of
+	// publishers and tenant workers, so they could destroy every copy of such a message.
 	if g.Spill == 0 {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
@@ -84,7 +84,8 @@ func (g *generator) span(limits ...time.Duration) time.Duration {
 
 func (g *generator) pick(choices ...string) string { return oneOf(g.dice, choices...) }
 
-// victim picks the target of a fault, most often the node at which the event happened.
+// victim picks the target of a fault. Most often that is "it", which in a schedule means the most recently
+// selected node, such as the node at which an awaited event happened.
 func (g *generator) victim() string { return g.pick("it", "it", "it", "leader", "follower", "others") }
 
 func (g *generator) round() {

@@ -30,8 +30,9 @@ type Config struct {
 	Propose func(...fsm.Command) (*replica.Applied, error) // see [propose.Batcher.Apply]
 }
 
-// Gate keeps commands out of the log until every member can apply them, and makes the cluster adopt a new
-// log version at the end of a rolling upgrade.
+// Gate keeps commands out of the log until every member can apply them. At the end of a rolling upgrade,
+// it makes the cluster adopt a new log version (see [fsm.Version]): the leader proposes an entry that
+// switches every state machine to that version.
 //
 // A command that needs at most [fsm.BaseVersion] may enter the log as soon as all members support its
 // version. A command that needs a later version waits until the cluster has adopted that version. An
@@ -79,8 +80,9 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 		return nil
 	}
 	leader := g.cfg.Raft.RemoteLeader()
-	// Read the leader's status before the adopted version. They are updated in the opposite order, so
-	// the version is then at least as new as the status.
+	// Read the leader's status before the adopted version. When a status arrives, this node updates the
+	// adopted version first and stores the status second. The version read here is therefore at least as new
+	// as the status.
 	informed := g.cfg.Raft.Serving() || isConclusive(g.cfg.Mesh.Contact(leader).View)
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
@@ -93,9 +95,9 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	return nil
 }
 
-// isConclusive reports whether the leader's status v reliably shows whether the cluster has adopted
-// [fsm.TraceContexts]. The status is unreliable while a restarted leader replays its log: the leader has
-// recorded that version, but does not report the adoption yet.
+// isConclusive reports whether the leader's status v reliably shows whether the cluster has adopted log
+// version [fsm.TraceContexts]. The status is unreliable while a restarted leader replays its log: the
+// leader has recorded that version in its data directory (v.Noted), but does not report the adoption yet.
 func isConclusive(v *mesh.View) bool {
 	return v != nil && (v.Noted < fsm.TraceContexts || v.Commit > 0 && v.Applied >= v.Commit)
 }

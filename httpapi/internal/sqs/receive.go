@@ -123,7 +123,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	if isFIFO(c.Queue) {
 		group = cmp.Or(d.Envelope.Group(), id) // Do not report a tenant as the group, because a tenant's messages are not ordered.
 		if d.Origin != nil {
-			data.dedupID = id // The message was moved to this queue. If a client resent it to the source queue with its original deduplication id, it would be dropped as a duplicate.
+			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. If a client resent it to the source queue with the original deduplication id, it would be dropped as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)

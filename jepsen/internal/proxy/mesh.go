@@ -9,13 +9,13 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 )
 
-// Link is one direction between two parties.
+// Link is one direction between two parties. A party is a named end of a connection, such as a node.
 type Link struct{ From, To string }
 
 // Condition describes the faults of a link. The zero value is a healthy link.
 type Condition struct {
 	Cut         bool          // whether the link withholds all data
-	Latency     time.Duration // the delay of every chunk
+	Latency     time.Duration // the delay of every chunk of data that the proxy forwards
 	Jitter      time.Duration // the maximum additional random delay
 	StallChance float64       // the probability that a chunk is delayed by Stall, as after packet loss
 	Stall       time.Duration

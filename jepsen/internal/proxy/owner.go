@@ -23,7 +23,8 @@ func ByOwner(names func() map[int]string) Identify {
 	}
 }
 
-// As attributes every connection to the same party.
+// As attributes every connection to the same party. A party is a named end of a connection, such as a
+// node.
 func As(party string) Identify {
 	return func(_, _ *net.TCPAddr) string { return party }
 }

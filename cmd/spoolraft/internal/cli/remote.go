@@ -34,7 +34,7 @@ type remote struct {
 
 	retryFor   time.Duration // how long to retry; if 0, a request is repeated only at another node, and only if it had no effect
 	onRetry    func(*client.Error)
-	repeatable bool // whether to use receive keys and repeatable settlements even if retryFor is 0
+	repeatable bool // whether to make receives and settlements safe to repeat, even if retryFor is 0
 	answer     responseRecorder
 }
 
@@ -145,9 +145,9 @@ var transport = func() *http.Transport {
 // Payloads and backups are not recorded.
 type responseRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
-	keyed atomic.Bool // whether the last request had a receive key; the client omits the key for older clusters
+	keyed atomic.Bool // whether the last request had a receive key, which makes a receive safe to repeat; the client omits the key for older clusters
 
-	trusting *http.Transport // replaces the shared transport if a context has its own CAs
+	trusting *http.Transport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
 }
 
 // trust makes later requests verify servers against the CA certificates in pem. It does nothing if pem is

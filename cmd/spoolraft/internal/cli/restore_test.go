@@ -84,8 +84,8 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	}
 }
 
-// A backup that lacks payloads can be saved and restored, and the commands warn about the affected
-// messages.
+// A backup can leave out payloads that could not be read. Such a backup can be saved and restored, and the
+// commands warn about the affected messages.
 func TestABackupThatLacksAPayload(t *testing.T) {
 	m := stateWith(3)
 	for run := range m.Image().Oldest() {

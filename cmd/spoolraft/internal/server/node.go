@@ -156,8 +156,8 @@ func (n *node) stop() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer time.AfterFunc(drainTimeout, func() {
-		// Wait for running channel deliveries before closing the servers. An interrupted delivery would run again,
-		// although its step may already have succeeded.
+		// Wait for running channel deliveries before closing the servers. An interrupted delivery would be
+		// repeated, although one of its steps, such as an HTTP request, may already have succeeded.
 		if n.channels.Drain() {
 			time.Sleep(responseTimeout)
 		}
@@ -173,7 +173,8 @@ func (n *node) stop() error {
 }
 
 // leave closes the channels and then the cluster node. The channels close first, because they need the
-// cluster to settle their claims. The "draining" context limits how long the channels may take to close.
+// cluster to record the outcome of the deduplication keys that they have claimed. The "draining" context
+// limits how long the channels may take to close.
 func (n *node) leave(draining context.Context) error {
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

@@ -21,7 +21,7 @@ type Store struct {
 	dir  string
 	most uint64
 
-	mu     sync.Mutex // held while payloads are spilled to disk
+	mu     sync.Mutex // held while payloads are spilled, that is, moved from memory to disk
 	moving sync.Mutex // held while a machine's payloads are moved to a new file
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
@@ -30,7 +30,7 @@ type Store struct {
 
 	woken     chan struct{} // signals that a file may need repair
 	replaced  atomic.Bool   // the node's state was replaced by a state with missing payloads
-	surveying sync.Mutex    // keeps the health computed for an old state from overwriting the health of a newer state
+	surveying sync.Mutex    // keeps the result of [Store.Health] for an old state from overwriting the result for a newer state
 	health    atomic.Pointer[Health]
 
 	removing sync.Mutex
@@ -63,9 +63,9 @@ func (s *Store) Close() {
 // Written returns how many bytes of payloads this process has moved into files.
 func (s *Store) Written() int64 { return s.written.Load() }
 
-// Image returns an image of the machine. If payloads are being moved to a new file, Image waits until the
-// move is complete. Otherwise the image could refer to only some of the payloads in the new file, and a
-// caller that frees the unreferenced parts of files would destroy the rest.
+// Image returns a point-in-time copy of the machine. If payloads are being moved to a new file, Image
+// waits until the move is complete. Otherwise the copy could refer to only some of the payloads in the new
+// file, and a caller that frees the unreferenced parts of files would destroy the rest.
 func (s *Store) Image(m Machine) *fsm.Image {
 	s.moving.Lock()
 	defer s.moving.Unlock()

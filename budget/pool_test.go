@@ -68,8 +68,8 @@ func TestANilPoolIsUnlimited(t *testing.T) {
 	}
 }
 
-// One owner uses its whole share of the pool, or even more. Other owners must still get memory from the
-// pool's reserve.
+// One owner uses all the memory that the pool allows a single owner, or even more. Other owners must still
+// get memory from the extra amount that the pool keeps in reserve for them.
 func TestAnOwnerCannotTakeTheWholePool(t *testing.T) {
 	p := NewPool(100)
 	greedy := Reservation{Pool: p, Owner: 1}

@@ -255,8 +255,9 @@ func TestTheServerReceivesKeyContentTypeAndTrace(t *testing.T) {
 	}
 }
 
-// The body limit applies to the whole JSON envelope of a record, and not only to the record's value.
-// Otherwise an envelope that is too large for any queue would block the records behind it.
+// A channel can pass on a Kafka record as a JSON envelope, which wraps the record's value. The body limit
+// applies to that whole envelope, and not only to the value. Otherwise an envelope that is too large for
+// any queue would block the records behind it.
 func TestTheBodyLimitAppliesToTheEnvelope(t *testing.T) {
 	r := newRig(t, `"max_body_bytes": 10`, `"steps": [{"enqueue": {"queue": "q"}}]`)
 	whole := func(size int) *channel.Delivery {

@@ -21,15 +21,16 @@ type Reading struct {
 	next       uint64 // the offset after the last processed record
 }
 
-// ReadsOnce reports whether the channel can use a [Reading]. The channel's only step must be an enqueue
-// step, and the channel must either use the replicated store or have no deduplication.
+// ReadsOnce reports whether the channel can use a [Reading], which requires all effects of a record to fit
+// in one log entry. The channel's only step must therefore be an enqueue step, and the channel must either
+// keep its deduplication keys in a [ReplicatedStore] or have no deduplication.
 func (ch *Channel) ReadsOnce() bool {
 	_, beside := ch.store.(*ReplicatedStore)
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
 }
 
 // Read makes this node the only reader of a source. It returns an [fsm.BehindError] immediately if the
-// cluster has not adopted the log version [fsm.Marks].
+// cluster has not upgraded to log version [fsm.Marks].
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
 	if ch.env.Rules() < fsm.Marks {
 		return nil, &fsm.BehindError{}
@@ -95,8 +96,8 @@ func (r *Reading) Deliver(ctx context.Context, ds []*Delivery) []error {
 	return errs
 }
 
-// commands converts deliveries to commands, in order, until a guard rejects a delivery. It returns the
-// commands so far, and the rejection if there was one.
+// commands converts deliveries to commands, in order, until a check such as the rate limit or the body
+// limit rejects a delivery. It returns the commands so far, and the rejection if there was one.
 func (r *Reading) commands(ctx context.Context, ds []*Delivery) (cs []fsm.Command, refused error) {
 	cs = make([]fsm.Command, 0, len(ds))
 	after, to := r.next, r.ch.config.Steps[0].Enqueue

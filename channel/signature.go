@@ -27,8 +27,8 @@ type Signature struct {
 	Secrets []Secret // any of them is accepted, so that secrets can be rotated
 }
 
-// signed is a parsed signature. It is valid if one of its codes is the HMAC of the prefix followed by the
-// request body.
+// signed is a parsed signature. It is valid if one of the values in codes is the HMAC of the prefix
+// followed by the request body.
 type signed struct {
 	codes  [][]byte
 	prefix string    // "" if only the body is signed

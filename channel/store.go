@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Claim identifies an owner's claim on one of a channel's keys.
+// Claim identifies an owner's claim on one of a channel's deduplication keys. The owner is the delivery
+// that holds the key while it is being processed.
 type Claim struct {
 	Channel string
 	Key     fsm.Fingerprint
@@ -16,7 +17,7 @@ type Claim struct {
 	// SettledAs, if it is not zero, replaces Owner in the store when the claim is settled.
 	SettledAs fsm.Owner
 
-	recurs bool // retries use the same owner, as they do for a Kafka record
+	recurs bool // a retry of the delivery uses the same Owner, as it does for a Kafka record
 }
 
 // Terms are the durations that apply to a claim.
@@ -31,7 +32,7 @@ type Verdict uint8
 // These are the verdicts.
 const (
 	Claimed   Verdict = 1
-	Duplicate Verdict = 2 // the key is settled
+	Duplicate Verdict = 2 // the key is settled, so a delivery with it was already processed
 	InFlight  Verdict = 3 // another owner holds the key
 )
 

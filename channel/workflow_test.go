@@ -204,7 +204,7 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 		if all := slices.Compact(slices.Sorted(slices.Values(append(sent("b"), first...)))); len(all) != 2*c.calls {
 			t.Errorf("%s: two deliveries send the keys %v", c.steps, all)
 		}
-		r.rules = fsm.ChannelSettings // during an upgrade every step sends the delivery's own key, as older nodes do
+		r.rules = fsm.ChannelSettings // under this earlier log version every step sends the delivery's own key, as older nodes do
 		if old := slices.Compact(sent("a")); !slices.Equal(old, []string{"a"}) {
 			t.Errorf("%s: during an upgrade the keys are %v", c.steps, old)
 		}

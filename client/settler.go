@@ -30,7 +30,7 @@ type settler struct {
 }
 
 // sharedSettle is one request that carries several settlements. The goroutine that adds the first
-// settlement also sends the request, using that settlement's [pace].
+// settlement also sends the request, using that settlement's schedule of attempts (its [pace]).
 type sharedSettle struct {
 	settles  []Settle
 	outcomes []itemOutcome
@@ -96,8 +96,9 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 	request.shortcut = p.shortcut
 }
 
-// attemptSettles makes one attempt to send settlements that fit into one request. It does not send a lone
-// settlement as a batch, so that proxies, metrics and fault rules can see its operation.
+// attemptSettles makes one attempt to send settlements that fit into one request. It sends a lone
+// settlement to its operation's own endpoint and not as a batch, so that proxies, metrics and the server's
+// fault injection rules can see which operation it is.
 func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
 	if len(settles) == 1 {
 		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))

@@ -28,8 +28,9 @@ func (p *pipelineCount) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// noticingCluster is a cluster whose leader, node a, sends a commit notice for every forwarded send.
-// Its timeouts are so long that they never end a pipeline or a wait.
+// noticingCluster is a cluster whose leader, node a, sends a commit notice for every forwarded send. A
+// commit notice is an empty AppendEntries request that lets a follower commit an entry before the leader
+// has done so. The cluster's timeouts are so long that they never end a pipeline or a wait.
 type noticingCluster struct {
 	*testCluster
 	disks map[string]*gatedFS

@@ -61,7 +61,7 @@ func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 		n.admission.Accept(items...)
 	case leader == "" || leader == n.self:
 		propose.RefuseAll(items, fsm.ErrNoLeader)
-	default: // A follower also checks the commands' versions, because the leader may be too old to recognize the commands.
+	default: // A follower also checks that every member supports the commands, because the leader may be too old to recognize them.
 		if items = n.versions.Filter(items); len(items) > 0 {
 			items[0].Trace(ctx, n.cfg.Tracer, "forward", trace.SpanKindClient)
 			n.forwarder.Submit(items...)

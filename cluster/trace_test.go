@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestFollowerBeforeReplayKeepsTraces forwards through a follower that has not applied the
-// adoption entry yet, as happens right after a restart.
+// TestFollowerBeforeReplayKeepsTraces sends a message with a trace context through a follower that has
+// just restarted. The follower has not yet replayed the entry that upgraded the cluster to a log version
+// with trace contexts, but it must not drop the context.
 func TestFollowerBeforeReplayKeepsTraces(t *testing.T) {
 	t.Parallel()
 	var applying applyGate

@@ -28,7 +28,7 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	old := map[string]bool{"c": true, "d": true}
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		cfg.tuning.leaderWait = 200 * time.Millisecond
-		cfg.tuning.version = fsm.BaseVersion // With a later version, the cluster would adopt it during the test.
+		cfg.tuning.version = fsm.BaseVersion // With a later version, the cluster would upgrade to that log version during the test.
 		if old[name] {
 			cfg.tuning.version = 0 // The first release reports no version.
 		}
@@ -93,8 +93,9 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 }
 
 // A node must reject a command at once if an older member does not support it, instead of retrying until
-// the member is upgraded. A worker tries a new option first and falls back after a rejection, so its
-// leases would expire during such retries. With this test's settings, the retries would last an hour.
+// the member is upgraded. A consumer first tries a request with a new option, and repeats it without the
+// option after a rejection. If the node retried instead, the consumer's leases would expire while it
+// waited. With this test's settings, the retries would last an hour.
 func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -118,8 +119,9 @@ func TestAnOlderMemberIsReportedAtOnce(t *testing.T) {
 	wantBehind("with that member down")
 }
 
-// The last old node of a cluster is upgraded. The cluster adopts the new log version once every node has
-// recorded that version. The cluster keeps its existing default settings.
+// The last old node of a cluster is upgraded. The cluster adopts (switches to) the new log version once
+// every node has recorded that version in its data directory. The cluster keeps its existing default
+// settings.
 func TestAdoption(t *testing.T) {
 	t.Parallel()
 	old := true

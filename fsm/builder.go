@@ -5,10 +5,12 @@ import (
 	"fmt"
 )
 
-// Builder restores a machine from records. They must come in this order: the header, the
-// spools, each queue followed by its messages and claims, each topic followed by its claims, each
-// channel followed by its claims and marks, the connectors, the API keys, the key stores, and the
-// receipts.
+// Builder restores a machine from the records of a snapshot. They must come in this order: the header, the
+// spools, each queue followed by its messages and claims, each topic followed by its claims, each channel
+// followed by its claims and marks, the connectors, the API keys, the key stores, and the receipts.
+//
+// A claim is a stored deduplication key. A mark is a channel's position in a source of records. A receipt
+// records a settlement or a receive that a client may repeat.
 type Builder struct {
 	m         *Machine
 	hash      uint64
@@ -195,7 +197,8 @@ func errBadKey(q *queue) error {
 	return fmt.Errorf("a deduplication key of queue %d is invalid, repeated or out of order", q.number)
 }
 
-// Relieve calls f with the partly built machine, so that f can spill the machine's payloads to disk.
+// Relieve calls f with the partly built machine, so that f can move the machine's payloads from memory to
+// disk.
 func (b *Builder) Relieve(f func(*Machine)) {
 	if q := b.queue; q != nil {
 		b.countQueue(q)

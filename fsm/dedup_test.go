@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// claimsOf returns the deduplication keys in an image of the machine.
+// claimsOf returns the deduplication keys that the machine's queues store.
 func claimsOf(m *fsm.Machine) (all []fsm.ClaimRecord) {
 	for q := range m.Image().Queues() {
 		all = slices.AppendSeq(all, q.Claims())
@@ -43,9 +43,9 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// This test stores deduplication keys weeks apart. A chunk of keys encodes their times as offsets, and
-// these times do not fit into the offsets of one chunk. In production, that happens only if no expired key
-// is removed for weeks.
+// This test stores deduplication keys weeks apart. The machine keeps keys in chunks, and encodes the times
+// within a chunk as small offsets. These times are too far apart for such offsets. In production, that
+// happens only if no expired key is removed for weeks.
 func TestKeysFarApart(t *testing.T) {
 	m := started(t)
 	fsm.SetSweepLimit(m, -1_000)
@@ -125,7 +125,7 @@ func TestASweepAfterANewClaimLeavesIt(t *testing.T) {
 		r.ok(keyedSend("q", key))
 	}
 	r.nowMs += 10_000
-	holder := r.ok(keyedSend("q", "k")) // The key has expired, and is used again before a sweep has removed it.
+	holder := r.ok(keyedSend("q", "k")) // The key has expired, and is used again before the machine has removed it.
 	fsm.SetSweepLimit(r.m, 1000)
 	if hit := r.want(fsm.CodeDuplicate, keyedSend("q", "k")); hit.ID != holder.ID {
 		t.Fatalf("hit names %v, holder is %v", hit.ID, holder.ID)

@@ -80,7 +80,7 @@ func TestTheRetryBoundOfALease(t *testing.T) {
 }
 
 // A lease is either settled or expires, exactly once. This holds however close the settlement is to the
-// deadline, and whether or not the sweep has run first.
+// deadline, and whether or not the machine has already processed the due expiries.
 func TestALeaseIsEitherSettledOrExpires(t *testing.T) {
 	settled := map[fsm.Op]string{
 		fsm.OpAck: "", fsm.OpDiscard: "", fsm.OpFail: "1:failed/1 ",

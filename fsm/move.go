@@ -6,7 +6,7 @@ import (
 )
 
 // Run is a sequence of payloads of one queue that can be moved together, either from memory to a [Place]
-// or from one Place to another.
+// (a store outside memory, such as a file) or from one Place to another.
 type Run struct {
 	Texts []string
 	Bytes int
@@ -14,7 +14,7 @@ type Run struct {
 
 	queue uint64
 	first uint64
-	after []uint16 // the numbers of the messages whose texts were copied, each minus the value of "first"
+	after []uint16 // the number of each message whose payload is in Texts, as an offset from the field "first"
 	ends  []uint32
 }
 

@@ -9,7 +9,7 @@ type Patch struct {
 }
 
 // FullPatch returns the patch that gives a new queue the settings s. It leaves out each setting that was
-// introduced after [BaseVersion] and is zero in s, so that older nodes can read the patch.
+// introduced after log version [BaseVersion] and is zero in s, so that older nodes can read the patch.
 func FullPatch(s Settings) Patch {
 	p := Patch{Set: baseFields, To: s}
 	for _, setting := range settingTable {
@@ -80,8 +80,8 @@ func (d *decoder) patch() Patch {
 	return p
 }
 
-// AppendSettings appends the values of the settings that version v introduced, as the log encodes them.
-// Version 0 selects the settings of the first release.
+// AppendSettings appends the values of the settings that log version v introduced, as the log encodes
+// them. Version 0 selects the settings of the first release.
 func AppendSettings(dst []byte, s Settings, v Version) []byte { return s.append(dst, introducedBy(v)) }
 
 // DecodeSettings decodes the output of [AppendSettings] into s, and returns the rest of data. The error is

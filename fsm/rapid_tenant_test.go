@@ -43,7 +43,8 @@ func (a *author) tenantCommand(t *rapid.T) fsm.Command {
 	case fsm.OpSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
 		c = name(c)
 	case fsm.OpAckAndSend:
-		// Leave a repeated settlement unchanged, because a different tenant would make it a new settlement.
+		// Do not add a tenant to a command that repeats an earlier ack-and-send, because the machine would then no
+		// longer recognize it as a repeat.
 		if !slices.Contains(a.settled, c) {
 			c = name(c)
 		}
@@ -81,7 +82,8 @@ func tenantListings() (queries []fsm.Query) {
 }
 
 // TestTenantsAreLikeTheModel starts on a log version that must reject tenants, and then upgrades. Messages
-// that were sent before the upgrade must then belong to the unnamed tenant.
+// that were sent before the upgrade must then belong to the unnamed tenant, which owns all messages
+// without a tenant.
 func TestTenantsAreLikeTheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := newTrial(t)
@@ -103,8 +105,9 @@ func TestTenantsAreLikeTheModel(t *testing.T) {
 	})
 }
 
-// TestManyTenantsAreLikeTheModel stores enough messages to split the chunks and leaves that hold them. The
-// model is slow at that size, so the test runs only a few seeded cases instead of a full property test.
+// TestManyTenantsAreLikeTheModel stores so many messages that the machine's containers must split their
+// chunks and tree leaves. The model is slow at that size, so the test runs only a few seeded cases instead
+// of a full property test.
 func TestManyTenantsAreLikeTheModel(t *testing.T) {
 	for seed, tenants := range []int{3, 200} {
 		rapid.Custom(func(t *rapid.T) bool {
@@ -132,7 +135,8 @@ func TestManyTenantsAreLikeTheModel(t *testing.T) {
 	}
 }
 
-// The rest of this file extends the auditor with the rules in TENANTS.md.
+// The rest of this file extends the [auditor], which checks invariants after each command, with the rules
+// in TENANTS.md.
 
 func (a *auditor) requireRule(rule int, holds bool, format string, args ...any) {
 	if !holds {

@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newDeliveryRig returns a rig that has adopted version 27 and has the queues "dead" and "q".
+// newDeliveryRig returns a test machine (a [rig]) at log version [fsm.DeliveryOptions], with the queues
+// "dead" and "q".
 func newDeliveryRig(t *testing.T, change func(*fsm.Settings)) *rig {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.DeliveryOptions, false))

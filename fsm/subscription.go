@@ -38,7 +38,7 @@ func validSubscriptionMetadata(text string) bool {
 type SubscriptionRecord struct {
 	Subscription
 	Queue    string // The subscription refers to the queue by name, so it survives the queue's deletion.
-	Number   uint64 // the revision with which it was created
+	Number   uint64 // identifies the subscription; it is the Revision that the subscription had when it was created
 	Revision uint64 // Every write gets a revision that the topic has not used before.
 	Metadata string // a text that a protocol adapter keeps with the subscription
 

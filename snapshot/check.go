@@ -27,7 +27,8 @@ func Check(r io.Reader) (s Summary, err error) {
 }
 
 // Scan is like [Check], but also decodes the records, and returns the messages whose payloads the snapshot
-// left out. If the places argument is nil, a snapshot that refers to payload files is rejected.
+// left out. The places argument gives access to the payload files that the snapshot refers to. If it is
+// nil, a snapshot that refers to such files is rejected.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
 		files numbered

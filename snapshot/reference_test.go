@@ -31,8 +31,8 @@ func (s shelf) Place(name string) (fsm.Place, error) {
 	return s[name], nil
 }
 
-// shelved moves about half of a state machine's payloads into files in memory, and returns those
-// files. It takes every other run of consecutive messages, and puts two runs into each file.
+// shelved moves about half of a state machine's payloads into files in memory, and returns those files. It
+// takes every other [fsm.Run] of consecutive payloads, and puts two runs into each file.
 func shelved(m *fsm.Machine) shelf {
 	s := make(shelf)
 	i, text := 0, ""

@@ -19,7 +19,8 @@ const unverifiedCommit = "continuing at a Kafka offset that an earlier release c
 	"this is normal after an upgrade, but after a restore it skips records: reset the consumer group to stored_offset"
 
 // locate decides at which position to continue reading a partition. It stores that position in the Raft
-// log and in Kafka before any record is processed. It retries until it succeeds or the run ends.
+// log and in Kafka before any record is processed. It retries until it succeeds or the [run] r is told to
+// stop.
 func (s *session) locate(r *run) {
 	for wait := s.newBackoff(); ; {
 		err := s.tryLocate(r.working, r.partition)
@@ -86,8 +87,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 }
 
 // choose returns the position at which to continue reading a partition. The candidates are c, the commit
-// in Kafka, and m, the position in the Raft log. If Kafka has truncated its log below the chosen position,
-// choose returns the point of truncation instead. It returns [nowhere] for the beginning of the partition.
+// in Kafka, and m, the position in the Raft log (the [mark]). If Kafka has truncated its log below the
+// chosen position, choose returns the point of truncation instead. It returns [nowhere] for the beginning
+// of the partition.
 func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *mark) (position, error) {
 	marked := m.position()
 	switch {

@@ -1,6 +1,6 @@
-// Package storetest is a test suite for the guarantees that every key store must give. The test
-// controls the store's clock. The idea of one suite for all drivers comes from River's
-// riverdrivertest.
+// Package storetest is a test suite for the guarantees that every store of deduplication keys
+// ([channel.Store]) must give. The test controls the store's clock. The idea of one suite for all drivers
+// comes from River's riverdrivertest.
 package storetest
 
 import (

@@ -32,8 +32,8 @@ func wellFormedDestination(c *fsm.Command) bool {
 		slices.IsSorted(delayed) && len(slices.Compact(delayed)) == len(route.Delays)
 }
 
-// stale reports whether the command has a route that was computed before the topic's filters last changed.
-// For an OpSendInOrder, it checks the route of each send.
+// stale reports whether the command has an [fsm.Route] that was computed before the topic's filters last
+// changed. For an OpSendInOrder, it checks the route of each send.
 func (m *Model) stale(c *fsm.Command) bool {
 	t := m.topicNamed(c.Topic)
 	switch {

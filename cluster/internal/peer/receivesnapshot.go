@@ -71,7 +71,8 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	rpc.Respond(result.Response, result.Error)
 }
 
-// ask gives Raft a request and waits for the response. The caller holds i.turn.
+// ask gives Raft a request and waits for the response. The caller holds i.turn, which keeps other requests
+// from reaching Raft.
 func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	responses := make(chan raft.RPCResponse, 1)
 	if rpc.RespChan = responses; !i.handOver(rpc) {

@@ -53,16 +53,16 @@ func (d destination) with(key fsm.Fingerprint) flightKey {
 	return flightKey(uint64(d) ^ maphash.Comparable(flightSeed, key))
 }
 
-// keySet holds the keys that are in flight during one leadership. It lets the leader quickly
-// reject a retry that arrives too early. Correctness does not depend on it, because the state
-// machine checks every key.
+// keySet holds the keys that are in flight while this node leads: their commands have been submitted, but
+// have no outcome yet. It lets the leader quickly reject a retry that arrives while the first attempt is
+// still in flight. Correctness does not depend on it, because the state machine checks every key.
 type keySet struct {
 	mu   sync.Mutex
 	keys map[flightKey]flight
 }
 
-// flight records that a key is in flight. Several items can hold the key at once, for example the items of
-// one call.
+// flight records that a key is in flight. Several items can hold the key at once, for example the items
+// that one DoAll call submitted together (see [callID]).
 type flight struct {
 	first *Item // the item that put the key in flight
 	items int
@@ -89,7 +89,7 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var inherited []flightKey // keys that withdrawn items hold; i takes them over only if enter succeeds
+	var inherited []flightKey // keys that cancelled ("withdrawn") items hold; i takes them over only if enter succeeds
 	for n, k := range keys {
 		f, taken := s.keys[k]
 		switch {

@@ -9,7 +9,7 @@ import (
 // ticket tells a follower where its forwarded commands are in a log entry, so that the follower can take
 // their results from its own state machine. Tickets travel in the entry's extensions and are not stored.
 type ticket struct {
-	request  uint64 // the id of the frame
+	request  uint64 // the id of the frame in which the follower forwarded the commands
 	slot     int    // the first command's position in the frame
 	position int    // the first command's position in the entry
 	count    int

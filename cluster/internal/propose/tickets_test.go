@@ -27,8 +27,9 @@ func TestTicketsNameForwardedSendsAndAcks(t *testing.T) {
 	}
 }
 
-// The test needs no explicit check for a second outcome, because the outcomes type panics if a command is
-// settled twice.
+// A follower can get a forwarded command's result in two ways: from its own state machine, by way of a
+// [ticket] in the log entry, and from the leader's response. The command must be resolved only once. The
+// test needs no explicit check for that, because the outcomes type panics on a second result.
 func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)

@@ -35,8 +35,8 @@ const (
 const (
 	snapshotCheckInterval = time.Second
 	snapshotRetry         = 10 * time.Second
-	// snapshotRests spaces out the snapshots that would free little space on a nearly full disk. The pause
-	// before such a snapshot is snapshotRetry plus snapshotRests times the duration of the previous snapshot.
+	// snapshotRests spaces out the snapshots that would free little space on a nearly full disk. If the
+	// previous snapshot took the time d, the pause before such a snapshot is snapshotRetry + snapshotRests*d.
 	snapshotRests = 10
 	// surveyPauseFactor spaces out the surveys that measure the unused space in the payload files. The pause
 	// after a survey is surveyPauseFactor times the survey's duration.
@@ -156,7 +156,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			rested := time.Now().After(again)
 			needed = needed || g.Bytes >= g.Limit/4 || g.Any && rested
 			if rested && !needed {
-				runtime.GC() // A finished backup or transfer may have left payload files that only a garbage collection deletes.
+				runtime.GC() // A payload file is deleted when its object is garbage collected. A finished backup or transfer may have held the last reference to some.
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
@@ -186,23 +186,24 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 	}
 }
 
-// Measure returns the growth since the last snapshot, and updates the disk reserve for the next snapshot.
+// Measure returns the growth since the last snapshot, and updates how much disk space is reserved for the
+// next snapshot.
 //
 // A snapshot is due in either of two cases:
 //   - The log has grown by the size of the last snapshot.
 //   - The unused bytes in the payload files have reached that size. Unless disk space is short, they must
 //     also be at least a quarter of the payload bytes on disk. Waiting for that share gives files time to
-//     become entirely unused, which saves copying.
+//     become entirely unused, and such files can be deleted without copying anything.
 //
-// A snapshot writes the new payloads that are still in memory to disk a second time. It is therefore due
-// only if it frees at least as many bytes as those payloads take.
+// New payloads that are still in memory are already in the log, and a snapshot writes them to disk a
+// second time. A snapshot is therefore due only if it frees at least as many bytes as those payloads take.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// Each compaction step is followed by a snapshot, so small steps would be expensive. Reserve enough space
-	// for a step to copy half of a snapshot's size. The cost of the snapshots is then proportional to the
-	// bytes copied.
+	// A compaction step copies the live payloads out of mostly unused files. Each step is followed by a
+	// snapshot, so small steps would be expensive. Reserve enough space for a step to copy half of a
+	// snapshot's size. The cost of the snapshots is then proportional to the bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
@@ -269,7 +270,7 @@ func (s *Scheduler) Compact() error {
 }
 
 // reclaim frees the payloads that the last snapshot refers to but the current state does not, to make
-// space for the next snapshot. It lists the last snapshot's files first, and takes the image of the state
+// space for the next snapshot. It lists the last snapshot's files first, and copies the current state
 // second. In the opposite order, a newer snapshot could arrive from the leader in between, and reclaim
 // would free payloads that the newer snapshot needs.
 func (s *Scheduler) reclaim() {
@@ -325,7 +326,7 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 // trailing converts the amount of log to keep into a number of entries.
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
-	if s.awaited() { // Remove at least the first entry, because Raft sends a snapshot only if that entry is gone.
+	if s.awaited() { // Raft sends the waiting member a snapshot only if the first log entry is gone, so remove at least that entry.
 		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
 	}
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)

@@ -14,8 +14,9 @@ import (
 // member. It may block. address is empty if the guard knows no address for the member.
 type Probe func(address string) (r Report, reached bool)
 
-// Guard detects stale copies of members for one node. It tracks which process the node accepts as each
-// other member, and whether those processes accept the node. It is safe for concurrent use.
+// Guard detects stale copies of members for one node. A stale copy is a process that runs on an old copy
+// of a member's data directory. The guard tracks which process the node accepts as each other member, and
+// whether those processes accept the node. It is safe for concurrent use.
 type Guard struct {
 	grace time.Duration
 
@@ -25,13 +26,13 @@ type Guard struct {
 
 	standing Standing
 	retired  bool
-	graceEnd time.Time // A provisional node waits for unreachable voters until this time.
+	graceEnd time.Time // A [Provisional] node waits for unreachable voters until this time.
 }
 
 // peer is the state kept in memory for another member.
 type peer struct {
 	chosen  bool    // Some process is accepted as this member.
-	start   int64   // The start number that identifies the accepted process.
+	start   int64   // The start number that identifies the accepted process; see [Report].
 	address string  // The peer address of the accepted process, if known.
 	reply   Verdict // The accepted process's latest verdict on this node, or 0.
 	told    int64   // The start number of this member's last process that received the verdict Stale.
@@ -39,8 +40,8 @@ type peer struct {
 }
 
 // New returns a node's guard, initialized with the records that the node has saved. A node that restarted
-// on existing data is [Provisional] until it knows a leader. grace is how long a provisional node waits
-// for unreachable voters.
+// on existing data is [Provisional] until it knows a leader. A provisional node asks every reachable voter
+// for its verdict before it uses Raft, and grace is how long it waits for the unreachable ones.
 func New(records map[member.ID]Record, restarted bool, grace time.Duration, now time.Time) *Guard {
 	g := &Guard{
 		grace: grace, records: make(map[member.ID]Record), peers: make(map[member.ID]peer),

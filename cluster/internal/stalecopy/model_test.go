@@ -136,7 +136,8 @@ func (w world) probe(address string) (Report, bool) {
 	return Report{}, false
 }
 
-// nextStart returns a start number that is higher than all start numbers of the member so far.
+// nextStart returns a start number that is higher than all start numbers of the member so far. A start
+// number identifies one process of a member.
 func (w world) nextStart(of int) (start int64) {
 	for _, p := range w.procs {
 		if p.member == of {
@@ -162,7 +163,8 @@ func (w world) halt(i int, as phase) world {
 	return w
 }
 
-// reinstate does to a directory what storage.Reinstate does.
+// reinstate changes a directory as storage.Reinstate does: it replaces the directory's start numbers with
+// a new one.
 func (w world) reinstate(i int) world {
 	w = w.fork()
 	p := &w.procs[i]

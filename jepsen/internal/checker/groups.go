@@ -10,7 +10,8 @@ import (
 )
 
 // checkGroups verifies the order of deliveries within each message group. A message may be leased only if
-// each earlier message of its group has left the queue, or precedes it in the same response.
+// each earlier message of its group has left the queue, or precedes it in the same response. A [stay] is
+// one message's time in one queue, and a [grant] is one lease.
 func (l *ledger) checkGroups(r *report) {
 	groups := map[string][]*stay{}
 	for _, s := range l.stays {

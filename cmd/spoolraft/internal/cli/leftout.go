@@ -79,11 +79,11 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 // reportPassedOver reports the messages that a move job skipped because they were leased. It is called
 // after a job that was not restricted to one message state.
 //
-// Only a redrive job in a fully upgraded cluster counts the messages that it skips. reportPassedOver
-// therefore does its own count, of the messages that remain in the queue and are older than the job. After
-// a redrive, it returns an error for such messages. After any other move it only prints a note, because a
-// move from a queue with consumers normally leaves some messages behind. After a job for one tenant, it
-// prints a note without a count.
+// The server counts the skipped messages only for a redrive, which returns messages to the queues in which
+// they failed, and only in a fully upgraded cluster. reportPassedOver therefore does its own count, of the
+// messages that remain in the queue and are older than the job. After a redrive, it returns an error for
+// such messages. After any other move it only prints a note, because a move from a queue with consumers
+// normally leaves some messages behind. After a job for one tenant, it prints a note without a count.
 func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j client.Job) error {
 	if j.Tenant != "" {
 		noteTenantLeases(c, api, queue)

@@ -40,9 +40,10 @@ func TestTenantCommands(t *testing.T) {
 	s.exits(ExitDone, "at most 1 messages of each tenant", "", "recv q --count 3 --wait 0")
 }
 
-// Two items that differ only in their tenant must get unrelated deduplication keys. Otherwise, if
-// the first item were removed from the file, the second would take over its key and be dropped as a
-// duplicate.
+// An import derives a line's deduplication key from its content and from how often that content has
+// occurred so far. The tenant must count as content. Otherwise two lines that differ only in their tenant
+// would be told apart only by their order. If the first were removed from the file, the second would get
+// its key and be dropped as a duplicate.
 func TestImportKeysIncludeTheTenant(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

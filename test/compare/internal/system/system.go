@@ -15,7 +15,7 @@ import (
 const Nodes = 3
 
 const (
-	dedupWindow    = 2 * time.Minute // long enough that no key expires during a fill and its drain
+	dedupWindow    = 2 * time.Minute // long enough that no key expires while a queue is filled and then drained
 	requestTimeout = 30 * time.Second
 	startTimeout   = time.Minute
 )

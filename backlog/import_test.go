@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Adopt copies the payloads if it cannot link their file, as happens across file systems.
+// [Importer.Adopt] copies the payloads if it cannot hard-link their file, as happens across file systems.
 func TestAdoptCopiesWhatItCannotLink(t *testing.T) {
 	payload := strings.Repeat("x", 100_000)
 	m, dir := stocked(t, 1<<20, payload), t.TempDir()
@@ -34,7 +34,8 @@ func TestAdoptCopiesWhatItCannotLink(t *testing.T) {
 	}
 }
 
-// Forget frees the memory, keeps the hash, and does not make the payloads look damaged.
+// [Forget] drops the payloads from memory. It must keep the state machine's hash, and must not make the
+// payloads look damaged.
 func TestForget(t *testing.T) {
 	m := stocked(t, fileBytes, strings.Repeat("x", 100_000))
 	hash := m.Hash()

@@ -93,8 +93,8 @@ func (k *KafkaIngress) DeadLetterOf(topic string) string {
 	return topic[max(0, len(topic)+len(deadLetterSuffix)-maxTopicBytes):] + deadLetterSuffix
 }
 
-// KafkaStatus describes an ingress as its node sees it. The figures for whole topics come from
-// the brokers, so they are the same on every node.
+// KafkaStatus describes a channel's Kafka consumer as its node sees it. The figures for whole topics come
+// from the brokers, so they are the same on every node.
 type KafkaStatus struct {
 	Lag      int64 // uncommitted records in this node's partitions; -1 if unknown
 	TopicLag int64 // uncommitted records in all partitions of the topics

@@ -8,9 +8,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// lapseGrace is how long a delivery waits before it takes over a lapsed claim. If the store has just
-// recovered from an outage, the claim's owner may still be trying to settle the claim. The owner retries
-// at intervals of up to lastEndRetry, so this wait leaves time for several retries.
+// lapseGrace is how long a delivery waits before it takes over a lapsed claim. A claim reserves a
+// deduplication key for one delivery, and lapses unless its owner settles it (marks the key as processed)
+// in time. If the store has just recovered from an outage, the owner may still be trying to settle the
+// claim. The owner retries at intervals of up to lastEndRetry, so this wait leaves time for several
+// retries.
 const lapseGrace = 4 * lastEndRetry
 
 // Lookup returns the decision that a claim would get, without making the claim.
@@ -47,9 +49,9 @@ func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// adoptKey copies a settled key from one of the channel's earlier stores to its current one. A
-// [Reading] needs this, because it skips a duplicate record only if the replicated store has the
-// record's key.
+// adoptKey copies a settled key from one of the channel's earlier stores to its current one. A [Reading]
+// needs this, because it checks keys only in the replicated store, and would otherwise store a duplicate
+// record.
 func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
 	switch {
@@ -92,8 +94,9 @@ type channelKey struct {
 	key     fsm.Fingerprint
 }
 
-// lookUpUnsettled reports a duplicate if a delivery with this key succeeded on this node and its
-// settlement is still pending. It does so only for a channel with the deny policy.
+// lookUpUnsettled reports a duplicate if a delivery with this key succeeded on this node, but the store
+// has not yet recorded the key as settled. It does so only for a channel with the deny policy, which
+// prefers rejecting a delivery to processing it twice.
 func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
 	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
 		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil

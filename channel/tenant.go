@@ -10,9 +10,10 @@ import (
 
 const tenantSources = "a path into the JSON body such as $.account, or the name of a header that holds no credential and does not start with Spooler-"
 
-// isTenantSource reports whether s is a valid value for tenant_from. It excludes headers that hold
-// credentials, because any API key with the read scope can see the names of tenants. It also excludes the
-// queue API's Spooler- headers, because the API rejects a channel delivery that has one.
+// isTenantSource reports whether s is a valid value for tenant_from, which names the header or the JSON
+// member of the body that holds a message's tenant. It excludes headers that hold credentials, because any
+// API key with the read scope can see the names of tenants. It also excludes the queue API's Spooler-
+// headers, because the API rejects a channel delivery that has one.
 func isTenantSource(s string) bool {
 	if strings.HasPrefix(s, memberPrefix) {
 		return isMember(s)

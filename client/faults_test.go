@@ -127,8 +127,8 @@ func TestFaultyConsumer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// An ack rule cannot be limited to one queue, because a settlement names no queue. The ack rules therefore
-	// also affect other tests, which tolerate these faults.
+	// A fault rule for acks cannot be limited to one queue, because an ack request names no queue. These rules
+	// therefore also affect other tests, which tolerate the faults.
 	for _, rule := range []client.FaultRule{
 		{Fault: "drop", Operation: "receive", Queue: queue, Probability: 0.1},
 		{Fault: "500", Operation: "receive", Queue: queue, Probability: 0.1},

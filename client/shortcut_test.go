@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// scriptedNodes is a transport that simulates the nodes a, b and c. The state of each is "true"
-// (the leader), "false" (a follower), "" (an older version), "hung", "stuck" (a leader that
-// responds only to probes) or "unavailable".
+// scriptedNodes is a transport that simulates the nodes a, b and c. The state of each is "true" (the
+// leader), "false" (a follower), "" (an older version), "hung", "stuck" (a leader that responds only to
+// probes) or "unavailable". A probe is a request with which the client searches for the leader.
 type scriptedNodes struct {
 	mu     sync.Mutex
 	states [3]string

@@ -4,7 +4,7 @@ import "slices"
 
 // Bounds of jobs.
 const (
-	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. A new job replaces the oldest ended job.
+	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. Beyond that, a new job replaces the oldest ended job.
 
 	// MaxJobPerSecond is the highest rate limit of a move.
 	MaxJobPerSecond = 1_000_000
@@ -20,7 +20,7 @@ type Action uint8
 // The actions.
 const (
 	ActionDiscard Action = 1
-	ActionRecover Action = 2 // applies only to failed messages
+	ActionRecover Action = 2 // makes failed messages visible again
 	ActionMove    Action = 3 // moves the messages to the end of another queue in the spool
 )
 
@@ -32,7 +32,7 @@ type JobStatus uint8
 const (
 	JobRunning    JobStatus = 1
 	JobDone       JobStatus = 2
-	JobStopped    JobStatus = 3 // stopped on request, or by a restore
+	JobStopped    JobStatus = 3 // stopped on request, or because the cluster was restored from a backup
 	JobTargetGone JobStatus = 4 // the target queue was deleted or is draining
 )
 
@@ -41,10 +41,10 @@ const (
 type Point struct {
 	Last MessageID // the last message that had been sent
 	AtMs int64
-	// Changes counts the queue's grants, renewals, nacks, releases, fails and recoveries up to this point.
-	// Counting starts when the cluster adopts [DeliveryOptions]. AtMs alone cannot tell which changes a client
-	// had seen when it read the Point, because an entry that is applied after the read can carry an earlier
-	// time.
+	// Changes counts the queue's new leases, renewals, nacks, releases, fails and recoveries up to this point.
+	// Counting starts when the cluster upgrades to log version [DeliveryOptions]. AtMs alone cannot tell which
+	// changes a client had seen when it read the Point, because an entry that is applied after the read can
+	// carry an earlier time.
 	Changes uint64 `json:",omitempty"`
 }
 
@@ -79,14 +79,15 @@ type Job struct {
 	ToNumber uint64 // the number of the target queue
 	Through  uint64 // the last message that the job has examined
 
-	ToOrigin         bool   `json:",omitempty"` // see [JobOrder]
+	ToOrigin         bool   `json:",omitempty"` // each message returns to the queue of its [Origin] (a redrive)
 	PerSecond        uint32 `json:",omitempty"`
-	RestartRetention bool   `json:",omitempty"` // see [Command]
+	RestartRetention bool   `json:",omitempty"` // recovered messages get a full retention period
 	// Skipped counts the messages that a move left in place, because their origin queue was unavailable or an
 	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
 	// messages.
 	Skipped uint64 `json:",omitempty"`
-	// Blocked counts the skipped messages whose target queue was available. It is set since [FirstOrigins].
+	// Blocked counts the skipped messages whose target queue was available. It stays 0 before log version
+	// [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content. Credit, CreditAtMs and Through are zero in
@@ -229,9 +230,10 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
 	default:
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
-		// The requested time comes from a client's earlier read of the queue, and may be ahead of log time. Most
-		// jobs then use log time, which selects fewer messages. A job on delayed messages must keep the requested
-		// time, because an earlier time would also select messages that the read counted as visible.
+		// The requested time comes from a client's earlier read of the queue, and may be ahead of log time (the
+		// machine's own clock). Most jobs then use log time, which selects fewer messages. A job on delayed
+		// messages must keep the requested time, because an earlier time would also select messages that the read
+		// counted as visible.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
@@ -354,7 +356,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // Hide Through from readers, because it depends on how far the background sweep of expiries has progressed.
+			j.Through = 0 // Hide Through from readers, because it depends on how many expired messages the machine has removed so far.
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

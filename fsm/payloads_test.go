@@ -48,7 +48,8 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	}
 }
 
-// This test compares the [payloads] type with a map. It also checks the copies that images hold.
+// This test compares the [payloads] type with a map. It also checks the copy-on-write copies (images) that
+// it takes along the way.
 func TestPayloadsAreLikeAMap(t *testing.T) {
 	type pair struct {
 		payloads
@@ -110,7 +111,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // Drop the images, because their runs now belong to another machine.
+				images = nil // Drop the images. They are copies of the value before the restore, so "move" must not take payloads from them.
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },

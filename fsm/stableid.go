@@ -7,14 +7,16 @@ import (
 	"iter"
 )
 
-// StableID identifies a message uniquely across clusters, and does not change when the message is moved.
-// It is the id that the message got when it was sent (see [Birth]), plus an offset that is specific to the
-// cluster. Its Queue field fits into 60 bits, and its Message field into 62 bits.
+// StableID identifies a message uniquely across clusters, and does not change when the message is moved to
+// another queue. It is the id that the message got when it was sent (see [Birth]), plus an offset that is
+// specific to the cluster. Its Queue field fits into 60 bits, and its Message field into 62 bits.
 //
-// A message that was stored before the cluster adopted [StableIDs] keeps its [EarlierID] instead.
+// A message that was stored before the cluster upgraded to log version [StableIDs] keeps its [EarlierID]
+// instead.
 type StableID MessageID
 
-// EarlierID returns the id that SQS clients saw for a message before the cluster adopted [StableIDs].
+// EarlierID returns the id that SQS clients saw for a message before the cluster upgraded to log version
+// [StableIDs]. A dead-lettered message kept the id that it had in its origin queue.
 func EarlierID(id MessageID, o *Origin) StableID {
 	if o != nil && o.DeadLettered {
 		return StableID(o.ID)
@@ -22,8 +24,8 @@ func EarlierID(id MessageID, o *Origin) StableID {
 	return StableID(id)
 }
 
-// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero until the cluster
-// adopts [StableIDs], and never changes afterwards.
+// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero before log
+// version [StableIDs], and never changes once it is set.
 type IDSpace struct {
 	Offset StableID
 	From   uint64 // the lowest message number whose stable id includes the offset
@@ -37,8 +39,9 @@ func (s IDSpace) Of(id MessageID) StableID {
 	return StableID{id.Queue + s.Offset.Queue, id.Message + s.Offset.Message}
 }
 
-// IDOffset returns the offset that a cluster adds to its ids once it has adopted [StableIDs]. The offset
-// is derived from the secret. It is larger than any queue's number, so no new id equals an [EarlierID].
+// IDOffset returns the offset that a cluster adds to its ids from log version [StableIDs] on. The offset
+// is derived from the cluster's secret. It is larger than any queue's number, so no new id equals an
+// [EarlierID].
 func (s Secret) IDOffset() StableID {
 	h := hmac.New(sha256.New, s[:])
 	h.Write([]byte("message ids"))
@@ -46,7 +49,7 @@ func (s Secret) IDOffset() StableID {
 	return StableID{1<<58 | binary.BigEndian.Uint64(sum)>>6, binary.BigEndian.Uint64(sum[8:]) >> 3}
 }
 
-// stableID returns a message's [StableID], or the zero value if the cluster has not adopted [StableIDs].
+// stableID returns a message's [StableID], or the zero value before log version [StableIDs].
 func (q *queue) stableID(number uint64, x *message) StableID {
 	switch kept := q.keptID(number); {
 	case kept != StableID{}, q.rules < StableIDs:
@@ -58,7 +61,7 @@ func (q *queue) stableID(number uint64, x *message) StableID {
 }
 
 // keptIDs maps a message's number to its [EarlierID]. It holds only the messages that were stored before
-// the cluster adopted [StableIDs] and were moved afterwards.
+// the cluster upgraded to log version [StableIDs] and were moved afterwards.
 type keptIDs = table[[4]uint64, struct{}]
 
 func (q *queue) keptID(number uint64) StableID {

@@ -105,7 +105,8 @@ func withAdminKey(t *testing.T) func(*Config) {
 	return func(c *Config) { c.AnyKey, c.Keys = false, keys }
 }
 
-// TestKeysOfFileAndCluster checks that a key in both places may do only what both allow.
+// TestKeysOfFileAndCluster checks an API key that is both in a node's key file and stored in the cluster.
+// The key may do only what both allow.
 func TestKeysOfFileAndCluster(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
@@ -128,8 +129,9 @@ func TestKeysOfFileAndCluster(t *testing.T) {
 	wantStatus(t, do(one, "POST", testQueue+"/send", "x", both...), 201)
 }
 
-// TestRevokedKeysAreEvicted checks that a new key can replace a revoked one, unless the revoked
-// key is in a key file.
+// TestRevokedKeysAreEvicted checks that a new key can take the place of a revoked one when the limit on
+// stored keys is reached. A revoked key that is in a key file must stay, because it would otherwise become
+// valid again.
 func TestRevokedKeysAreEvicted(t *testing.T) {
 	b := newLocalBroker()
 	one, two := newTestServer(t, b, withAdminKey(t)), newTestServer(t, b, withKeys(t))
@@ -187,7 +189,7 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 204)
 
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_ahead"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
-	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 404) // Scripts often delete a spool before they create it.
+	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 404) // Scripts often delete a spool before they create it. That must not revoke a key that was created in advance.
 	remake()
 	if got := look("srk_ahead", "team"); got != 200 {
 		t.Errorf("a key that was made ahead of its spool gets %d", got)

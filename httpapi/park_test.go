@@ -18,7 +18,7 @@ import (
 )
 
 // parkable is a server that parks each long poll as soon as it waits. Parking takes the request's
-// connection from net/http.
+// connection from net/http, so that the poll needs little memory while it waits.
 type parkable struct {
 	*Server
 	broker *localBroker
@@ -83,9 +83,9 @@ func TestParkedRequestsKeepTheirConnection(t *testing.T) {
 	await.Until(t, "the connection is no longer counted", func() bool { return p.clients.Connected() == 0 })
 }
 
-// TestPipelinedRequestsDuringLongPoll checks that a request that arrives during a long poll is
-// served after it. The request may arrive before or after parking, on the fast path or through
-// net/http.
+// TestPipelinedRequestsDuringLongPoll checks that a request that arrives during a long poll is served
+// after it. The request may arrive before or after parking. The poll may be served by net/http, or by
+// package plain, which serves simple requests faster.
 func TestPipelinedRequestsDuringLongPoll(t *testing.T) {
 	for i := range 4 {
 		before, end := i%2 == 0, "\r\n"

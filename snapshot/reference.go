@@ -100,8 +100,9 @@ func Inline(w io.Writer, r io.Reader, places Places) error {
 	return inline(w, r, places, from.Read)
 }
 
-// Outline copies a snapshot, and replaces each reference with the payload's length and
-// checksum. The cluster must have adopted [fsm.PayloadRepair].
+// Outline copies a snapshot, and replaces each reference with the payload's length and checksum. The node
+// that receives the copy must obtain the payloads separately. The cluster must be at log version
+// [fsm.PayloadRepair] or later.
 func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
@@ -120,9 +121,9 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 }
 
 // Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. It
-// calls the callback place for each message. The callback may change the payload's location, and must do
-// so if the location is [fsm.Nowhere]. If the cluster has not adopted any log version, the copy includes
-// all payloads and the callback is not called.
+// calls the callback place for each message. The callback may change the payload's location. It must do so
+// if the location is [fsm.Nowhere], which means that the snapshot left the payload out. If the snapshot is
+// still at log version [fsm.BaseVersion], the copy includes all payloads and the callback is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
 	return rewrite(w, r, nil, to, place)
 }

@@ -61,8 +61,8 @@ type clusterNode struct {
 func (n clusterNode) ClusterID() string { return n.id }
 func (n clusterNode) Upgraded() bool    { return n.upgraded }
 
-// TestStepsCall checks which servers an http step may call, and when the step's request includes
-// [MarkHeader].
+// TestStepsCall checks which servers a channel's http step may call. It also checks when the step's
+// request includes [MarkHeader], by which a cluster recognizes requests from its own channels.
 func TestStepsCall(t *testing.T) {
 	var mark string
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { mark = r.Header.Get(MarkHeader) }))

@@ -152,10 +152,11 @@ func (l *lateFlush) deferSync(file types.WritableFile) bool {
 // errNotFlushed is returned only to the WAL, after the node has already failed.
 var errNotFlushed = errors.New("the fsync of the log failed")
 
-// written waits until the data written so far is fsynced. If a write has begun but has written no data
-// yet, it returns immediately, because that write may be waiting for the caller and would deadlock. Unlike
-// [lateFlush.wait], it returns an error after a failed fsync instead of blocking, because the WAL holds
-// its lock during the call.
+// written waits until the data written so far is fsynced. The WAL calls it, through
+// [segmentList.CommitState], before it updates its list of segments. If a write has begun but has written
+// no data yet, written returns immediately, because that write may be waiting for the update and would
+// deadlock. Unlike [lateFlush.wait], it returns an error after a failed fsync instead of blocking, because
+// the WAL holds its lock during the call.
 func (l *lateFlush) written() error {
 	f := l.current.Load()
 	if f == nil {

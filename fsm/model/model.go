@@ -7,7 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Model holds the spools with their queues, the documents with their claims, and log time.
+// Model holds the spools with their queues, the configuration documents with the deduplication keys of
+// their channels, and log time, the clock that the timestamps of batches advance.
 type Model struct {
 	nowMs       int64
 	initialised bool
@@ -46,9 +47,9 @@ type queue struct {
 	jobs         []fsm.Job
 
 	grants        []grant
-	changes       uint64 // see [fsm.Point]
+	changes       uint64 // the number of changes that commands have made to messages; see [fsm.Point.Changes]
 	lastReceiveMs int64
-	lastGrantMs   map[string]int64 // the time of each tenant's last grant
+	lastGrantMs   map[string]int64 // when each tenant last got a lease
 	metadata      fsm.Metadata
 }
 
@@ -59,15 +60,15 @@ type message struct {
 	visibleAtMs int64            // for StateVisible
 	keptFromMs  int64            // the start of retention
 	leaseEndMs  int64            // for StatePending; 0 if the lease never expires
-	leasedUnder fsm.Settings     // for StatePending: the queue's settings at the grant or last renewal, which apply if the lease expires
+	leasedUnder fsm.Settings     // for StatePending: the queue's settings when the lease was granted or last renewed, which apply if it expires
 	moves       uint32
 	retries     uint32
 	payload     string
 	trace       fsm.TraceContext
-	failedAtMs  int64 // for StateFailed; 0 under the rules before version 26
+	failedAtMs  int64 // for StateFailed; 0 before log version 26
 	failure     fsm.Failure
 	origin      *fsm.Origin      // set if the message was moved here after failing
-	stableID    fsm.StableID     // from version 28 on
+	stableID    fsm.StableID     // set from log version 28 on
 	publication *fsm.Publication // set if the message is a copy from a topic
 
 	envelope          fsm.Envelope
@@ -76,7 +77,7 @@ type message struct {
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
 	change            uint64 // the value that queue.changes had when this message last changed
 	firstReceivedAtMs int64
-	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if it has changed since
+	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if the message has changed since
 }
 
 // size returns the number of bytes that the message counts toward limits.

@@ -78,7 +78,7 @@ func newAPI(t *testing.T, b *broker, change ...func(*httpapi.Config)) *httpapi.S
 	return api
 }
 
-// server serves the API behind an injector, on a real connection.
+// server serves the API behind a fault injector, on a real connection.
 type server struct {
 	*httptest.Server
 	t      *testing.T
@@ -90,7 +90,7 @@ type server struct {
 func newServer(t *testing.T, change ...func(*httpapi.Config)) *server {
 	t.Helper()
 	s := unstarted(t, change...)
-	s.Listener = s.api.Listener(s.port, s.Config) // Most requests then take the fast path, as in production.
+	s.Listener = s.api.Listener(s.port, s.Config) // Most requests then bypass net/http's server, as in production.
 	s.Start()
 	return s
 }

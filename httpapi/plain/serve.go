@@ -53,8 +53,8 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	// If a request has already begun, the idle timeout should apply instead of the timeout for a first
-	// request. Setting p.limited to a past time makes nextWait choose the idle timeout.
+	// If part of a request has already arrived, the idle timeout should apply instead of the header timeout of
+	// a new connection. Setting p.limited to a past time makes nextWait choose the idle timeout.
 	if len(c.early) > 1 {
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
@@ -76,7 +76,7 @@ var (
 )
 
 func (p *plainConn) run() error {
-	if p.have == 1 && !p.receive() { // The buffer holds only the one byte that sendsMore read, so wait for more.
+	if p.have == 1 && !p.receive() { // The buffer holds only the one byte that [Conn.sendsMore] read to detect this request, so wait for more.
 		return errOver
 	}
 	for {

@@ -21,10 +21,10 @@ type socket struct {
 	responded atomic.Bool // whether something was written after the last read
 	closing   atomic.Bool
 	claimed   atomic.Bool  // whether an API key owns the connection
-	usedAt    atomic.Int64 // when the connection was opened or last passed to Claim, relative to the variable epoch
+	usedAt    atomic.Int64 // when the connection was opened or last passed to [Clients.Claim], as the time since the variable epoch
 
-	// These fields record where the connection is registered in an [owners] set. They are guarded by
-	// clients.mu.
+	// These fields record where the connection is registered in an [owners] set, which groups connections by
+	// API key or address. They are guarded by clients.mu.
 	in    *owners // nil once the connection is closed
 	owner uint64
 	index int

@@ -9,9 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// dropIn runs the image as a replacement for the hosted service's local development image. It
-// must load queues from files, accept any API key, and pass its health check without
-// configuration.
+// dropIn runs the image as a replacement for the local development image of Spooler, the hosted queue
+// whose API spoolraft implements. It must load queues from files, accept any API key, and pass its health
+// check without configuration.
 func (p *project) dropIn() {
 	p.t.Helper()
 	queues := p.t.TempDir()

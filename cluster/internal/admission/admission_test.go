@@ -121,8 +121,9 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 	}
 }
 
-// Each message of the batch is copied to many queues, so the whole batch exceeds the leader's command
-// queue. Each repetition of the batch must store more of its messages.
+// The batch publishes to a topic with many subscribed queues. The copies of all its messages together
+// exceed the capacity of the leader's command queue, so only some are stored. Each repetition of the batch
+// must store more of its messages.
 func TestRepeatingABatchWithALargeFanOutMakesProgress(t *testing.T) {
 	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})

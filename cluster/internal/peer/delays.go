@@ -10,8 +10,9 @@ import (
 // period and the next.
 const delayPeriod = 2 * time.Second
 
-// delays estimates the network round trip to each follower that has a pipeline. It uses the shortest
-// recent sample, because the longer samples include delays from load on either node.
+// delays estimates the network round trip to each follower that has a [pipeline], an open stream of
+// AppendEntries requests. It uses the shortest recent sample, because the longer samples include delays
+// from load on either node.
 type delays struct {
 	mu sync.Mutex
 	of map[*pipeline]shortestDelay

@@ -45,7 +45,9 @@ func newNoticeStreamIn(t *testing.T, term uint64, voters, nonVoters []string) *t
 
 var threeVoters = []string{"a/1", "b/1", "c/1"}
 
-// awaitedAfter returns a request with one entry that causes a commit notice.
+// awaitedAfter returns a request with one entry that causes a commit notice. A commit notice is an empty
+// AppendEntries request that lets a follower commit an entry without waiting for another round trip to the
+// leader.
 func awaitedAfter(prev uint64) *raft.AppendEntriesRequest {
 	a := appendAfter(prev, 1)
 	a.Entries[0].Extensions = []byte("ticket")

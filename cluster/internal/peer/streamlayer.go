@@ -106,9 +106,9 @@ func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Co
 	if conn, err = s.track(conn, member.ID(to), false); err != nil {
 		return nil, err
 	}
-	// Check the member's address again. The dialed process may have been paused during the dial, and a clone
-	// may have replaced it as this member. [Transport.Disconnect] would have missed this connection, because
-	// it was not tracked yet.
+	// Check the member's address again. The dialed process may have been paused during the dial, and another
+	// process, started on a copy of its data directory, may have replaced it as this member.
+	// [Transport.Disconnect] would have missed this connection, because it was not tracked yet.
 	if now, err := s.locate(member.ID(to)); err != nil || now != address {
 		conn.Close()
 		return nil, errDisplaced
@@ -122,8 +122,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// Check again that the sending process is still accepted as this member. A clone may have replaced it
-			// before this connection was tracked, in which case [Transport.Disconnect] missed the connection.
+			// Check again that the sending process is still accepted as this member. Another process may have replaced
+			// it before this connection was tracked, in which case [Transport.Disconnect] missed the connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err
 			}

@@ -42,19 +42,19 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 	return s
 }
 
-// outlinesOldVoter reports whether the leader may send an outline (a snapshot without the payloads that
-// are in files) to a voter whose release predates [fsm.PayloadIdentity]. That is risky, because such a
-// voter then discards the copies of payloads in its log. The leader therefore sends an outline only if
-// both conditions hold:
+// outlinesOldVoter reports whether the leader may send an outline to a voter whose release predates log
+// version [fsm.PayloadIdentity]. That is risky, because such a voter then discards the copies of payloads
+// in its log, and the outline does not replace them. The leader therefore sends an outline only if both
+// conditions hold:
 //   - Nothing can be committed without that voter.
 //   - A leader that ran the voter's release would also send an outline.
 func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }
 
-// isOldVoter reports whether a member is a voter whose release may predate [fsm.PayloadIdentity]. If this
-// node has no link to the voter, the voter's release is unknown. The voter then counts as old until the
-// cluster has adopted that version.
+// isOldVoter reports whether a member is a voter whose release may predate log version
+// [fsm.PayloadIdentity]. If this node has no link to the voter, the voter's release is unknown. The voter
+// then counts as old until the cluster has upgraded to that version, which every member must support.
 func (r *Repairer) isOldVoter(id member.ID) bool {
 	if r.cfg.Replica.Rules() >= fsm.PayloadIdentity {
 		return false
@@ -68,8 +68,9 @@ func (r *Repairer) MayOutline(to member.ID) bool {
 	return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()
 }
 
-// findStranded returns a voter that needs a snapshot which this leader cannot send, because the leader
-// lacks some payloads. It returns nil if there is no such voter, or if this node is not the leader.
+// findStranded returns a voter that needs a snapshot which this leader cannot send. The leader lacks some
+// payloads, so it cannot send the whole state, and [Repairer.MayOutline] forbids an outline. It returns
+// nil if there is no such voter, or if this node is not the leader.
 func (r *Repairer) findStranded() *mesh.StrandedVoter {
 	if h := r.cfg.Replica.Payloads().Health(); h.Unavailable.Count+h.Lost.Count == 0 || !r.cfg.Raft.IsLeader() {
 		return nil

@@ -52,7 +52,7 @@ func (r *Repairer) completeReceive(result *fsm.Result) {
 		return
 	}
 	if result.Code == fsm.CodeEmpty {
-		result.RetryAfterMs = 1 // see [Skipped]
+		result.RetryAfterMs = 1 // A nonzero value makes [Skipped] report true.
 	}
 	spool, _ := r.cfg.Replica.QueueOf(want[0].ID)
 	var cmds []fsm.Command

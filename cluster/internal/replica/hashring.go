@@ -2,7 +2,7 @@ package replica
 
 import "sync"
 
-// HashEvery is the number of entries between two samples of the digest.
+// HashEvery is the number of log entries between two samples of the state machine's digest.
 const HashEvery = 256
 
 const hashSamples = 64

@@ -28,7 +28,7 @@ type Adapter struct {
 	RetryDedup      bool   // whether a send that an SDK retries is stored only once
 
 	metadata metadataCache
-	spools   sync.Map // maps accounts to spool names; entries never go stale, because an account is a hash of the name
+	spools   sync.Map // maps AWS account ids to spool names; entries never go stale, because the id is a hash of the name
 }
 
 // Caller is the API key of a request.
@@ -49,7 +49,7 @@ type Call struct {
 	Region   string // the region in the signature, or "" if the request has none
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
-	Rules    fsm.Version // the version that the cluster has adopted, as far as this node knows
+	Rules    fsm.Version // the cluster's log version, as far as this node knows
 
 	Response wire.Response
 	Receive  *PlannedReceive // set by ReceiveMessage, which only plans the receive and leaves it to the server to perform
@@ -69,7 +69,7 @@ type Report struct {
 	Job        *fsm.JobOrder
 	Items      []string // the outcome of each batch entry
 	Duplicates int      // the number of sends that repeated an earlier send
-	Collisions int      // the number of sends that reused another call's invocation id
+	Collisions int      // the number of sends that reused the id that an SDK gave to a different call
 }
 
 // The outcomes of entries that succeeded.

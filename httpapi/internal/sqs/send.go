@@ -129,9 +129,9 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// identify sets the stable id of each message that was sent. The parameter q is the queue as it was read
-// before the sends. If q has no [fsm.IDSpace], identify reads the queue again, because the cluster may
-// have adopted stable ids in the meantime.
+// identify sets the [fsm.StableID] of each message that was sent, which SQS clients see as its MessageId.
+// The parameter q is the queue as it was read before the sends. If q has no [fsm.IDSpace], identify reads
+// the queue again, because the cluster may have upgraded to log version [fsm.StableIDs] in the meantime.
 func (c *Call) identify(items []item, q queue) {
 	var err *wire.Error
 	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {

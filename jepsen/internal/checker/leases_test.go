@@ -79,7 +79,7 @@ func TestLeaseStories(t *testing.T) {
 			s.settle(50, 60, s.recv(30, 40, "1-1", "a"), history.Fail, 204)
 			s.byHandle(70, 80, send, "1-1", history.Recover, 204)
 			s.received(90, "1-1", "a")
-		}, []string{"settles/stale-handle-worked"}}, // The delivery made the send's handle stale.
+		}, []string{"settles/stale-handle-worked"}}, // A handle is valid only until the message changes state, so the delivery made the send's handle stale.
 
 		// These cases test the rules for tokens.
 		{"one lease, two settles", func(s *story) {

@@ -124,8 +124,8 @@ func (x *index) mayBeGone(m *message) bool {
 	return x.mayBeDiscarded(m)
 }
 
-// mayBeDiscarded reports whether a request with a handle may have removed the message from its
-// queue.
+// mayBeDiscarded reports whether a request with a handle may have removed the message from its queue. A
+// handle is a token that identifies a message without leasing it.
 func (x *index) mayBeDiscarded(m *message) bool {
 	return slices.ContainsFunc(m.byHandle, func(o *history.Op) bool { return x.mayRemove(o) && (o.Outcome == history.OK || x.handleMayWork(m, o)) })
 }

@@ -22,7 +22,7 @@ type Header struct {
 	Workload    string    `json:"workload"`
 	Faults      []string  `json:"faults"`
 	Deploy      string    `json:"deploy"`
-	Plant       string    `json:"plant,omitempty"` // the bug planted on purpose, if any
+	Plant       string    `json:"plant,omitempty"` // the bug that was put into the server on purpose to test the checkers, if any
 	Nodes       []string  `json:"nodes"`
 	Concurrency int       `json:"concurrency"`
 	Rate        int       `json:"rate"`
@@ -157,7 +157,7 @@ func (r *Recorder) End(o *Op) {
 // Fault writes a fault that has ended.
 func (r *Recorder) Fault(f Fault) { r.write(line{Fault: &f}) }
 
-// Digest writes a state digest, with the current time.
+// Digest writes a digest of a node's state, with the current time.
 func (r *Recorder) Digest(d Digest) {
 	d.At = r.Now()
 	r.write(line{Digest: &d})

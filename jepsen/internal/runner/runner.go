@@ -187,7 +187,7 @@ func (r *run) load(ctx context.Context) {
 	if r.Header.DropResponses > 0 {
 		nemesis.DropResponses(r.Cluster, r.Header.DropResponses)
 	}
-	var calling sync.RWMutex // read-locked by each client while it executes a unit
+	var calling sync.RWMutex // read-locked by each client while it runs [workload.Workload.Unit]
 	plan := nemesis.Plan{
 		Quiet: func() func() {
 			calling.Lock()

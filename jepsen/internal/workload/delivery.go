@@ -27,8 +27,9 @@ const (
 	redriveJob     = `{"action":"move","toOrigin":true,"perSecond":50}`
 )
 
-// retries is the delivery workload: consumers settle grouped and ungrouped messages in every
-// possible way, while an operator pauses queues, recovers messages and redrives dead letters.
+// retries is the delivery workload: consumers settle grouped and ungrouped messages in every possible way,
+// while an operator pauses queues, makes failed messages visible again, and moves dead letters back to
+// their queues.
 type retries struct {
 	keys    receiveKeys
 	pausing sync.Mutex
@@ -82,8 +83,9 @@ func (s resolver) pause(queue string, paused bool) {
 	})
 }
 
-// produce sends a few messages of up to two groups. Some messages are invalid on purpose, so that the
-// server also refuses the rest of their group in the batch.
+// produce sends a batch of a few messages in up to two ordered groups. Some messages are invalid on
+// purpose. The server must then also refuse the later messages of that group in the batch, to keep the
+// group in order.
 func (w *retries) produce(s resolver, queue string) {
 	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups)) }
 	main := group()
@@ -138,7 +140,7 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		if got.Queue != deadQueue { // Before log version 28, failing a dead letter would overwrite its origin.
+		if got.Queue != deadQueue { // Before log version 28, a dead letter that failed again would forget which queue it came from.
 			r.Kind, r.Reason = history.Fail, s.name("declined")
 		}
 	case 4:

@@ -77,8 +77,9 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	for _, name := range result.Dropped {
 		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
 	}
-	// Update the context's addresses only if they are still node addresses. The operator may have replaced
-	// them with the address of a load balancer or a forwarded port.
+	// Update the addresses in the saved context (the CLI's connection settings for this cluster) only if they
+	// are still node addresses. The operator may have replaced them with the address of a load balancer or a
+	// forwarded port.
 	previous := savedContext{API: prepare.Layout{Nodes: result.Previous}.API()}
 	if saved.API == "" || previous.lists(splitAddresses(saved.API)) {
 		saved.API = result.API()

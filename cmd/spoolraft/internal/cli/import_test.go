@@ -100,7 +100,7 @@ func TestEditedImport(t *testing.T) {
 		"sorted":   {"a a b c", "a b a c"},
 		"repeated": {"a a b a c", "a b a c a"},
 	} {
-		for _, keyBy := range []string{keyByContent, keyByPosition} { // Earlier releases used positions as keys.
+		for _, keyBy := range []string{keyByContent, keyByPosition} { // Earlier releases used line numbers as deduplication keys.
 			s.ok("queue create --dedup-window 1h", queue+keyBy)
 			s.exits(ExitDone, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
 			s.exits(ExitDone, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)

@@ -16,7 +16,7 @@ func TestHealthcheckReadsTheConfigurationFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv(EnvName(flagConfig), path)
-	t.Setenv(EnvName("http"), address) // A check that ignored the file would send plain HTTP here.
+	t.Setenv(EnvName("http"), address) // A health check that ignored the config file would send plain HTTP to this TLS address.
 	c := healthcheckCommand()
 	if err := c.RunE(c, nil); err != nil {
 		t.Error(err)

@@ -27,9 +27,10 @@ const (
 
 const (
 	repairWorkers = 4 // how many files are repaired concurrently, so that network and disk I/O overlap
-	// Each round of repairs scans all payload extents of the state, and then repairs up to roundFiles files.
-	// In a large state it repairs more: one file for every extentsPerFile extents. Fewer rounds are then
-	// needed, which keeps the total time of the scans linear in the size of the state.
+	// Each round of repairs scans all extents of the state, and then repairs up to roundFiles files. An extent
+	// is a sequence of one queue's payloads in a file. In a large state a round repairs more: one file for
+	// every extentsPerFile extents. Fewer rounds are then needed, which keeps the total time of the scans
+	// linear in the size of the state.
 	roundFiles     = 8 * repairWorkers
 	extentsPerFile = 1 << 15
 	// A file that is being filled from other nodes is fsynced after every syncBytes bytes, so that an fsync of
@@ -45,7 +46,7 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Pending     Outcome = iota // A request or a read failed, or a member that is ahead of this node no longer has the message.
+	Pending     Outcome = iota // Try again: a request or a read failed, or a member that is ahead of this node no longer has the message.
 	Found                      // A member sent a copy with the right length and checksum.
 	Unavailable                // No reachable member has a good copy, but another member may.
 	Lost                       // Every member has reported that it has no good copy, not even in its log.
@@ -75,8 +76,8 @@ type Counters struct {
 }
 
 // Repairer fetches the payloads that a store lacks, and writes each at its existing file and offset.
-// Because that location does not change, the repair also fixes every image, snapshot and result that
-// refers to the payload. Set all fields, then call [Repairer.Run].
+// Because that location does not change, the repair also fixes every [fsm.Image], snapshot and command
+// result that refers to the payload. Set all fields, then call [Repairer.Run].
 type Repairer struct {
 	Store    *Store
 	Image    func() *fsm.Image // returns the node's current state
@@ -119,7 +120,7 @@ const (
 // round attempts to repair some of the files that are due.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
-		runtime.GC() // A payload file is deleted when its handle is collected. This frees the disk space of the files that only the replaced state needed.
+		runtime.GC() // A snapshot has replaced the state. A payload file is deleted when its handle is collected, so this frees the files that only the old state needed.
 	}
 	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {
@@ -147,8 +148,8 @@ func (r *Repairer) round(ctx context.Context) progress {
 	for range repairWorkers {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(due)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				// Check the free space before each file, because the files of one round can together exceed the space that
-				// a small disk keeps in reserve.
+				// Check the free space before creating each file, because the files of one round can together exceed the
+				// space that a node keeps free on a small disk.
 				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f, payloads[i]) {
 					advanced.Store(true)
 				}
@@ -352,9 +353,9 @@ func (a *attempt) close() error {
 	return to.Close()
 }
 
-// complete extends a partial file to its planned size and gives it its final name. The file can be too
-// short, because the payloads of messages that are gone are never written. Without the extension, the next
-// startup would mistake such a file for a truncated one.
+// complete extends a partial file to the size that the state expects, and gives it its final name. The
+// file can be too short, because the payloads of messages that are gone are never written. Without the
+// extension, the next startup would mistake such a file for a truncated one.
 func (a *attempt) complete() error {
 	if err := a.open(); err != nil {
 		return err

@@ -21,7 +21,9 @@ const (
 	maxRetryWorkers = 8 // the number of goroutines per channel that retry pending settlements and releases
 )
 
-// processClaimed claims the key, runs the workflow, and then settles or releases the key.
+// processClaimed claims the delivery's deduplication key in the store, and runs the workflow. After a
+// success it settles the key, so that repeated deliveries count as duplicates. After a failure it releases
+// the key, so that a retry can claim it.
 func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	decision, mayHold, err := ch.claim(ctx, c)
 	switch {
@@ -184,8 +186,8 @@ type pendingEnd struct {
 }
 
 // endLater retries a settlement or release in the background. It does not retry the release of a Kafka
-// record's claim. The record's next attempt claims the key with the same owner id, so a late release would
-// cancel that new claim.
+// record's claim. Every attempt to deliver a record claims the key with the same owner id, so a late
+// release would cancel the claim of the next attempt.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
@@ -238,7 +240,7 @@ func (ch *Channel) retryEnds(ctx context.Context) {
 // retryEnd makes one attempt to settle or release a claim, and reports whether no further attempt is
 // needed. The configuration may have changed since the delivery, so retryEnd uses the channel's current
 // store, in which later deliveries look for duplicates. If that store fails and the delivery succeeded,
-// retryEnd may settle the key in the replicated store instead.
+// retryEnd may instead settle the key in the cluster's replicated state, which serves as a fallback store.
 func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {

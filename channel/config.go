@@ -35,8 +35,8 @@ type Config struct {
 	MaxBodyBytes   int
 	Signature      *Signature    // authenticates HTTP deliveries; if nil, they need an API key
 	Kafka          *KafkaIngress // nil if the channel reads no Kafka topic
-	// ForwardHeaders are the canonical names of the headers that steps receive. If the configuration lists
-	// none, a webhook channel uses the default headers of its provider.
+	// ForwardHeaders are the canonical names of the delivery's headers that steps receive. If the
+	// configuration lists none, a channel with a Signature uses the default headers of that webhook provider.
 	ForwardHeaders []string
 
 	needs fsm.Version // the log version that introduced the newest field in use
@@ -53,10 +53,10 @@ func (c *Config) Needs() fsm.Version {
 
 // Deduplication configures how a channel recognizes a repeated delivery, and how long it stores each key.
 type Deduplication struct {
-	Header    string // the canonical header name, or "" if Member locates the key
+	Header    string // the canonical name of the header with the key, or "" if the key is the JSON member of the body that Member names
 	Member    member
 	Window    time.Duration
-	Connector string // "" for the default store
+	Connector string // the name of the configured store that holds the keys; "" for the default store
 	Deny      bool   // reject deliveries while the store is unavailable, instead of processing them unchecked
 
 	// These options follow the IETF Idempotency-Key draft, and apply to HTTP deliveries.
@@ -103,7 +103,7 @@ type HTTPStep struct {
 	Answer      *PassedAnswer // if nil, only the response body is passed on
 }
 
-// CallStep runs another channel inside the process.
+// CallStep passes the body to another channel, without an HTTP request.
 type CallStep struct{ Channel string }
 
 // Parse reads a channel's configuration. The error is a [*ConfigError].
@@ -191,9 +191,9 @@ func (p *parser) step(at string, raw []byte) (s Step) {
 	return s
 }
 
-// enqueueStep parses an enqueue step if target is "queue", and a publish step if target is "topic". The
-// JSON has two kinds of step instead of one, because clients that were generated from a released OpenAPI
-// document cannot read an enqueue step without a queue.
+// enqueueStep parses an enqueue step if target is "queue", and a publish step if target is "topic". Both
+// become an [EnqueueStep]. The JSON keeps them apart, because clients that were generated from a released
+// OpenAPI document cannot read an enqueue step without a queue.
 func (p *parser) enqueueStep(at string, raw []byte, target string) *EnqueueStep {
 	s := &EnqueueStep{Spool: fsm.DefaultSpool}
 	delay, tenantFrom := 0, ""

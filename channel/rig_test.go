@@ -92,7 +92,7 @@ func TestStores(t *testing.T) {
 	})
 }
 
-// countingStore records the calls to a store, and can inject failures.
+// countingStore records the calls to a store of deduplication keys, and can inject failures.
 type countingStore struct {
 	channel.Store
 	mu    sync.Mutex
@@ -166,7 +166,8 @@ func (a stepServer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body)), Header: http.Header{}, Request: r}, nil
 }
 
-// rig is a channel named "in" with a memory store. The test acts as the server of its steps.
+// rig is a test fixture: a channel named "in" that keeps its deduplication keys in memory. The test acts
+// as the server of the channel's http steps.
 type rig struct {
 	*testing.T
 	clock    *clock

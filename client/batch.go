@@ -219,7 +219,7 @@ func (b *batch) part(items []int) []int {
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
-		k.effect = once // Every item is safe to retry, so the client may use a short timeout and fail over if the leader hangs.
+		k.effect = once // Every item is safe to retry, so the request is too. The client may then use a short timeout, and fail over if the leader hangs.
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)
@@ -236,7 +236,7 @@ func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int
 		return outcomes, nil
 	}
 	// A partly upgraded cluster accepts the request, but rejects individual items with UpgradePending. Send
-	// those items again, with the fallback request.
+	// those items again with k.fallback, which is the same request without its optional features.
 	var rejected, positions []int
 	for j, o := range outcomes {
 		if o.err == nil {

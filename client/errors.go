@@ -115,7 +115,7 @@ type Error struct {
 	final   bool  // whether retrying is pointless, because the request or the address is invalid
 	foreign bool  // whether the response came from something other than a node
 
-	repeatable bool // whether the request was a repeatable settlement
+	repeatable bool // whether the request was a settlement that asked the server to recognize its retries
 }
 
 // Details holds the additional fields of certain error kinds.

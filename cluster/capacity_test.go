@@ -97,8 +97,8 @@ func TestAFullNode(t *testing.T) {
 	c.settled()
 }
 
-// A full node makes the cluster reject sends even while the node is down, because it must fit the whole
-// state when it returns.
+// A full node makes the cluster reject sends even while the node is down, because the whole state must fit
+// into its memory when it returns.
 func TestAFullNodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000, "b": 1000, "c": 100})
@@ -161,8 +161,8 @@ func TestACriticalNode(t *testing.T) {
 	}
 }
 
-// A node reserves memory for the future growth of its stored messages. That reserve can make the node
-// full even though its heap does not grow.
+// A stored message needs more memory once it is leased, delayed or failed, and a node counts that memory
+// as used in advance. This reserve can make the node full even though its heap does not grow.
 func TestTheReserveCountsAsUsed(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})
@@ -179,7 +179,8 @@ func TestTheReserveCountsAsUsed(t *testing.T) {
 	taken(t, n, keyed("q", "fits", ""))
 }
 
-// When disk space is low, the node reserves the remaining space for commands that free space.
+// When disk space is low, the node rejects sends, and keeps the remaining space for commands that free
+// space.
 func TestALowDisk(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
@@ -237,9 +238,9 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 	}
 }
 
-// A node reserves memory for the future growth of stored messages. Receipts, the records that make a
-// request repeatable, may use that reserve. A nearly full node therefore does not throttle consumers, even
-// if their requests free no memory.
+// A receipt is a record that lets the cluster recognize a repeated request. Receipts may use the memory
+// that a node has reserved for leasing, delaying or failing its stored messages. A nearly full node
+// therefore does not throttle consumers, even if their requests free no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })

@@ -53,7 +53,8 @@ func ends(t *testing.T, n *Node, why error) {
 	}
 }
 
-// knows waits until the node n has recorded the latest start of the other node.
+// knows waits until the node n has recorded the latest start of the other node. From then on, n can tell
+// that a copy of the other node's directory from before that start is stale.
 func knows(t *testing.T, n, other *Node) {
 	t.Helper()
 	await.Until(t, name(n)+" has heard of "+name(other), func() bool {
@@ -106,8 +107,9 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 	same("with the latest directory of b")
 }
 
-// A clone of a running node starts in an idle cluster, and must retire (stop permanently). It has the same
-// start history as the original, so it can be detected only because the original is still running.
+// A clone of a running node starts in an idle cluster, and must retire (stop permanently). The clone's
+// directory records the same process starts as the original's, so the clone does not look stale. It can be
+// detected only because the original is still running.
 func TestACloneRetires(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -388,9 +390,9 @@ func TestReinstate(t *testing.T) {
 	mustDo(t, b, keyed("q", "k", ""))
 }
 
-// TestRolledBackNodeKeepsItsNewAddress lets a member return at a new address and run the first
-// release, which does not identify its process. The other nodes must not go back to its previous
-// address.
+// TestRolledBackNodeKeepsItsNewAddress lets a member return at a new address and run the first release.
+// That release does not report the start number by which peers tell a member's processes apart. The other
+// nodes must not go back to the member's previous address.
 func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -72,10 +72,11 @@ func reportTopics(topics []*topicSample, limit int, ch series) {
 	ch.gauge(descSubscriptionsOmitted, float64(max(0, len(subscriptions)-limit)))
 }
 
-// subscriptionsByUrgency returns the subscriptions of all topics. Those that are currently skipping
-// publishes come first, followed by those that have skipped publishes in the past. Within each class, the
-// order of the topics is kept. If the list is too long, reportTopics drops its end. This order thus
-// preserves the series that the alert on skipped publishes needs.
+// subscriptionsByUrgency returns the subscriptions of all topics. A subscription skips a publish if it is
+// not active, for example because its queue was deleted. Those that are currently skipping come first,
+// followed by those that have skipped in the past. Within each class, the order of the topics is kept. If
+// the list is too long, reportTopics drops its end. This order thus preserves the series that the alert on
+// skipped publishes needs.
 func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	var skipping, skipped, others []subscriptionSample
 	for _, t := range topics {

@@ -1,10 +1,12 @@
 // Package fsm implements the replicated state machine. It defines the commands and applies them to queues
-// and topics, including deduplication, leases, tokens and quotas. It also stores the configuration
-// documents and key claims that channels need.
+// and topics, including deduplication, leases, tokens and quotas. It also stores the configuration of
+// channels, which run workflows on incoming requests and records, and the deduplication keys that channels
+// claim.
 //
-// The machine is deterministic, so every node that applies the same log holds the same state. Its only
-// clock is the time that a batch carries. It draws no random numbers, starts no goroutines and does no
-// I/O. These invariants hold between two batches:
+// The machine is deterministic, so every node that applies the same log holds the same state. Each log
+// entry is a [Batch] of commands with a timestamp. That timestamp, called log time, is the machine's only
+// clock. The machine draws no random numbers, starts no goroutines and does no I/O. These invariants hold
+// between two batches:
 //
 //   - Log time never goes back. If a batch has an earlier time than the previous batch, it is applied at
 //     the previous batch's time.
@@ -13,7 +15,8 @@
 //     a batch have processed 10,000 overdue messages, they give up and return no message.
 //   - A remembered deduplication key maps to exactly one message number until the key's window ends or the
 //     window setting changes. What happens to the message does not matter.
-//   - A channel's claim ends only through its owner or through the passing of time.
+//   - A channel's claim on a key ends only through the delivery that owns it, or through the passing of
+//     time.
 //   - Message numbers follow the order of creation.
 //   - No result and no hash depends on where a payload is stored. The machine never reads a payload from
 //     its [Place]. The caller does so with [Result.Load], after it has released the machine.

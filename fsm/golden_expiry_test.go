@@ -4,7 +4,7 @@ import "github.com/spoolraft/spoolraft/fsm"
 
 var expirySettings = fsm.Settings{RetentionSeconds: 60, DeadLetterQueue: "wide", DeadLetterExpired: true}
 
-// expiryCommands returns commands that need version 28. They take effect if they are applied after
+// expiryCommands returns commands that need log version 28. They take effect if they are applied after
 // deliveryCommands.
 func expiryCommands() []namedCommand {
 	expiring := func(c fsm.Command) fsm.Command {

@@ -2,7 +2,7 @@ package fsm_test
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// topicCommands returns commands that need version 28. They take effect if they are applied after
+// topicCommands returns commands that need log version 28. They take effect if they are applied after
 // expiryCommands.
 func topicCommands() []namedCommand {
 	of := func(op fsm.Op, c fsm.Command) fsm.Command {

@@ -11,9 +11,9 @@ import (
 // pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut imitates a node that compacts and spills payloads. It works on runs, which are groups of
-// consecutive payloads. It first moves every nth spilled run to a new place. It then spills the runs that
-// are still in memory, except for every nth run.
+// moveOut imitates a node that spills payloads from memory to files, and compacts those files. It works on
+// runs, which are groups of consecutive payloads. It first moves every nth spilled run to a new file. It
+// then spills the runs that are still in memory, except for every nth run.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {

@@ -2,7 +2,8 @@ package fsm
 
 import "encoding/binary"
 
-// appendChannelFields appends the fields that documents, claims and marks take.
+// appendChannelFields appends the fields of commands that act on configuration documents, on a channel's
+// claims of deduplication keys, or on a channel's positions in its sources (marks).
 func appendChannelFields(dst []byte, c *Command, has fieldSet) []byte {
 	if has&hasDocument != 0 {
 		dst = append(dst, byte(c.Kind))

@@ -10,8 +10,8 @@ type featuresJSON struct {
 	Features []string `json:"features"`
 }
 
-// listFeatures responds with the features that all nodes of the cluster support. It reads the cluster's
-// version from this node's local state.
+// listFeatures responds with the features that all nodes of the cluster support. It derives them from the
+// cluster's log version, which it reads from this node's local state.
 func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p

@@ -39,8 +39,8 @@ func TestSendFlow(t *testing.T) {
 	want(201, "1-1")(send("", "plain"))
 	want(201, "1-2")(send("", "one", headerDedupString, "order-4711"))
 	want(200, "1-2")(send("", "another body", headerDedupString, "order-4711"))
-	// Sending the hash of a deduplication string is the same as sending the string. A duplicate gets no
-	// handle.
+	// Sending the hash of a deduplication string is the same as sending the string. The response to a
+	// duplicate has no handle (a token for managing the message), even if the request asks for one.
 	want(200, "1-2")(send("?handle=true", "", headerDedupHash, fmt.Sprintf("%X", fsm.FingerprintOf("order-4711"))))
 	want(201, "1-3")(send("", "", headerDedupString, "ORDER-4711"))
 	b.advance(time.Minute - time.Millisecond)

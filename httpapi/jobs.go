@@ -120,7 +120,7 @@ func parseAction(s string) (fsm.Action, bool) {
 	return 0, false
 }
 
-// formatPoint encodes a point as an opaque token.
+// formatPoint encodes an [fsm.Point], a moment in a queue's history, as an opaque token.
 //
 // Clients generated from a released OpenAPI document accept only a token of three numbers, with at most
 // 19, 19 and 14 digits. A point whose Changes field is set has four numbers, so formatPoint packs it into
@@ -128,7 +128,8 @@ func parseAction(s string) (fsm.Action, bool) {
 // themselves, and Changes. These digits are split across the first two parts of the token. The third part
 // is the time, with a leading zero that marks the token as packed.
 //
-// The Changes field is set only after every node can parse a packed token.
+// The Changes field is set only from log version [fsm.DeliveryOptions] on, so by then every node can parse
+// a packed token.
 func formatPoint(p fsm.Point) string {
 	switch {
 	case p == fsm.Point{}:
@@ -142,9 +143,9 @@ func formatPoint(p fsm.Point) string {
 	return fmt.Sprintf("%s-%s-0%d", digits[:cut], digits[cut:], p.AtMs)
 }
 
-// shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a
-// restore, queue and message numbers have 13 or more digits each, which would leave too few digits for the
-// point's Changes field.
+// shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a backup
+// is restored, new queue and message numbers have 13 or more digits each, which would leave too few digits
+// for the point's Changes field.
 //
 // The token only has to distinguish a queue from earlier queues of the same name, so the remainder of a
 // division is enough. A restore advances the numbers by a multiple of one billion, so a divisor of one

@@ -171,8 +171,9 @@ func (c *comparison) schema(at string, was, now object, response bool) {
 	}
 	if values, closed := narrow["enum"].([]any); closed {
 		all, listed := wide["enum"].([]any)
-		// Removing an enum from a response is a breaking change, except for the enum of signature formats. A
-		// response contains a new signature format only after a user has configured that format.
+		// Removing an enum from a response is a breaking change, because the response may then contain unknown
+		// values. The enum of webhook signature formats is exempt: a response contains a new format only after a
+		// user has configured it.
 		if !listed && fmt.Sprint(values) != "[github shopify stripe]" {
 			c.breaks("%s: only one of both limits it to %v", at, values)
 		}

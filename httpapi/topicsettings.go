@@ -12,8 +12,8 @@ import (
 
 var topicFields = []string{"dedupWindowSeconds", "requireMatch"}
 
-// ParseTopicSettings parses the body of a request that creates or updates a topic. The error
-// states only what is wrong, without the advice that a response adds.
+// ParseTopicSettings parses the body of a request that creates or updates a topic. The error states only
+// what is wrong. It lacks the advice to the client that an HTTP error response would append.
 func ParseTopicSettings(body string) (fsm.TopicPatch, error) {
 	var patch fsm.TopicPatch
 	err := input.Body(body, topicFields, func(field int, value string) error {

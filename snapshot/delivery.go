@@ -2,8 +2,9 @@ package snapshot
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// This file encodes the data that format version 4 added: new fields in queue and message records, and the
-// receipt record.
+// This file encodes the data that snapshot format version 4 added: new fields in queue and message
+// records, and [fsm.ReceiptRecord], which remembers a settlement or receive key so that its request can be
+// repeated.
 
 // maxGapBytes is the longest encoding of an [fsm.Gap].
 const maxGapBytes = 20

@@ -19,7 +19,7 @@ const (
 	lastRetry     = 30 * time.Second
 )
 
-// connection is an open key store.
+// connection is an open store of deduplication keys.
 type connection struct {
 	store     channel.Store
 	close     func() error          // nil for a store that is never closed
@@ -27,8 +27,8 @@ type connection struct {
 
 	evictions atomic.Pointer[evictions] // the store's latest report of keys that it dropped early; nil if there is none
 
-	// gate counts the deliveries that use the connection. It rejects a delivery only after the connection has
-	// been replaced.
+	// gate counts the deliveries that use the connection, so that the store is closed only after the last one.
+	// It rejects a delivery only after the connection has been replaced.
 	gate
 }
 
@@ -50,13 +50,14 @@ func (c *connection) end() {
 
 // link manages the connection to an external store, including the attempts to establish it.
 type link struct {
-	version uint64 // the version of the connector's document
+	version uint64 // the version of the connector, which is the configuration document that describes the store
 	cancel  context.CancelFunc
 	h       *Host
 	probe   func(context.Context, channel.Store) error // tests the store
 	tried   chan struct{}                              // closed when the first attempt to connect has ended
-	// connector is set only for a store that channels no longer write to. It holds the name of a connector
-	// that still points to that store, or "" if there is no such connector.
+	// connector is set only for a store that channels have stopped writing to, but still search for earlier
+	// keys. It holds the name of a connector that still points to that store, or "" if there is no such
+	// connector.
 	connector atomic.Value
 
 	mu   sync.Mutex

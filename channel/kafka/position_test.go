@@ -23,7 +23,7 @@ import (
 
 // eachKind runs a test in four variants. If steps is false, each record is stored exactly once. If steps
 // is true, records are delivered one by one, as for a channel that is not exactly-once. Both modes run
-// with and without a backlog.
+// with and without a backlog of Kafka records that wait to be stored (see [queue.hold]).
 func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {
@@ -44,8 +44,8 @@ func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *k
 	return newQueue(newTopic(t, partitions, broker.ListenAddrs())), broker
 }
 
-// hold creates a backlog, if the parameter backlog is true. Once the queue has the given number of
-// messages, further deliveries block until the returned function is called.
+// hold makes Kafka records pile up unstored, if the parameter backlog is true. Once the queue has the
+// given number of messages, further deliveries block until the returned function is called.
 func (q *queue) hold(backlog bool, capacity int) (release func()) {
 	if !backlog {
 		return func() {}
@@ -228,7 +228,7 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 		b.crash(true, "1", "2", "3", "4", "5")
 		release()
 		await.Until(b, "the last record", func() bool { return slices.Contains(b.stored(), "5") })
-		// Whether the lost backlog is stored depends on when the node notices the truncation.
+		// The broker has lost the records c and d. Whether they were stored depends on when the node noticed that.
 		if got := strings.Join(b.stored(), " "); !slices.Contains([]string{"a b 1 2 3 4 5", "a b c 1 2 3 4 5", "a b c d 1 2 3 4 5"}, got) {
 			t.Errorf("the queue holds %s; status %+v", got, i.Status())
 		}

@@ -41,7 +41,7 @@ func (s *session) finish(r *run, record *kgo.Record, err error) bool {
 			reported = true
 		}
 		if when == 0 || outcome == channel.RefusedForNow && when >= firstWait {
-			when = lastWait // The end of the problem is unknown, so let the backoff grow to its maximum.
+			when = lastWait // It is unknown when a retry can succeed, so let the backoff grow to its maximum.
 		}
 		if !wait.pause(r.working, when) {
 			return false

@@ -18,8 +18,8 @@ import (
 
 const (
 	scrubBytes = dropStepBytes // the bytes read between two pauses
-	// Each entry of a Bolt log counts as at least minEntryCost bytes toward the scrub rate, so that
-	// the rate also limits the work of reading many small entries.
+	// If the Raft log is stored in Bolt, each entry counts as at least minEntryCost bytes toward the scrub
+	// rate, so that the rate also limits the work of reading many small entries.
 	minEntryCost = 16 << 10
 )
 

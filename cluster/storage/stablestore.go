@@ -34,9 +34,9 @@ func (s *checkedStable) Latest() []byte {
 	return binary.BigEndian.AppendUint32(note, crc32.Checksum(candidate, castagnoli))
 }
 
-// verify detects a lost vote by comparing the store with the mark file, which holds a copy of the latest
-// vote. Bolt falls back to its previous state if the newest state is damaged, and a node that loses a vote
-// could vote twice.
+// verify detects a lost vote by comparing the store with the [mark] file, a separate file that holds a
+// copy of the latest vote. The store is a Bolt database, which silently falls back to its previous state
+// if the newest state is damaged. A node that loses a vote could vote twice.
 func (s *checkedStable) verify() error {
 	if s.Forgot(s.mark.Read(VoteBytes)) {
 		return DamagedError{s.path, "it does not hold the latest vote", nil}
@@ -56,8 +56,8 @@ func (s *checkedStable) Forgot(noted []byte) bool {
 	return newer(0, 8) || newer(8, 16) || other
 }
 
-// checkedStable wraps the store of terms and votes. It adds a checksum to every value, and
-// reports its writes to the watchdog.
+// checkedStable wraps the store of terms and votes. It adds a checksum to every value, and reports its
+// writes to the [watchdog], which detects a stalled disk.
 type checkedStable struct {
 	raft.StableStore
 	path    string

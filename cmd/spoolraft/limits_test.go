@@ -231,8 +231,8 @@ func channelWith(member string) request {
 	return put("/v1/channels/sized", `{"steps":[`+enqueue+`],`+member+`}`)
 }
 
-// consuming returns a request that creates a Kafka channel. The channel's secret is missing, so
-// it never connects.
+// consuming returns a request that creates a Kafka channel. The channel's password refers to an unset
+// environment variable, so the channel never connects.
 func consuming(members string) request {
 	return channelWith(`"ingress":{"kafka":{"group":"g","sasl":{"mechanism":"PLAIN","username":"u","password":"${SPOOLRAFT_SECRET_MISSING}"},` + members + `}}`)
 }

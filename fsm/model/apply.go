@@ -94,7 +94,7 @@ func (m *Model) command(c *fsm.Command) fsm.Result {
 	}
 }
 
-// adopt switches to the rules of a later version.
+// adopt switches the model to a later log version.
 func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	if c.Rules < 26 || !wellFormedPatch(c.Patch, c.Rules) || c.Patch.Set >= fsm.FieldPaused {
 		return refuse(fsm.CodeInvalidCommand)
@@ -112,9 +112,10 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// resume advances log time after an outage. It restarts the windows of the deduplication keys, receive
-// keys and receipts that the last batch created. From version 27 on, it does so for all entries of the
-// last 250 ms, because they may have been in flight together.
+// resume advances log time after an outage. The clients of the last batch may still have to retry, so
+// resume restarts the windows of what that batch created: deduplication keys, receive keys and receipts
+// (remembered settlements). From log version 27 on, it does so for all log entries of the last 250 ms,
+// because they may have been in flight together.
 func (m *Model) resume(c *fsm.Command) fsm.Result {
 	if m.rules < 26 || c.AtMs < 0 {
 		return refuse(fsm.CodeInvalidCommand)
@@ -159,8 +160,8 @@ func (m *Model) keepFromVisible() {
 	}
 }
 
-// freezeIDs sets the stable id of each stored message to the id that SQS clients already use for that
-// message.
+// freezeIDs runs when the model upgrades to log version [fsm.StableIDs]. It sets the [fsm.StableID] of
+// each stored message to the id that SQS clients already use for that message.
 func (m *Model) freezeIDs() {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -175,7 +176,7 @@ func (m *Model) freezeIDs() {
 }
 
 // hide starts a delayed message's retention at the end of its delay, so that the message cannot expire
-// during the delay. It does nothing before version 26.
+// during the delay. It does nothing before log version 26.
 func (m *Model) hide(msg *message, seconds uint32) {
 	if m.rules >= 26 && seconds > 0 {
 		msg.keptFromMs = m.nowMs + int64(seconds)*1000
@@ -508,10 +509,10 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// inTime reports whether a late ack or renewal still takes effect.
+// inTime reports whether a late ack or renewal, one whose lease has already ended, still takes effect.
 func (m *Model) inTime(c *fsm.Command, q *queue, msg *message) bool {
 	leased := msg.state == fsm.StatePending
-	// Before version 28, only the most recent lease is accepted, and only if no new lease has started.
+	// Before log version 28, only the most recent lease is accepted, and only if no new lease has started.
 	if m.rules < 28 {
 		return msg.moves == c.Token.Moves+1 && !leased
 	}
@@ -534,9 +535,10 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// revive returns a failed message to its queue, at its old position in its group. From version 28 on, if
-// the message's retention restarts, the retention of the later messages in its group restarts too. If j is
-// not nil, these restarts stop after the next message that the job will recover itself.
+// revive returns a failed message to its queue, at its old position in its group. From log version 28 on,
+// if the message's retention restarts, the retention of the later messages in its group restarts too. The
+// argument j is the job that recovers the message, or nil. With a job, these restarts stop after the next
+// message that the job will recover itself.
 func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""
@@ -556,8 +558,8 @@ func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartReten
 	}
 }
 
-// since27 returns ms from version 27 on, and 0 before. It is for the times that earlier versions do not
-// report.
+// since27 returns ms from log version 27 on, and 0 before. It is for the times that earlier versions do
+// not report.
 func (m *Model) since27(ms int64) int64 {
 	if m.rules < 27 {
 		return 0

@@ -71,9 +71,9 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	default:
 		j.AsOf.Last.Message = min(j.AsOf.Last.Message, asked.Last.Message)
-		// AsOf comes from an earlier query, whose time may be ahead of log time. The job normally uses the earlier
-		// of the two times. A job on delayed messages always uses the query's time, so that it does not select
-		// messages that the query reported as visible.
+		// The client copied the requested AsOf from an earlier query, whose time may be ahead of log time. The job
+		// normally uses the earlier of the two times. From log version 27 on, a job on delayed messages always
+		// uses the query's time, so that it does not select messages that the query reported as visible.
 		if asked.AtMs < m.nowMs || m.rules >= 27 && j.State == fsm.StateDelayed {
 			j.AsOf.AtMs = asked.AtMs
 		}
@@ -152,7 +152,7 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 		j.Status, j.EndedAtMs = fsm.JobDone, m.nowMs
 	}
 	if j.ToOrigin {
-		return fsm.Result{} // The result names no queue, because a redrive has no single target.
+		return fsm.Result{} // The result names no queue, because a redrive returns each message to the queue that it came from.
 	}
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
@@ -223,7 +223,7 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	}
 	leased := msg.state == fsm.StatePending
 	if j.State == fsm.AnyState {
-		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // From version 28 on, a redrive selects a leased message only to count it as skipped.
+		return !leased || j.Action == fsm.ActionDiscard || j.ToOrigin && m.rules >= 28 // From log version 28 on, a redrive selects a leased message only to count it as skipped.
 	}
 	switch {
 	case leased, msg.change > j.AsOf.Changes:
@@ -375,8 +375,8 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 	return a
 }
 
-// findStable serves QueryFindStable. If the message no longer exists, the answer says that it is gone from
-// the queue to which it was first sent.
+// findStable serves QueryFindStable, which looks a message up by an id that it keeps across moves. If the
+// message no longer exists, the answer says that it is gone from the queue to which it was first sent.
 func (m *Model) findStable(query fsm.Query) (a fsm.Answer) {
 	want := fsm.StableID(query.Message)
 	for _, q := range m.queues {

@@ -120,7 +120,8 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
 // awaitsResponse reports whether the rule must see the response to t before it decides whether to fire.
-// This is the case for a rule that applies only to receives that return a message.
+// This is the case for a rule that spoils the responses of "receives", because it fires only if the
+// receive returned a message.
 func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }

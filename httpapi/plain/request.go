@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// request parses the "plain" requests that the fast path handles. These are POST requests to a spool or to
-// the SQS API, in the form that common HTTP libraries send. It reuses one [http.Request] and its parts for
-// all requests of a connection.
+// request parses "plain" requests, which this package serves on a fast path that bypasses net/http's
+// server. These are POST requests to a spool or to the SQS API, in the form that common HTTP libraries
+// send. It reuses one [http.Request] and its parts for all requests of a connection.
 type request struct {
 	*http.Request
 	url         url.URL

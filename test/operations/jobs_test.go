@@ -62,8 +62,8 @@ func BenchmarkJobs(b *testing.B) {
 	}
 }
 
-// besideSends runs work during an open loop of 200 keyed sends per second. It reports the
-// duration of work and the p99 latency of the sends.
+// besideSends runs work while it starts 200 sends per second, each with a deduplication key. It reports
+// the duration of work and the p99 latency of the sends.
 func besideSends(b *testing.B, c *client.Client, name string, work func()) {
 	var (
 		senders sync.WaitGroup

@@ -22,7 +22,8 @@ const (
 
 // Successor returns the best voter to take over leadership, or "" if there is none. A candidate must be
 // eligible and connected, and its state must not have diverged from this node's. Successor prefers the
-// candidate that is missing the fewest payload bytes, and then the one with the longest log.
+// candidate that has the fewest payload bytes left to fetch from its peers, and then the one with the
+// longest log.
 func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
 	var best mesh.View
 	for _, id := range l.cfg.Raft.PeerVoters() {

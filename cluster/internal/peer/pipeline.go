@@ -12,8 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// pipeline is the leader's end of an append stream. It sends requests without waiting for the responses to
-// earlier requests. Only TCP's flow control limits how far it gets ahead.
+// pipeline is the leader's end of an append stream, which is a connection that carries only AppendEntries
+// requests and their responses. It sends requests without waiting for the responses to earlier requests.
+// Only TCP's flow control limits how far it gets ahead.
 //
 // It replaces the Raft library's pipeline, which can block forever after a rejection, because Raft then
 // stops reading the responses. This pipeline closes its connection at the first rejection, error or
@@ -65,7 +66,7 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 		t: t, follower: follower, conn: conn, w: bufio.NewWriterSize(conn, appendBufferBytes),
 		answered: make(chan raft.AppendFuture, 1), closed: make(chan struct{}),
 	}
-	_ = p.w.WriteByte(appendStreamMark) // The mark is buffered, and is sent with the first request.
+	_ = p.w.WriteByte(appendStreamMark) // This byte identifies the connection as an append stream. It is buffered, and is sent with the first request.
 	go p.readResponses()
 	return p
 }

@@ -30,7 +30,8 @@ type TransportConfig struct {
 
 	// Raft points to the Raft instance, and holds nil until Raft runs.
 	Raft *atomic.Pointer[raft.Raft]
-	// Locate returns the address of the process that is accepted as a member for Raft traffic. It may block.
+	// Locate returns the address at which Raft should dial a member. It may block until this node has checked
+	// that the process there is not a clone or a stale copy of the member.
 	Locate func(member.ID) (address string, err error)
 	// Snapshot returns the index and term of the last entry in the newest snapshot that Raft has applied, or
 	// zeros.
@@ -48,7 +49,8 @@ type TransportConfig struct {
 	FsyncedUpTo func(index uint64) uint64
 	// Log is the local log. A pipeline reads from it the entries that a follower lacks.
 	Log raft.LogStore
-	// AcceptsPipeline reports whether a member is known to understand append streams.
+	// AcceptsPipeline reports whether a member is known to understand append streams, the protocol that
+	// [pipeline] uses.
 	AcceptsPipeline func(member.ID) bool
 }
 
@@ -87,7 +89,8 @@ func (t *Transport) Run() { t.inbox.run(t.NetworkTransport.Consumer()) }
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.inbox.requests }
 
-// SetHeartbeatHandler implements raft.Transport. It ignores Raft's handler; see [inbox].
+// SetHeartbeatHandler implements raft.Transport. It ignores Raft's handler, because handling heartbeats
+// outside Raft's main goroutine can corrupt the log; see [inbox].
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements raft.Transport. Raft limits the number of entries in a request but not their

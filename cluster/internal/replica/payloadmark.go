@@ -2,8 +2,9 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// MinRewriteBytes is the threshold for postponing a snapshot. Postponing is worthwhile only if the
-// snapshot would contain at least this many bytes of payloads that were recently written to the log.
+// MinRewriteBytes is the threshold for postponing a snapshot that would mostly copy payloads from the log
+// (see [PayloadMark.RewrittenSince]). Postponing is worthwhile only if the snapshot would copy at least
+// this many bytes.
 const MinRewriteBytes = 32 << 20
 
 // PayloadMark records a node's payload counters at one moment.
@@ -33,7 +34,7 @@ func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 func payloadBytes(b *fsm.Batch) (bytes int64) {
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Op == fsm.OpSendMany {
-			bytes += int64(c.DataBytes()) // This includes the keys, which a snapshot would write again too.
+			bytes += int64(c.DataBytes()) // This includes the deduplication keys, which a snapshot would write again too.
 		} else {
 			bytes += int64(len(c.Payload))
 		}

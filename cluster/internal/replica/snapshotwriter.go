@@ -19,10 +19,11 @@ type imageSnapshot struct {
 	image     *fsm.Image
 	pace      pace
 	persisted func(int64, time.Duration)
-	outdated  func() bool // reports whether a restored snapshot has replaced this state
+	outdated  func() bool // reports whether the node has restored a leader's snapshot since this one was begun
 }
 
-// ErrOutdated is the error of a snapshot whose state was replaced while it was being written.
+// ErrOutdated means that the node restored a snapshot from the leader while it was writing its own, older
+// snapshot.
 var ErrOutdated = errors.New("the leader has sent a newer snapshot in the meantime")
 
 // Persist implements raft.FSMSnapshot. Raft cancels the sink if it returns an error.
@@ -46,9 +47,9 @@ func (s *imageSnapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// write writes the snapshot to w. Once the cluster has adopted a version, the snapshot refers to the
-// payload files instead of including their contents. Until then it includes all payloads, so that an
-// earlier release can start on it.
+// write writes the snapshot to w. Once the cluster has upgraded beyond the log version [fsm.BaseVersion],
+// the snapshot refers to the files that hold payloads on disk, instead of including their contents. Until
+// then it includes all payloads, so that an earlier release can start on it.
 func (s *imageSnapshot) write(w io.Writer, sink raft.SnapshotSink) error {
 	if to, ok := sink.(*storage.SnapshotSink); ok && s.image.Header().Rules > 0 && s.image.PayloadSizes().Placed > 0 {
 		return snapshot.WriteReferring(w, s.image, to.Files)

@@ -32,8 +32,8 @@ const (
 // shutdownTimeout is how long a node may take to stop.
 const shutdownTimeout = time.Minute
 
-// role is a machine's part in the cluster. After each recovery check (see [run.check]), every machine is a
-// voter or has no data directory.
+// role is a machine's part in the cluster. A recovery check ([run.check]) heals all faults and waits for
+// the cluster to recover. After each such check, every machine is a voter or has no data directory.
 type role int
 
 const (
@@ -210,13 +210,13 @@ func (p *process) config() cluster.Config {
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {
-		c.Expect = maxMachines // Expect many initial members, so that a node that starts later does not bootstrap a cluster of its own.
+		c.Expect = maxMachines // Expect more initial members than will appear, so that a node that starts later does not bootstrap a cluster of its own.
 	}
 	if r.Bolt {
 		c.LogStore = storage.Bolt
 	}
 	if r.Spill > 0 {
-		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // A node gives an eighth of its memory to payloads.
+		c.Memory = budget.New(8*r.Spill, func() int64 { return 0 }) // A node keeps payloads in an eighth of its memory, so it moves those beyond r.Spill bytes to disk.
 	}
 	return c
 }

@@ -15,12 +15,12 @@ import (
 const (
 	tenantSpool  = "tenants"
 	sharedQueue  = "shared"  // Workers compete for this queue's slots, that is, for the leases that each tenant may hold.
-	blockedQueue = "blocked" // This queue allows one lease per tenant, and that lease is held from one check to the next.
+	blockedQueue = "blocked" // This queue allows one lease per tenant, and that lease is held from one recovery check ([run.check]) to the next.
 
 	sharedLimit = 2
-	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. It is shorter than the
-	// interval of the leader's periodic check, because that check also wakes the poll and would hide a missing
-	// wake-up.
+	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. The leader also looks
+	// periodically for polls to wake. wakeTime is shorter than that period, so that the periodic wake-up
+	// cannot hide a missing one.
 	wakeTime = 100 * time.Millisecond
 )
 
@@ -98,7 +98,7 @@ type blockedPoll struct {
 	served atomic.Bool
 }
 
-// checkTenants is the last stage of a check. It unblocks the long poll that the previous check
+// checkTenants is the last stage of a recovery check. It unblocks the long poll that the previous check
 // started, and starts a new blocked poll.
 func (r *run) checkTenants() bool {
 	return r.TenantWorkers == 0 || (r.blocked == nil || r.freePoll()) && r.eventually(r.blockPoll) && r.eventually(r.converged)

@@ -76,8 +76,8 @@ func digestsAgree(r *report, reports []digestReport) bool {
 	return true
 }
 
-// committed returns the entries of a log that are known to be committed. After a complete run, it returns
-// every entry, because all nodes had caught up. After an incomplete run, it returns nil.
+// committed returns the entries of a log that are known to be committed. If the run ended by draining all
+// queues, it returns every entry, because all nodes had caught up. Otherwise it returns nil.
 func (x *index) committed(l *history.NodeLog) []history.LogEntry {
 	if !x.drained {
 		return nil

@@ -10,9 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
-// safeStory is a correct history of a retry-safe workload, which each test then alters. One batch sends
-// the messages g.1 and g.2 to the group g. The message g.1 is nacked, fails and is dead-lettered. The
-// message g.2 is acked after a lost response.
+// safeStory is a correct history of a workload whose clients repeat each request until its outcome is
+// known. Each test alters this history. One batch sends the messages g.1 and g.2 to the group g. The
+// message g.1 is nacked, fails and is dead-lettered. The message g.2 is acked after a lost response.
 type safeStory struct {
 	*story
 	send1, send2, first, replay, nack, spent, second, fail, next, ack, dead, deadAck, totals *history.Op
@@ -45,7 +45,7 @@ func newSafeStory(base *story) *safeStory {
 	return s
 }
 
-// keyed adds a keyed receive that returns no message.
+// keyed adds a receive that has a receive key and returns no message.
 func (s *safeStory) keyed(at int64, key string, status int) *history.Op {
 	o := s.add(history.Op{Kind: history.KeyedRecv, Queue: "q", Key: key, LeaseSeconds: 5, PerGroup: 1, Status: status}, at, at+10)
 	if status == 409 {
@@ -81,7 +81,7 @@ func (s *safeStory) pause(at int64, paused bool, status int) {
 	s.add(history.Op{Kind: history.QueueUpdate, Queue: "q", Status: status, Settings: &history.Settings{Paused: &paused}}, at, at+10)
 }
 
-// together changes the history so that g.2 is granted in the same response as g.1.
+// together changes the history so that g.2 is delivered in the same response as g.1.
 func (s *safeStory) together(perGroup int) {
 	s.second.PerGroup, s.second.Deliveries = perGroup, append(s.second.Deliveries, s.next.Deliveries...)
 	s.without(s.next)

@@ -32,8 +32,8 @@ type ProcessOptions struct {
 	LinkDelay time.Duration // one-way latency between nodes
 }
 
-// Process is a cluster of processes on loopback, with a proxy in front of
-// every peer port and every API.
+// Process is a cluster whose nodes are local processes on loopback. Every peer port and every API has a
+// proxy in front of it, which can inject network faults.
 type Process struct {
 	opts ProcessOptions
 	mesh *proxy.Mesh

@@ -130,7 +130,7 @@ func (d *Disk) WriteFile(p string, data []byte, off int64) error {
 	return nil
 }
 
-// Wipe removes all files from both the live and the durable state.
+// Wipe removes all files, both those that processes see now and those that would survive a power loss.
 func (d *Disk) Wipe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -140,7 +140,8 @@ func (d *Disk) Wipe() {
 	d.used, d.free = 0, d.opts.CapacityBytes
 }
 
-// Export copies the live state into an ordinary directory.
+// Export copies the files as processes see them now, including unsynced writes, into an ordinary
+// directory.
 func (d *Disk) Export(dir string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

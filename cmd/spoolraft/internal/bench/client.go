@@ -71,7 +71,8 @@ func (c *client) appendKey(b []byte) []byte {
 	return strconv.AppendInt(append(b, '-'), int64(c.sends), 10)
 }
 
-// measured calls [client.try], and also records the request's latency in the given series.
+// measured calls [client.try], and also records the request's latency in the histogram with the index
+// series.
 func (c *client) measured(series int, due time.Time, wait time.Duration, want int) (response, bool) {
 	begun := time.Now()
 	res, ok := c.try(due, wait, want)
@@ -167,8 +168,8 @@ func (c *client) send(due time.Time) {
 	c.ended(due, ok, 1)
 }
 
-// receiveWait is the long-poll timeout of the receive in [ModeCycle]. Each cycle sends first, so a message
-// is always available.
+// receiveWait is the long-poll timeout of the receive in [ModeCycle]. Each cycle sends a message before it
+// receives, so the receive should not have to wait.
 const receiveWait = 5 * time.Second
 
 func (c *client) cycle(due time.Time) {

@@ -21,7 +21,7 @@ func newHistogram() *hdrhistogram.Histogram {
 
 // tally holds the measurements of one period.
 type tally struct {
-	latencies  []*hdrhistogram.Histogram // one histogram per series; the first measures whole operations
+	latencies  []*hdrhistogram.Histogram // one histogram per series; the first measures whole operations, and the others their individual requests
 	operations int64                     // operations that succeeded completely
 	messages   int64
 	failures   map[string]int64 // counts by kind of failure

@@ -25,12 +25,12 @@ type verdict struct {
 	Unexpected      []string `json:"unexpected"` // payloads that were stored but never sent
 	Injected        uint64   `json:"injected"`
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
-	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that a client waited through without giving up
+	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that the client of a send waited through without giving up
 }
 
 const (
 	settlePause    = 100 * time.Millisecond
-	longestRefusal = time.Minute // the longest time for which a rule can close a node's port
+	longestRefusal = time.Minute // the longest time for which a fault injection rule can close a node's port
 	maxShown       = 20          // how many messages of each kind the text output lists
 )
 
@@ -106,8 +106,8 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 	})
 }
 
-// endFaults waits for the sends in flight and removes the rules. It returns the rules'
-// statistics.
+// endFaults waits for the sends in flight and removes the fault injection rules from all nodes. It returns
+// the rules' statistics.
 func (r *remote) endFaults(ctx context.Context, wait time.Duration) (v verdict, err error) {
 	nodes, err := r.injectors(ctx)
 	if err != nil {

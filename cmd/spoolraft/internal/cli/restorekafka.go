@@ -10,7 +10,7 @@ import (
 // notesOnKafka returns a warning that lists the Kafka channels that can skip records after a restore. Only
 // backups with a log version before [fsm.ChannelOptions] are affected. A channel from such a backup cannot
 // detect that the old cluster committed a Kafka offset after the backup was made. The channel therefore
-// resumes at that offset and skips the records in between.
+// resumes at that offset, and skips the records that the old cluster read after the backup.
 func notesOnKafka(m *fsm.Machine) (notes string) {
 	if m.Rules() >= fsm.ChannelOptions {
 		return ""

@@ -19,11 +19,12 @@ const (
 	maxCarryFiles = 32
 )
 
-// carry copies payloads from this node's log or state into planned files, before a snapshot replaces that
-// log and state. A planned file is one in which [Intake.plan] has reserved a position for each payload.
-// The files stay partial until a [Repairer] has checked them and fetched the remaining payloads.
+// carry copies payloads from this node's log or state into planned files, before a leader's snapshot
+// replaces that log and state. A planned file is one in which [Intake.plan] has reserved a position for
+// each payload. The files keep a temporary name until a [Repairer] has checked them and fetched the
+// remaining payloads.
 type carry struct {
-	mask   byte // XORed into the first byte of each copy
+	mask   byte // XORed into the first byte of each copy; 0, or [guessMask] if the copies may belong to other messages
 	wanted []wantedPayload
 }
 

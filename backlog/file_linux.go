@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// evict drops a range of the file from the page cache, so that the next pass of the scrubber
-// reads the disk. It is only a hint, so errors do not matter.
+// evict drops a range of the file from the page cache, so that the next periodic check for damage reads
+// the disk. It is only a hint, so errors do not matter.
 func (f *file) evict(at, bytes int64) {
 	r, err := f.open()
 	if err != nil {

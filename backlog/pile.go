@@ -16,7 +16,7 @@ const fileBytes = 8 << 20
 // fsync. They would also need larger kernel buffers, which count against the container's memory limit.
 const pieceBytes = 1 << 20
 
-// pile writes a machine's payloads to a sequence of files.
+// pile moves a state machine's payloads from memory to a sequence of files.
 type pile struct {
 	store *Store
 	m     Machine
@@ -28,7 +28,7 @@ type pile struct {
 	err   error
 }
 
-// written is a run of payloads with its offset in the file.
+// written is an [fsm.Run], a sequence of one queue's payloads, with its offset in the file.
 type written struct {
 	run fsm.Run
 	at  int64

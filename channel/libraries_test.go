@@ -25,7 +25,7 @@ set -e
 "$3/venv/bin/pip" install -q --disable-pip-version-check --no-compile --target "$2.$$" -r testdata/requirements.txt
 mv "$2.$$" "$2"`
 
-// library calls the official library of a provider, through testdata/webhooks.py.
+// library calls the official library of a webhook provider, through testdata/webhooks.py.
 type library struct {
 	*testing.T
 	python, packages string
@@ -76,9 +76,9 @@ func (l *library) run(action, body string, h http.Header) http.Header {
 	return h
 }
 
-// rig returns a test channel that uses the real time and verifies signatures of the given form. The
-// channel accepts both an old secret and the library's secret. The parameter key names the header with the
-// deduplication key.
+// rig returns a test channel that uses the real time and verifies signatures of the given form, such as
+// "svix". The channel accepts both an old secret and the library's secret. The parameter key names the
+// header with the deduplication key.
 func (l *library) rig(form, key string) *rig {
 	l.Setenv("SPOOLRAFT_SECRET_OLD", "whsec_b2xk")
 	l.Setenv("SPOOLRAFT_SECRET_HOOK", l.secret)

@@ -13,7 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// TestReleasedServer runs the client against a real node of release 175251d.
+// TestReleasedServer runs the client against a real node of an earlier release, [parts.SecondRelease].
 func TestReleasedServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a process")
@@ -94,8 +94,8 @@ func TestReleasedServer(t *testing.T) {
 			}}, func(s client.Stats) bool { return s.Pending == 8 })
 	})
 
-	// During its backoff, a failed message stays leased but does not occupy the only worker. The consumer
-	// nacks the message at shutdown.
+	// The old server cannot delay a nacked message, so the consumer keeps a failed message leased during its
+	// backoff. That message must not occupy the only worker. The consumer nacks it at shutdown.
 	t.Run("backoff", func(t *testing.T) {
 		s := newSpool(t, node, client.Settings{})
 		s.send(client.Message{Payload: []byte("bad")}, client.Message{})

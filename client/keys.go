@@ -62,7 +62,8 @@ func (c *Client) SQSCredentials(ctx context.Context) (SQSCredentials, error) {
 	return fetch[SQSCredentials](ctx, c, call{method: http.MethodGet, path: "/v1/key/sqs"})
 }
 
-// Keys returns the keys that the cluster stores. It does not include keys from files.
+// Keys returns the keys that the cluster stores. It does not include the keys that nodes read from their
+// --keys files.
 func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	page, err := fetch[struct{ Items []Key }](ctx, c, call{method: http.MethodGet, path: keysPath})
 	return page.Items, err

@@ -35,8 +35,9 @@ func newSlots(c *Client, total int) *slots {
 	return s
 }
 
-// limits returns how many slots one receive may fill, and how many receives may run at a time. On a legacy
-// cluster, each receive gets only one message; see [consumerRun.poll].
+// limits returns how many slots one receive may fill, and how many receives may run at a time. If the
+// cluster runs an older release without receive keys, each receive gets only one message;
+// [consumerRun.poll] gives the reasons.
 func (s *slots) limits() (messages, receives int) {
 	if s.client.isLegacy() {
 		return 1, s.total
@@ -72,7 +73,7 @@ func (s *slots) endReceive(taken, filled int, limited bool) {
 	switch _, receives := s.limits(); {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
-	case !s.limited: // Do not widen the window after a rate limit. A message that arrives then does not show that more are available.
+	case !s.limited: // Do not widen the window after a rate-limited receive. Getting a message then does not show that more can be received at once.
 		s.window = min(s.window+1, receives)
 	}
 	s.limited = limited

@@ -52,8 +52,8 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// Every error kind in the manual has a constant. The exceptions are the errors of channel deliveries,
-// because this package never makes such a delivery.
+// Every error kind in the manual has a constant. The exceptions are the errors of requests that deliver to
+// a channel, because this package never makes such a request.
 func TestKinds(t *testing.T) {
 	page, err := os.ReadFile("../docs/reference/errors.md")
 	if err != nil {
@@ -110,8 +110,9 @@ func TestRetryPausesHaveJitter(t *testing.T) {
 	}
 }
 
-// The remaining lease time comes from the server's header, regardless of the responding node's
-// clock. Without the header, the estimate is at least the shortest possible lease.
+// The remaining lease time comes from the header that states it as a duration, regardless of the
+// responding node's clock. Without that header, the client's estimate is at least the shortest possible
+// lease.
 func TestRemainingLeaseTime(t *testing.T) {
 	ends := time.Now().Add(5 * time.Second)
 	for _, clock := range []time.Duration{-time.Hour, time.Hour} {

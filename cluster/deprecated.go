@@ -42,7 +42,7 @@ type Inspection = storage.Inspection
 // Deprecated: Use [storage.LogEntry].
 type LogEntry = storage.LogEntry
 
-// Remains is what a lost cluster can be recovered from.
+// Remains is a surviving data directory from which a lost cluster can be recovered.
 //
 // Deprecated: Use [storage.Remains].
 type Remains = storage.Remains

@@ -51,7 +51,7 @@ func withOldVoter(name string, cfg *Config) {
 	}
 }
 
-// suspectAll makes a node check all its payload files, as the scrubber would.
+// suspectAll makes a node check all its payload files, by reporting a failed read of each payload.
 func suspectAll(n *Node) {
 	for s := range n.replica.Shared().Image().Stored() {
 		s.In.(fsm.RepairablePlace).ReadFailed()
@@ -218,9 +218,10 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 			for _, n := range c.nodes {
 				awaitComplete(t, n)
 			}
-			// In the upgrade cases, the returning node's local copies are only guesses: they match in length and
-			// checksum, but may belong to another message. A guess may be used only for the payload that the other
-			// nodes lack, so the node must fetch its other payloads.
+			// In the upgrade cases, the messages were moved under a log version that did not record their original
+			// ids. The returning node can then match its local copies only by length and checksum, so a copy may
+			// belong to another message. The node may use such a copy only for the payload that the other nodes lack,
+			// and must fetch the rest.
 			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}
@@ -285,8 +286,9 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	awaitWrites(t, c.start("a"))
 }
 
-// The leader lacks a payload, so it cannot bring a voter of an earlier release up to date. The status
-// and the errors name that voter, and upgrading it ends the outage.
+// A voter of an earlier release needs a snapshot with all payloads. The leader lacks a payload, so it
+// cannot bring that voter up to date. The status and the errors name the voter, and upgrading it ends the
+// outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
@@ -309,8 +311,8 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	awaitWrites(t, a)
 }
 
-// A node must assume that an unreachable voter runs an earlier release, until the cluster has adopted the
-// log version [fsm.PayloadIdentity].
+// A voter of an earlier release needs a snapshot with all payloads. Until the cluster has upgraded to log
+// version [fsm.PayloadIdentity], a node must assume that an unreachable voter runs such a release.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
@@ -358,8 +360,8 @@ func (fullSnapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Confi
 	return nil, syscall.ENOSPC
 }
 
-// A node with a full disk cannot store the leader's snapshot. It must still free the payloads that the
-// snapshot no longer contains.
+// A node with a full disk cannot store the leader's snapshot. It must still delete its payloads of
+// messages that are gone from that snapshot, to free space.
 func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	t.Parallel()
 	if !storage.IsNoSpace(syscall.ENOSPC) {

@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A partitioned leader can confirm no request, while the other nodes keep working. After the partition
+// A partitioned leader can complete no request, while the other nodes keep working. After the partition
 // heals, no message is lost or duplicated.
 func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()

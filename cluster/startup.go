@@ -14,8 +14,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// open opens the node's ports. It then starts Raft if the data directory belongs to a cluster, and starts
-// the joiner otherwise.
+// open opens the node's ports. It then starts Raft if the data directory belongs to a cluster. Otherwise
+// it starts the joiner, which bootstraps a cluster or joins one.
 func (n *Node) open() error {
 	ln, err := n.cfg.Network.Listen(n.cfg.PeerListen)
 	if err != nil {
@@ -106,17 +106,17 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.membership.Run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
 		n.trackProgress,         // samples the index that a healthy member must have applied
-		n.checker.Run,           // saves the peers' progress for the stale-copy check
+		n.checker.Run,           // saves the peers' progress, by which a peer that restarts on an old copy of its data is recognized
 		n.clock.Run,             // compares the voters' clocks
-		n.versions.Run,          // adopts a new version after an upgrade
+		n.versions.Run,          // raises the cluster's log version after the nodes were upgraded
 		n.capacity.Run,          // decides whether sends must be rejected
 		n.disk.Run,              // measures the free disk space
 		n.store.Watch.Run,       // detects a stalled disk
 		n.snapshots.Run,         // takes snapshots and compacts the log
 		n.replica.Run,           // moves payloads from memory to disk
-		n.repair.Run,            // scrubs the payload files, and fetches what is missing or damaged
+		n.repair.Run,            // checks the payload files, and fetches what is missing or damaged
 		n.waits.Run,             // wakes long polls when a message falls due
-		n.advanceTime,           // proposes empty entries in an idle cluster
+		n.advanceTime,           // proposes empty entries in an idle cluster, so that the state machine's clock advances
 		n.runJobs,               // proposes the next steps of bulk jobs and of moves to dead-letter queues
 		n.history.run,           // samples the queue statistics
 	}
@@ -156,8 +156,9 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 	}
 }
 
-// newRaft starts Raft and waits for the result. The start runs in a separate goroutine, because the
-// storage layer never returns to a goroutine that encounters a disk failure.
+// newRaft starts Raft and waits for the result. The start runs in a separate goroutine, because after a
+// disk failure the storage layer does not return. It blocks the calling goroutine until the node stops,
+// and then ends that goroutine.
 func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 	type started struct {
 		r   *raft.Raft

@@ -42,8 +42,9 @@ func TestGoldenJSON(t *testing.T) {
 	}
 }
 
-// jsonValues returns golden lines for values, which the field names and types do not cover. They are the
-// constants that a receiving node acts on, and samples of the custom encodings.
+// jsonValues returns golden lines for the values that nodes exchange, because pinning field names and
+// types would not catch a changed value. These are the constants that a receiving node acts on, and
+// samples of the types with custom JSON encodings.
 func jsonValues(t *testing.T) (lines []goldenfile.Line) {
 	pin := func(name string, values ...any) {
 		text, err := json.Marshal(values)

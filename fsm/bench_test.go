@@ -310,8 +310,8 @@ func BenchmarkBatch(b *testing.B) {
 	})
 }
 
-// BenchmarkBundles measures the cost per message of filling a backlog and then draining it, in batches of
-// 1,000. The cost includes decoding the log entries.
+// BenchmarkBundles measures the cost per message of filling a backlog and then draining it with bundles,
+// which are single commands that send or ack 1,000 messages. The cost includes decoding the log entries.
 func BenchmarkBundles(b *testing.B) {
 	const backlog, leasedAtOnce = 2_000, 8 // in batches
 	var m *fsm.Machine

@@ -17,7 +17,7 @@ type chunk struct {
 	epoch          uint64 // if older than the machine's epoch, the chunk may be shared with an [Image] and must be copied before a change; see [Machine.own]
 	number         uint64 // the base for the offsets in the numbers column
 	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
-	dated          bool   // whether the messages have a firstVisibleMs
+	dated          bool   // whether the messages have a firstVisibleMs, the time from which their retention counts
 	gone           int    // how many messages at the front have been removed
 	payloads       []stored
 	numbers        []uint16

@@ -62,7 +62,8 @@ func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	return false
 }
 
-// clearFailures dead-letters or retries the failed messages of q. It is the first step of a receive with
+// clearFailures dead-letters the failed messages of q. If q has no usable dead-letter queue, it instead
+// retries those that failed because a lease expired. It is the first step of a receive with
 // [Command.NoFailedState]. It returns the number of the queue in which it made messages visible, or 0 if
 // it made none visible.
 func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
@@ -95,7 +96,8 @@ func (m *Machine) hasFailuresToClear(q *queue) bool {
 // retriesForever reports whether a lease that c grants or renews has unlimited retries. That is the case
 // if c has [Command.NoFailedState] and q has no usable dead-letter queue. When such a lease ends, the
 // message becomes visible again, which wakes waiting consumers. With limited retries the message could
-// fail instead, and nothing would wake those consumers.
+// fail instead. The consumers' next receive would retry it (see [Machine.clearFailures]), but a failure
+// does not wake them, so they would keep waiting.
 func (m *Machine) retriesForever(q *queue, c *Command) bool {
 	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }

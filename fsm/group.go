@@ -8,11 +8,11 @@ type groups struct {
 	failed  int      // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
-	// removed. When a message is removed, its successor's entry becomes the latest of three times: the removal
-	// time, the removed message's entry and the successor's own entry. The result therefore does not depend on
-	// the order in which expiries are applied.
+	// removed. A head counts as ready no earlier than that time. When a message is removed, its successor's
+	// entry becomes the latest of three times: the removal time, the removed message's entry and the
+	// successor's own entry. The result therefore does not depend on the order in which expiries are applied.
 	unblocked treeMap[uint64, int64]
-	content   uint64 // sum of the digests of the entries in the unblocked map
+	content   uint64 // sum of the digests of the entries in the unblocked map, for the machine's hash
 }
 
 func newGroups(epoch uint64) groups {
@@ -28,8 +28,8 @@ func (g *groups) fork(epoch uint64) groups {
 
 func (g *groups) len() int { return g.members.groups }
 
-// add appends a message to its group. It sets x.group to the fingerprint pointer that the group's messages
-// share.
+// add appends a message to its group. The messages of a group share one pointer to the group's
+// [Fingerprint], and add sets x.group to that pointer.
 func (g *groups) add(number uint64, x *message) {
 	var head bool
 	if x.group, head = g.members.add(x.group, number); head {

@@ -6,13 +6,13 @@ package fsm
 // HeaderRecord is the state that belongs to no spool.
 type HeaderRecord struct {
 	Index     uint64 // the index of the last applied log entry
-	NowMs     int64  // log time
+	NowMs     int64  // log time, which is the machine's clock
 	NextQueue uint64 // the number of the next queue to be created
 	Secret    Secret
 	ClusterID string   // empty until OpInit has been applied
 	Hash      uint64   // the hash of the whole machine; see [Machine.Hash]
 	Revision  uint64   // see [Machine.Revision]
-	Rules     Version  // see [Machine.Rules]
+	Rules     Version  // the cluster's log version; see [Machine.Rules]
 	Defaults  Settings // the default settings of a new queue, if Rules is not 0
 	IDOffset  StableID // see [IDSpace]
 }
@@ -37,7 +37,7 @@ type QueueRecord struct {
 	Totals      Totals
 	Jobs        []Job // in the order in which they were opened
 
-	Changes       uint64 // see [Point]
+	Changes       uint64 // the count of changes to the queue's messages; see [Point]
 	LastReceiveMs int64
 	Gaps          []Gap
 	Metadata      Metadata
@@ -65,7 +65,7 @@ type MessageRecord struct {
 	Enveloped         bool   // an [Envelope] follows the trace context
 	UnlimitedRetries  bool   // if pending, an expiry of the lease ignores LeaseMaxRetries
 	BackoffMs         uint32 // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in DueMs
-	Change            uint64 // the value of the queue's Changes when this message last changed
+	Change            uint64 // the value of [QueueRecord.Changes] when this message last changed
 	FirstReceivedAtMs int64
 	Reason            string
 	Group             Fingerprint // zero if ungrouped
@@ -73,25 +73,27 @@ type MessageRecord struct {
 	ReceiveKey        Fingerprint // if pending, the receive key under which it was leased, or zero
 	Position          uint32      // its index among the messages that were leased under ReceiveKey
 
-	// Birth is set from log version [PayloadIdentity] on, and only if it cannot be derived from the other
-	// fields. See [MessageRecord.BirthIn].
+	// Birth identifies the message as it was before any move. It is set from log version [PayloadIdentity] on,
+	// and only if it cannot be derived from the other fields. See [MessageRecord.BirthIn].
 	Birth Birth
-	// KeptID is set for a message that was stored before the cluster adopted [StableIDs] and was moved
-	// afterwards. It is the message's [EarlierID].
+	// KeptID is set for a message that was stored before log version [StableIDs] and was moved after the
+	// upgrade to that version. It is the message's [EarlierID].
 	KeptID StableID
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
 
-	// Tenant is a copy of the tenant in the message's envelope, because the envelope may not be in memory.
+	// Tenant is a copy of the tenant in the message's envelope, because the envelope is stored with the
+	// payload and may not be in memory.
 	//
-	// TurnMs is when that tenant last got a lease. It is set only in the tenant's next message, and only if
-	// that message was already visible when the lease was granted.
+	// TurnMs is when that tenant last got a lease, which determines its position in the tenants' delivery
+	// order. It is set only in the tenant's next message, and only if that message was already visible when
+	// the lease was granted.
 	Tenant string
 	TurnMs int64
 }
 
-// ReceiptRecord is a remembered settlement or receive key. Receipts are recorded in the
-// order in which they were made.
+// ReceiptRecord is a settlement or receive key that the machine remembers in order to recognize a repeated
+// request. Receipts are saved in the order in which they were made.
 type ReceiptRecord struct {
 	Key  Fingerprint
 	AtMs int64
@@ -118,25 +120,26 @@ type DocumentRecord struct {
 	Document    string
 }
 
-// ChannelRecord is a channel without its claims and marks.
+// ChannelRecord is a channel without its [ChannelClaimRecord] and [MarkRecord] entries.
 type ChannelRecord struct {
 	DocumentRecord
 	Totals ClaimTotals
 }
 
-// MarkRecord is a channel's position in a source.
+// MarkRecord is a channel's position in a source, such as a Kafka partition.
 type MarkRecord struct {
 	Source     Fingerprint
 	Generation uint64
 	Next       uint64
 }
 
-// ChannelClaimRecord is a channel's claim on a key.
+// ChannelClaimRecord is a channel's claim on a deduplication key. The claim is settled once its delivery
+// has succeeded.
 type ChannelClaimRecord struct {
 	Key          Fingerprint
 	Owner        Owner
 	ClaimedAtMs  int64
-	LapsesAtMs   int64 // 0 once it is settled
+	LapsesAtMs   int64 // when an unsettled claim expires; 0 once it is settled
 	WindowEndsMs int64
 	Settled      bool
 }

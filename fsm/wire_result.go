@@ -83,7 +83,8 @@ func AppendResult(dst []byte, r *Result) []byte {
 	return dst
 }
 
-// These flags are added to a message's encoded Moves if further fields follow.
+// A message's count of state changes (Moves) has 32 bits. Its encoding carries these flags in the higher
+// bits, to announce that the creation time or the sender's trace context follows.
 const (
 	andCreation     = 1 << 32
 	andSendersTrace = 1 << 33

@@ -12,7 +12,8 @@ import (
 )
 
 // audited reports whether the request belongs in the audit log. That is true of an administrative change,
-// a backup, the start or stop of a job, and a change to a message by its handle.
+// a backup, and the start or stop of a job. It is also true of a change to a message by its handle, a
+// token that identifies a message without leasing it.
 func (c *request) audited() bool {
 	switch op := c.op; {
 	case c.sqs != nil && c.sqs.Action != nil && strings.HasPrefix(c.sqs.Action.Native, "job_"):

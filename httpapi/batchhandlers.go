@@ -156,16 +156,17 @@ func receiveBatch(c *request) *problem {
 			deliveries[i] = batch.Delivery{Delivery: d, Lease: c.sealer.Seal(leaseOf(d))}
 			c.linkTo(d.Trace)
 		}
-		// Base64 and ordinary JSON escapes enlarge the payloads by less than half. The request therefore waits for
-		// more memory only if the encoded response is larger than 1.5 times maxBytes.
+		// Base64 and ordinary JSON escapes enlarge the payloads by less than half. The request may therefore
+		// reserve up to 1.5 times maxBytes for the encoded response without waiting. For a larger response, it
+		// waits for memory.
 		body := encoding.EncodeDeliveries(deliveries, func(bytes int) bool { return c.reserveEncoded(int64(bytes), maxBytes*3/2) })
 		if body == nil {
 			return c.rejectGranted()
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			// One deadline is enough for the header, because the leases of a batch have the same deadline. They can
-			// differ only if the response repeats an earlier grant for a receive key.
+			// The header has one deadline, which is enough because the leases of a batch have the same deadline. They
+			// can differ only if the request repeats a receive key, and so gets the leases of an earlier receive.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)

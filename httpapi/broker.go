@@ -32,11 +32,12 @@ type Broker interface {
 	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	// History returns past statistics of a spool and its queues.
 	History(ctx context.Context, q history.Query) (history.Answer, error)
-	// Documents returns the documents of a kind from this node's own state, which may be out of date. The
-	// returned Go channel is closed as soon as one of the documents may have changed.
+	// Documents returns the configuration documents of a kind, such as API keys or channels, from this node's
+	// own state, which may be out of date. The returned Go channel is closed as soon as one of the documents
+	// may have changed.
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
-	// Sealer returns the sealer of lease and handle tokens. It reports false until this node
-	// has the cluster's secret.
+	// Sealer returns the [fsm.Sealer] that protects the message tokens given to clients. It reports false
+	// until this node has the cluster's secret.
 	Sealer() (fsm.Sealer, bool)
 	// NowMs returns this node's estimate of log time, which is the clock that lease deadlines refer to. It can
 	// differ from the node's own clock.
@@ -49,11 +50,12 @@ type Broker interface {
 	Ready() error
 }
 
-// DeliveryBroker is an optional extension of [Broker]. Without it, a receive with options is
-// proposed through Do, and the server announces no features.
+// DeliveryBroker is an optional extension of [Broker]. Without it, a receive with options is proposed
+// through Do, and /v1/features lists no features.
 type DeliveryBroker interface {
-	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
-	// command has a receive key, ReceiveWith never releases the leases, even if ctx has ended.
+	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. Like
+	// Receive, it releases the new leases if ctx has ended. The exception is a command with a receive key,
+	// because the client's retry with the same key gets those leases.
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	// AwaitKey is like Await, but also calls wake when messages are leased under the receive key.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())

@@ -30,7 +30,7 @@ func findMessages(c *request) *problem {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	// Before the cluster adopts StableIDs, an SQS MessageId encodes the native message id, so QueryFind can
+	// Before log version [fsm.StableIDs], an SQS MessageId encodes the native message id, so QueryFind can
 	// look it up.
 	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs {
 		q.Kind = fsm.QueryFindStable

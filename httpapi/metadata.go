@@ -17,8 +17,8 @@ const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
 	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send request. The limit is higher because
-	// the header is the only way to pass attributes there, whereas a send can put large attributes in a batch
-	// body.
+	// the header is the only way to pass attributes there, whereas a sender can put large attributes in the
+	// body of a send-batch request.
 	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the total size of the values of all metadata headers. It leaves enough space
 	// for the status line and the other headers to fit into 4 KiB, which is all that nginx buffers by default.
@@ -126,7 +126,7 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 	if attributes == nil {
 		return
 	}
-	if e.Len() <= maxMetadataHeaders { // A larger envelope cannot fit, so it is not encoded.
+	if e.Len() <= maxMetadataHeaders { // An envelope holds the attributes, group and tenant. A larger one cannot fit, so skip the encoding.
 		if text := asciiJSON(format.AppendAttributes(nil, attributes)); len(text) <= min(room, maxAttributesHeader) {
 			c.set(headerAttributes, text)
 			return

@@ -84,8 +84,8 @@ func TestInvalidBatchItems(t *testing.T) {
 	})
 }
 
-// TestEmptyValuesNeverWiden checks that an empty value, such as an unset shell variable produces, is not
-// treated as an absent restriction.
+// TestEmptyValuesNeverWiden checks that an empty value, such as an unset shell variable produces, is
+// rejected. If it counted as absent, the request could affect more than the client intended.
 func TestEmptyValuesNeverWiden(t *testing.T) {
 	for _, field := range []string{"state", "asOf", "to", "perSecond"} {
 		for _, empty := range []string{`""`, `null`} {

@@ -207,8 +207,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.echo.ServeHTTP(w, r)
 }
 
-// Listener wraps l in the fast path, which passes simple requests directly to the server's
-// Handler and all others to net/http. The server must come from HTTPServer or TLSServer.
+// Listener wraps l in the fast path of package plain, which passes simple requests directly to the
+// server's Handler and all others to net/http. The server must come from HTTPServer or TLSServer.
 func (s *Server) Listener(l net.Listener, server *http.Server) net.Listener {
 	return s.clients.Listener(l, server)
 }

@@ -34,8 +34,8 @@ func (s *sqsSignature) checkService(service wire.Service) *problem {
 	return problemOfSignature(wire.SignatureDoesNotMatch, errors.New("the credential must be scoped to the service "+service.String()))
 }
 
-// identifySQSCaller finds the API key that a request claims to come from. A session token is
-// the API key itself, and so needs no signature.
+// identifySQSCaller finds the API key that a request claims to come from. A client may pass the API key
+// itself as its AWS session token, and such a request needs no signature.
 func (c *request) identifySQSCaller() (sqsSignature, *problem) {
 	if p := c.rejectOwnChannel(); p != nil {
 		return sqsSignature{}, p

@@ -18,7 +18,7 @@ type sqsBroker struct {
 	currentBroker
 	intercept func(*fsm.Command) *fsm.Outcome // if it returns an outcome, the command is not applied
 	lagging   *fsm.Image                      // if set, the stale state that local reads see
-	rules     fsm.Version                     // if set, the version that the cluster has adopted
+	rules     fsm.Version                     // if set, overrides the cluster's log version
 }
 
 func (b *sqsBroker) Rules() fsm.Version { return cmp.Or(b.rules, b.currentBroker.Rules()) }
@@ -51,7 +51,7 @@ func (b *sqsBroker) ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, err
 	return b.Read(ctx, q)
 }
 
-// sqsRig is a server with the queues q and q.fifo.
+// sqsRig is a test server with the queues q and q.fifo.
 type sqsRig struct {
 	*Server
 	t       testing.TB

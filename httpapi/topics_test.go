@@ -207,9 +207,9 @@ func TestPublishBatch(t *testing.T) {
 	})
 }
 
-// A released client ignores flags that it does not know, and treats the rest of an item as the payload. A
-// message that arrived through a topic must therefore reach such a client without its topic and tenant
-// fields.
+// In a binary batch response, the clients of earlier releases ignore flags that they do not know, and
+// treat the rest of an item as the payload. A message that arrived through a topic must therefore reach
+// such a client without its topic and tenant fields.
 func TestReleasedClientsGetNoRoutingFields(t *testing.T) {
 	s := newTopicServer(t)
 	wantStatus(t, do(s, "POST", testTopic+"/publish", "lamps", headerTenant, "acme"), 201)

@@ -13,7 +13,7 @@ import (
 const findTimeout = 5 * time.Second
 
 // Deliver passes a delivery to the named channel, and returns the body as it is after the last step. The
-// error is a [*channel.Refusal], or the error of one of the delivery's check functions.
+// error is a [*channel.Refusal], or the error of one of the delivery's callbacks, such as d.Authenticate.
 func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error) {
 	for {
 		x := h.table.Load().channels[name]
@@ -41,12 +41,12 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.logStepFailure(x, err)
 			return body, err
-		} // If enter failed, the connection has just been replaced, so look the channel up again.
+		} // If enter failed, the connection to the channel's key store has just been replaced, so look the channel up again.
 	}
 }
 
-// deliverRecord is like Deliver, for a record from an ingress. It does not look the channel up by name,
-// because an ingress belongs to one loaded instance of its channel.
+// deliverRecord is like Deliver, for a record from an ingress, such as a Kafka consumer. It does not look
+// the channel up by name, because an ingress belongs to one loaded instance of its channel.
 func (h *Host) deliverRecord(ctx context.Context, conn *connection, ch *channel.Channel, d *channel.Delivery) ([]byte, error) {
 	if conn != nil {
 		if !conn.enter() {
@@ -122,7 +122,7 @@ func (h *Host) find(ctx context.Context, name string) (*hosted, error) {
 	}
 }
 
-// called returns the target of a channel_call, if it is loaded.
+// called returns the channel that a channel_call step names, if that channel is loaded.
 func (h *Host) called(name string) (*channel.Channel, bool) {
 	x := h.table.Load().channels[name]
 	if x == nil || x.channel == nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// evictions is a store's latest report about keys that it dropped early.
+// evictions is a store's latest report about deduplication keys that it dropped before their window ended.
 type evictions struct {
 	channel.Evictions
 	noticed time.Time // when a check last found that Total had grown; zero if never

@@ -176,7 +176,8 @@ func (q *queue) letters() *world {
 	return &letters
 }
 
-// forgetReplays does what Kafka does when the replay group's offsets expire.
+// forgetReplays deletes the consumer group that dead-letter replays use, as Kafka does when that group's
+// offsets expire.
 func (q *queue) forgetReplays() {
 	await.Until(q, "a deleted group", func() bool {
 		_, err := q.admin.DeleteGroup(q.Context(), q.config.Group+replaySuffix)

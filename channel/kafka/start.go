@@ -13,17 +13,17 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// beginNewest applies "start": "newest", if it is configured. It records the start position of every topic
-// before the node joins the group, and skips the topics that the Kafka user may not read yet. It reports
-// false if the ingress stops first.
+// beginNewest applies the channel setting "start": "newest", if it is configured. It records the start
+// position of every topic before the node joins the consumer group, and skips the topics that the Kafka
+// user may not read yet. It reports false if the ingress stops first.
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.working, i.config.Topics...)
 		if err == nil || forbidden(err) { // a forbidden topic's start is recorded later, when the node looks for its position in one of the partitions
 			return true
 		}
-		// Do not log ErrReplaced. It is normal here, because all nodes record the start positions at the same
-		// time.
+		// Do not log ErrReplaced, which means that another node has taken over recording a position. That is
+		// normal here, because all nodes record the start positions at the same time.
 		if i.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 			i.warn(err, "cannot record where the Kafka topics end; retrying")
 		}
@@ -70,8 +70,9 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is the value that earlier releases store in place of [ingress.brokersTag]. Those releases
-// take any value above 0 to mean that the topic's start has been recorded.
+// To note that a topic's start positions are recorded, [ingress.beginTopic] stores [ingress.brokersTag] in
+// the replicated state. unknownBrokers is the value that earlier releases store instead. Those releases
+// accept any value above 0 as such a note.
 const unknownBrokers = 1
 
 // brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
@@ -82,7 +83,8 @@ func (i *ingress) brokersTag() int64 {
 
 // beginTopic stores the start position of each partition of a topic. It stores none if the channel has
 // already done so for this Kafka cluster id, or for the same broker addresses. If the same brokers now
-// report a different cluster id, Kafka has been rebuilt, so all of its records are new and must be read.
+// report a different cluster id, Kafka has been rebuilt and all of its records are new. Storing no start
+// position then makes the channel read all of them.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -149,8 +151,9 @@ func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicI
 	return set(ctx, offset, start.At)
 }
 
-// takeStart calls [ingress.take] for the two counters that store a partition's start: its offset, and its
-// leader epoch plus one. The epoch result is nil unless both counters could be taken.
+// takeStart makes this node the only writer (see [ingress.take]) of the two replicated counters that store
+// a partition's start: its offset, and its Kafka leader epoch plus one. The epoch result is nil unless
+// both counters could be taken.
 func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
 	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
 	if offset, err = i.take(ctx, source); offset != nil {
@@ -170,6 +173,6 @@ func (s *session) firstPosition(ctx context.Context, log *partitionLog) (positio
 		return nowhere, err
 	}
 	start, err := s.keepInHistory(ctx, log, position{Offset: offset.Next(), Epoch: int32(epoch.Next() - 1)})
-	start.Epoch = noEpoch // Discard the stored epoch: it was the leader's current epoch, which can be later than the epoch of the last record.
+	start.Epoch = noEpoch // Discard the stored epoch: it was the partition leader's epoch at the time, which can be later than the epoch of the last record.
 	return start, err
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// attempt applies a keyed send that carries an attempt number.
+// attempt applies a keyed send that carries an attempt number ([fsm.Command.Attempt]). A client numbers
+// the attempts of one request, so a known key with a new number is a retry.
 func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	q, missing := m.destination(c)
 	if q == nil {

@@ -34,8 +34,8 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 }
 
 // fillDiskWithCopies gives a node a small disk, and publishes to a subscribed queue without consumers
-// until the queue takes more than a tenth of the disk. The alert also requires the free space to be below
-// twice the node's reserve, which is always true on this disk.
+// until the queue takes more than a tenth of the disk. The alert under test also requires the free space
+// to be less than twice the minimum that the node keeps free. On this disk, that is always true.
 func fillDiskWithCopies(t *testing.T, nodes []*parts.Node, s server) {
 	nodes[0].Kill()
 	mountSmallDisk(t, nodes[0])

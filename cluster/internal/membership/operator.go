@@ -41,7 +41,7 @@ func (m *Manager) Find(ctx context.Context, node string) (ids []member.ID, err e
 	return append(ids, voters...), nil
 }
 
-// exclusively runs an operator's request while no other change is in progress.
+// exclusively runs an operator's request while no other membership or leadership change is in progress.
 func (m *Manager) exclusively(ctx context.Context, request func() error) error {
 	select {
 	case m.changing <- struct{}{}:

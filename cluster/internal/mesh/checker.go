@@ -16,15 +16,16 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// Checker detects stale copies and clones of members, by applying the rules of package stalecopy to pings
-// and Raft connections. It dials through its [Mesh], which in turn links only to the processes that the
-// checker accepts.
+// Checker detects two kinds of process that must not act as a member: a stale copy, which was started on
+// an old copy of the member's data directory, and a clone, which runs beside the original. It applies the
+// rules of package stalecopy to pings and Raft connections. It dials through its [Mesh], which in turn
+// links only to the processes that the checker accepts.
 type Checker struct {
 	cfg    *Config
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // this node's EverApplied index when it first detected a stale copy in a working quorum; 0 if it never has
+	bypassedAt atomic.Uint64 // this node's EverApplied index when it first saw that a quorum with a stale copy had a leader; 0 if it never has
 }
 
 // raftGateTimeout is how long a Raft connection waits for the stale-copy check.
@@ -46,8 +47,8 @@ const (
 
 // CopyStatus is the part of a ping that the stale-copy check uses.
 type CopyStatus struct {
-	Starts    []int64            `json:",omitempty"` // See [storage.Identity].
-	Started   int64              `json:",omitempty"` // The last element of Starts, unless the disk was too full to record this start.
+	Starts    []int64            `json:",omitempty"` // The numbers of the recent starts on this data directory, oldest first. See [storage.Identity].
+	Started   int64              `json:",omitempty"` // The number of this start. It is the last element of Starts, unless the disk was too full to record it.
 	Base      uint64             `json:",omitempty"` // The last log index when the process started.
 	Standing  stalecopy.Standing `json:",omitempty"`
 	HasLeader bool               `json:",omitempty"`
@@ -93,8 +94,8 @@ func (s *CopyStatus) verdict() stalecopy.Verdict {
 	return stalecopy.Accept
 }
 
-// start returns the number that identifies the reporting process. It returns 0 for a process of the first
-// release, which does not report that number.
+// start returns the start number, which tells the reporting process apart from other processes of the same
+// member. It returns 0 for a process of the first release, which does not report that number.
 func (s *CopyStatus) start() int64 {
 	if len(s.Starts) == 0 {
 		return 0
@@ -114,7 +115,8 @@ func (v *Status) report(id member.ID) stalecopy.Report {
 }
 
 // IsAccepted reports whether the status v comes from the process that this node has already accepted as
-// the member id. If so, checking that process needs no probe and does not block.
+// the member id. If so, checking that process does not block, because no competing process has to be
+// contacted.
 func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	start, _, ok := c.copies.Accepted(id)
 	return ok && start == v.start()
@@ -167,7 +169,8 @@ func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe sta
 }
 
 // noteVerdict logs the verdict if the process was rejected. If the process was accepted, noteVerdict gives
-// its address to discovery, because a rejected copy may have announced a different address.
+// its address to discovery, because a rejected copy may have announced a different address for the same
+// member.
 func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict) {
 	if verdict.Objects() && c.copies.flag(id) {
 		c.cfg.Log.Error(StaleCopyText(id.Node()), "peer", id)
@@ -308,8 +311,8 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	}
 }
 
-// OnLeaderKnown marks this restarted process as established (see [stalecopy.Standing]). It pings the
-// members at once, so that they record that this process has taken part in the cluster.
+// OnLeaderKnown records that this restarted process has taken part in the cluster, because it now knows a
+// leader (see [stalecopy.Standing]). It pings the members at once, so that they record this too.
 func (c *Checker) OnLeaderKnown() {
 	if c.copies.Establish() {
 		c.mesh.PingAll()
@@ -341,11 +344,11 @@ func objectionText(node string) string {
 		"Keep every data directory, and compare them with: spoolraft cluster recover --data DIR"
 }
 
-// Record returns this node's stale-copy record of a member. The second result is false if no process of
-// that member has taken part in the cluster.
+// Record returns what this node remembers about a member in order to recognize stale copies of it. The
+// second result is false if no process of that member has taken part in the cluster.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 
-// MemoryLimit returns the limit that a member last reported, or 0.
+// MemoryLimit returns the memory limit that a member last reported, or 0.
 func (c *Checker) MemoryLimit(id member.ID) int64 {
 	record, _ := c.Record(id)
 	return record.Memory

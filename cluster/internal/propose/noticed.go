@@ -7,10 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 )
 
-// Noticed lets the leader wait until it has caught up with its followers. After a commit notice (see
-// package peer), a follower can apply an entry and respond to the client before the leader has applied
-// that entry. Until the leader applies the entry, its state may lack a change that a client already knows
-// of.
+// Noticed lets the leader wait until it has caught up with its followers. A follower can apply an entry,
+// and respond to the client, before the leader has applied that entry. This happens after a commit notice,
+// a request with which the leader lets a follower commit an entry one round trip early (see package peer).
+// Until the leader applies the entry, its state may lack a change that a client already knows of.
 type Noticed struct {
 	last    func() uint64
 	timeout time.Duration

@@ -17,7 +17,7 @@ type View struct {
 	instance *atomic.Pointer[raft.Raft]
 
 	committed  atomic.Pointer[Configuration]
-	leadership atomic.Pointer[Leadership] // nil unless this node is the serving leader
+	leadership atomic.Pointer[Leadership] // nil unless this node leads and is ready to serve requests
 	changed    lifecycle.Broadcast
 }
 

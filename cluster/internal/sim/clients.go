@@ -38,7 +38,8 @@ func (r *run) ensureQueues() error {
 	return nil
 }
 
-// clients are the producers, consumers, publishers and workers that run from one check to the next.
+// clients are the producers, consumers, publishers and workers that run from one recovery check
+// ([run.check]) to the next.
 type clients struct {
 	stop    chan struct{}
 	running sync.WaitGroup
@@ -92,7 +93,8 @@ func (r *run) flood() {
 	}
 }
 
-// client sends each request to a random node, and records all results in the ledger.
+// client sends each request to a random node, and records all results in the [ledger], which checks them
+// against the safety rules.
 type client struct {
 	run  *run
 	dice *dice

@@ -16,7 +16,7 @@ type condition struct {
 	name     string
 	running  bool   // The member's original process never stopped.
 	original phase  // If the original process stopped, this says whether it is started again.
-	lagging  bool   // The member kept its directory, but was down while the entries were acknowledged.
+	lagging  bool   // The member kept its directory, but was down while the cluster acknowledged its latest log entries.
 	copyAt   uint64 // If not 0, a copy of the directory that was taken at this index is started too.
 	inPlace  bool   // The copy replaces the original at its address.
 }
@@ -147,7 +147,8 @@ func (e *explorer) visit(w world) (orders float64) {
 
 // safe fails the test if a state violates an invariant. It returns false, without failing the test, in the
 // two cases that the design documents as limits:
-//   - A quorum lacks acknowledged entries, and no node that has those entries could object.
+//   - A quorum lacks acknowledged entries, and no node that has those entries was able to reject the
+//     quorum's stale copies.
 //   - Copies formed a quorum of their own while the originals were down.
 func (e *explorer) safe(w world) bool {
 	for i := range w.procs {
@@ -206,7 +207,8 @@ func (e *explorer) checkEnd(w world) {
 		e.fail(w, "a quorum was started on intact directories, and there is no leader")
 	}
 
-	// A careless operator reinstates and starts every process that retired.
+	// A process retires, or stops permanently, when its peers reject it. A careless operator undoes every
+	// retirement, and starts those processes again.
 	careless := w
 	for i, p := range w.procs {
 		if p.phase == retired {

@@ -1,7 +1,8 @@
 package main
 
-// bug is one edit of package fsm. In the replacement text, OLD stands for the original text, and BUG for a
-// condition that is true while this bug is switched on.
+// bug is a deliberate defect that the tests must detect, in the form of one edit of package fsm. In the
+// replacement text, OLD stands for the original text, and BUG for a condition that is true while this bug
+// is switched on.
 type bug struct {
 	name           string
 	test, says     string // the test that must fail, and a part of its output

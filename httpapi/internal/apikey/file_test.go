@@ -103,8 +103,9 @@ func TestValidFiles(t *testing.T) {
 	}
 }
 
-// TestReload checks that an error leaves the keys unchanged. It also checks that a questionable line, once
-// loaded as a key, is still accepted by later reloads.
+// TestReload checks that an error leaves the keys unchanged. It also checks a line that looks like a
+// mistake, such as a digest without its "sha256:" prefix. Once a lenient reload has loaded such a line as
+// a key, strict reloads must accept it too.
 func TestReload(t *testing.T) {
 	const long, digits, other = "a-key-nobody-guesses\n", someDigest + "\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" + "\n"
 	keys := new(File)

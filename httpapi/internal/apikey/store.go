@@ -12,13 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Cluster is the replicated state that holds the stored keys.
+// Cluster is the replicated state. It holds the stored API keys, each as one document.
 type Cluster interface {
 	// Do proposes a command.
 	Do(context.Context, *fsm.Command) (fsm.Result, error)
 	// Read returns a result that reflects every committed change.
 	Read(context.Context, fsm.Query) (fsm.Answer, error)
-	// Documents returns this node's documents, and a channel that is closed when they change.
+	// Documents returns this node's copy of the documents of a kind, and a channel that is closed when they
+	// change.
 	Documents(fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 }
 
@@ -68,8 +69,8 @@ type cache struct {
 	changed <-chan struct{}
 }
 
-// NewStore returns a store of the keys in the cluster and the file. The file and the master keys
-// may be nil.
+// NewStore returns a store of the API keys in the cluster and in the node's key file. The master keys
+// derive the AWS credentials of API keys. The file and the master keys may be nil.
 func NewStore(cluster Cluster, file *File, masters *Masters) *Store {
 	return &Store{cluster: cluster, file: cmp.Or(file, new(File)), masters: cmp.Or(masters, new(Masters)), lookups: make(chan struct{}, maxLookups)}
 }

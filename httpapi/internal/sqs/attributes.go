@@ -98,8 +98,8 @@ func oneOf(values ...string) syntax {
 	return syntax{func(value string) (string, bool) { return value, slices.Contains(values, value) }, strings.Join(values, " or ")}
 }
 
-// text returns the value of an attribute that is stored in the metadata, or the attribute's default if it
-// is not set.
+// text returns the value of an SQS attribute that is stored in the queue's metadata, or the attribute's
+// default if it is not set.
 func (m *metadata) text(name string) string {
 	if value, ok := m.Attributes[name]; ok {
 		return value
@@ -154,7 +154,8 @@ func (c *Call) givenAttributes() (map[string]string, *wire.Error) {
 	return given, nil
 }
 
-// applyAttributes turns attributes into native settings and metadata.
+// applyAttributes turns SQS attributes into spoolraft's own queue settings. An attribute without such a
+// setting is stored in the queue's metadata.
 func (c *Call) applyAttributes(given map[string]string, next *metadata, patch *fsm.Patch) *wire.Error {
 	for name, value := range given {
 		seconds, _ := strconv.Atoi(value)

@@ -14,7 +14,8 @@ import (
 // never is later than every time of a run.
 const never = int64(math.MaxInt64)
 
-// roundingMs is the tolerance for the rounding of log time to whole milliseconds.
+// roundingMs is the tolerance for the rounding of log time to whole milliseconds. Log time is the
+// cluster's clock, which the timestamps of its log entries define.
 const roundingMs = 2
 
 // index groups the operations of a history by message, key, lease and queue.
@@ -45,7 +46,7 @@ type message struct {
 	seen       []*history.Op // the operations whose responses contained the message's id, in order
 	sends      []*history.Op // the sends that returned 201
 	deliveries []*lease      // sorted in log order
-	byHandle   []*history.Op // the discards, recovers and inspects that used a handle
+	byHandle   []*history.Op // the discards, recovers and inspects that named the message by a handle instead of a lease token
 	existsBy   int64         // a time by which the message had certainly been appended
 }
 
@@ -60,7 +61,7 @@ type lease struct {
 	recv    *history.Op
 	message *message
 	settles []*history.Op // sorted by start time
-	granted int64         // the log time of the grant, or 0 if unknown
+	granted int64         // the log time at which the lease began, or 0 if unknown
 	expires int64         // the log time of the expiry, or never
 }
 

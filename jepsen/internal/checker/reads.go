@@ -142,8 +142,8 @@ func (c counters) count(x *index, o *history.Op) {
 	case history.Release:
 		file(source, released, sure)
 	case history.Recv:
-		// A receive with an unknown outcome may cause a release, because the server releases a message that it
-		// granted to a disconnected client.
+		// A receive with an unknown outcome may cause a release, because the server releases a message if the
+		// client has disconnected by the time the message is leased.
 		if !sure {
 			file(source, released, false)
 		}
@@ -162,8 +162,8 @@ func (c counters) countSend(x *index, o *history.Op, file func(string, int, bool
 
 // check verifies each read of a queue's totals. A total must count at least the operations that certainly
 // took effect before the read began, and at most those that may have taken effect before the read ended.
-// The upper bound does not apply to releases if the leader may itself release messages whose payloads it
-// lacks.
+// The upper bound does not apply to releases if the run keeps payloads on disk. A leader may then lack the
+// payload of a message that it has leased, and release that message without a client's request.
 func (c counters) check(x *index, r *report, queue string, reads []*history.Op) {
 	for which, k := range c.of(queue) {
 		unbounded := which == released && x.mayWithhold()

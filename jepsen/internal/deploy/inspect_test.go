@@ -10,9 +10,10 @@ import (
 	"testing"
 )
 
-// stubLog imitates the "debug log" command, and then exits. Instead of a log, it prints the number of
-// starts that the file "flushed" records. The exit code is 1 if that file contains the damage marker "!".
-// If the file is missing, the exit code is 2, as if the server did not have the command.
+// stubLog imitates the "debug log" command, and then exits. Instead of a log, it prints how often the stub
+// server has started, which is the length of the file "flushed". The exit code is 1 if that file contains
+// the damage marker "!". If the file is missing, the exit code is 2, as if the server did not have the
+// command.
 func stubLog(dir string) {
 	text, err := os.ReadFile(filepath.Join(dir, "flushed"))
 	if err != nil {

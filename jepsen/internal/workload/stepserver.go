@@ -35,9 +35,9 @@ func newStepServer(rec *history.Recorder, seed uint64) (*stepServer, error) {
 	return t, nil
 }
 
-// ServeHTTP implements http.Handler. Its behavior depends on the seed, the key and the number
-// of earlier runs of that key. It records the run before it responds, so that every effect of
-// the response comes later in the history.
+// ServeHTTP implements http.Handler. Its behavior depends on the seed, the delivery's deduplication key
+// and the number of earlier runs of that key. It records the run before it responds, so that every effect
+// of the response comes later in the history.
 func (t *stepServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -38,7 +38,7 @@ Given a directory, the command fails instead if the newest backup there is damag
 	})
 }
 
-// checkNewestBackup returns an error unless the newest backup in a directory has every payload.
+// checkNewestBackup returns an error if the newest backup in a directory lacks the payload of any message.
 func checkNewestBackup(dir string) error {
 	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 // The nodes' ports are below the range that Linux assigns to outgoing connections.
 const firstPort, lastPort = 25000, 25999
 
-// Site owns the directory, ports and processes of one cluster.
+// Site owns the directory, ports and processes of one cluster of a system under comparison.
 type Site struct {
 	Setting
 	nodes     [Nodes]addresses
@@ -72,7 +72,7 @@ func (s *Site) Close() error {
 // Signal sends a signal to a node.
 func (s *Site) Signal(node int, signal os.Signal) error { return s.started[node].Signal(signal) }
 
-// Verify returns an error if the slow disk had no effect on the system.
+// Verify returns an error if fsyncs were to be delayed, but none of the system's fsyncs was intercepted.
 func (s *Site) Verify() error {
 	if s.Fsync > 0 && s.disk.Delayed.Load() == 0 {
 		return errors.New("no fsync was delayed")
@@ -157,7 +157,7 @@ func (s *Site) start(node int, binary string, args ...string) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	s.processes.Go(func() {
-		runtime.LockOSThread() // The slow disk's filter and Pdeathsig both apply to the starting thread.
+		runtime.LockOSThread() // The system call filter that delays fsyncs, and Pdeathsig, both apply to the thread that starts the process.
 		if s.Fsync > 0 {
 			if err := s.disk.Attach(); err != nil {
 				started <- err

@@ -25,6 +25,7 @@ type leader struct {
 	t          *testing.T
 	dispatcher *propose.Dispatcher
 	fill       func() // makes the node report low disk space
+	rounds     *int   // counts the dispatcher's offers
 }
 
 func newLeader(t *testing.T) *leader {
@@ -61,16 +62,20 @@ func newLeader(t *testing.T) *leader {
 		Confirmer: propose.NewConfirmer(propose.ConfirmerConfig{Leadership: n.Raft.Leadership, Voters: n.Raft.PeerVoters, Noticed: noticed}),
 		Capacity:  monitor, Replica: n.Replica, Batcher: batcher,
 	})
+	rounds := new(int)
 	dispatcher := propose.NewDispatcher(propose.DispatcherConfig{
 		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: -1, Explain: func(err error) error { return err },
-		Offer:     func(_ context.Context, items []*propose.Item) { controller.Accept(items...) },
+		Offer: func(_ context.Context, items []*propose.Item) {
+			*rounds++
+			controller.Accept(items...)
+		},
 		MayBundle: func() bool { return true },
 	})
 	return &leader{n, t, dispatcher, func() {
 		free = 1 << 20
 		disk.Check()
 		monitor.Update()
-	}}
+	}, rounds}
 }
 
 // do returns a command's outcome, and whether the command entered the log.
@@ -121,10 +126,9 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 	}
 }
 
-// The batch publishes to a topic with many subscribed queues. The copies of all its messages together
-// exceed the capacity of the leader's command queue, so only some are stored. Each repetition of the batch
-// must store more of its messages.
-func TestRepeatingABatchWithALargeFanOutMakesProgress(t *testing.T) {
+// Each message of the batch is copied to many queues, so the whole batch exceeds the leader's command
+// queue. Duplicates make no copies, so a repetition of the batch fits at once.
+func TestOnlyNewPublishesAreChargedForTheirCopies(t *testing.T) {
 	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})
 	for i := range 33 {
@@ -137,15 +141,15 @@ func TestRepeatingABatchWithALargeFanOutMakesProgress(t *testing.T) {
 		batch[i] = send(fmt.Sprint(i))
 		batch[i].Queue, batch[i].Topic, batch[i].Payload = "", "t", payload
 	}
-	for attempt, stored := 1, 0; stored < len(batch); attempt++ {
-		before := stored
-		for _, out := range l.dispatcher.DoAll(t.Context(), batch) {
-			if out.Err == nil && out.Result.Code == fsm.CodeOK {
-				stored++
+	for _, want := range []fsm.Code{fsm.CodeOK, fsm.CodeDuplicate} {
+		*l.rounds = 0
+		for i, out := range l.dispatcher.DoAll(t.Context(), batch) {
+			if out.Err != nil || out.Result.Code != want {
+				t.Fatalf("publish %d got %+v, want the code %v", i, out, want)
 			}
 		}
-		if stored == before || stored-before == len(batch) {
-			t.Fatalf("attempt %d stored %d publishes, want some but not all", attempt, stored-before)
+		if (*l.rounds == 1) != (want == fsm.CodeDuplicate) {
+			t.Errorf("the publishes that got the code %v took %d rounds", want, *l.rounds)
 		}
 	}
 }

@@ -109,25 +109,27 @@ func (c *call) wait(ctx context.Context) {
 
 // again returns the items that are safe to retry. It overwrites the given slice.
 //
-// A call can be larger than the leader's queue. If the first offered items have a result and all the
-// remaining items were rejected with [ErrBusy], the remaining items are retried too. They are the end of
-// the call, so the retry keeps the commands in order.
-func (c *call) again(items []*Item) []*Item {
-	unqueued := len(c.items)
-	for unqueued > 0 && c.outs[unqueued-1].Err == ErrBusy {
-		unqueued--
+// A call can be larger than the leader's queue. The items at its end that found no room follow in the next round,
+// unless none of the offered items found room or the one before them has failed. Items before an accepted one
+// never do, because that would reorder the call. onlyRest reports that no other items need another round.
+func (c *call) again(items []*Item) (open []*Item, onlyRest bool) {
+	rest := len(c.items)
+	for rest > 0 && c.outs[rest-1].Err == ErrBusy {
+		rest--
 	}
-	if len(c.items)-unqueued >= len(items) || c.outs[unqueued-1].Err != nil {
-		unqueued = len(c.items)
+	if len(c.items)-rest >= len(items) || c.outs[rest-1].Err != nil && !isRetried(c.outs[rest-1].Err) {
+		rest = len(c.items)
 	}
-	open := items[:0]
+	open = items[:0]
 	for slot := range c.items {
-		if err := c.outs[slot].Err; err == fsm.ErrNoLeader || isUndecided(err) || slot >= unqueued {
+		if isRetried(c.outs[slot].Err) || slot >= rest {
 			open = append(open, &c.items[slot])
 		}
 	}
-	return open
+	return open, len(open) > 0 && open[0].slot == rest
 }
+
+func isRetried(err error) bool { return err == fsm.ErrNoLeader || isUndecided(err) }
 
 // end sets the outcome of the items to err.
 func (c *call) end(items []*Item, err error) {

@@ -88,7 +88,7 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 // dispatch offers the commands of a call until each has an outcome.
 //
 // It retries a command as long as the command is provably in no log, so that a leader change
-// causes a delay instead of errors.
+// causes a delay instead of errors. A call that exceeds the leader's queue takes several rounds.
 func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 	items := c.begin(id)
 	again := raftview.NewBackoff()
@@ -102,7 +102,15 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 		d.cfg.Offer(ctx, items)
 		c.wait(ctx)
 		d.cfg.Requests.Exit()
-		if items = c.again(items); len(items) == 0 || time.Since(begun) > d.cfg.LeaderWait {
+		var onlyRest bool
+		if items, onlyRest = c.again(items); onlyRest {
+			if !hasTimeForAnother(ctx, time.Since(begun)) {
+				return
+			}
+			begun, again = time.Now(), raftview.NewBackoff()
+			continue
+		}
+		if len(items) == 0 || time.Since(begun) > d.cfg.LeaderWait {
 			for _, i := range items {
 				c.outs[i.slot].Err = d.cfg.Explain(c.outs[i.slot].Err)
 			}
@@ -113,6 +121,13 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 			return
 		}
 	}
+}
+
+// hasTimeForAnother reports whether a round that takes twice as long as the last would end in time. A round that
+// times out leaves the outcome of its commands unknown, which is worse than rejecting them.
+func hasTimeForAnother(ctx context.Context, lastRound time.Duration) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() == nil && (!ok || time.Until(deadline) > 2*lastRound)
 }
 
 // wellFormed reports whether a command would decode from the log exactly as it was encoded. An

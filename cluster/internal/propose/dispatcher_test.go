@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/parttest"
@@ -71,6 +72,58 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 		if out.Err != ErrBusy {
 			t.Errorf("send %d to a full queue: %v", i, out.Err)
 		}
+	}
+}
+
+// Each case lists the responses to the items of each round. An item is applied (+), finds no room (b), or
+// finds no leader (n).
+func TestTheRestOfALargeBatch(t *testing.T) {
+	for _, tc := range []struct {
+		name                string
+		leaderWait, timeout time.Duration
+		roundTime           time.Duration
+		rounds              []string
+		want                string
+	}{
+		{"outlasts the wait for a leader", time.Second, time.Hour, time.Second, []string{"+bbb", "+bb", "+b", "+"}, "++++"},
+		{"needs no pause", time.Hour, time.Millisecond, 0, []string{"+bbb", "+bb", "+b", "+"}, "++++"},
+		{"follows to the next leader", time.Hour, time.Hour, 0, []string{"+nbb", "nnn", "+bb", "++"}, "++++"},
+		{"waits anew for the next leader", 3 * time.Second, time.Hour, 2 * time.Second, []string{"+bbb", "+bb", "nn", "++"}, "++++"},
+		{"is rejected if it might time out", time.Hour, 10 * time.Second, 3 * time.Second, []string{"+bbb", "+bb"}, "++bb"},
+		{"is rejected if others fill the queue", time.Hour, time.Hour, 0, []string{"+bbb", "bbb"}, "+bbb"},
+		{"never fills a gap", time.Hour, time.Hour, 0, []string{"+b+b", "+"}, "+b++"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, rounds := parttest.New(t, nil), tc.rounds
+				errs := map[byte]error{'b': ErrBusy, 'n': fsm.ErrNoLeader}
+				d := NewDispatcher(DispatcherConfig{
+					Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: tc.leaderWait,
+					MayBundle: func() bool { return false }, Explain: func(err error) error { return err },
+					Offer: func(_ context.Context, items []*Item) {
+						if len(rounds) == 0 || len(items) != len(rounds[0]) {
+							t.Fatalf("%d items were offered, and the remaining rounds are %q", len(items), rounds)
+						}
+						time.Sleep(tc.roundTime)
+						for slot, i := range items {
+							if err := errs[rounds[0][slot]]; err != nil {
+								i.Refuse(err)
+							} else {
+								i.Resolve(fsm.Result{})
+							}
+						}
+						rounds = rounds[1:]
+					},
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), tc.timeout)
+				defer cancel()
+				for slot, out := range d.DoAll(ctx, slices.Repeat([]fsm.Command{keyed("q", "k", "")}, len(tc.want))) {
+					if want := errs[tc.want[slot]]; out.Err != want {
+						t.Errorf("send %d ended with %v, want %v", slot, out.Err, want)
+					}
+				}
+			})
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package propose
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -107,26 +108,29 @@ func (c *call) wait(ctx context.Context) {
 	}
 }
 
-// again returns the items that are safe to retry. It overwrites the given slice.
+// again returns the items to offer in the next round. It overwrites the given slice, which held the items
+// of the last round.
 //
-// A call can be larger than the leader's queue. The items at its end that found no room follow in the next round,
-// unless none of the offered items found room or the one before them has failed. Items before an accepted one
-// never do, because that would reorder the call. onlyRest reports that no other items need another round.
-func (c *call) again(items []*Item) (open []*Item, onlyRest bool) {
-	rest := len(c.items)
-	for rest > 0 && c.outs[rest-1].Err == ErrBusy {
-		rest--
-	}
-	if len(c.items)-rest >= len(items) || c.outs[rest-1].Err != nil && !isRetried(c.outs[rest-1].Err) {
-		rest = len(c.items)
-	}
-	open = items[:0]
-	for slot := range c.items {
-		if isRetried(c.outs[slot].Err) || slot >= rest {
+// Only the end of the call is offered again. A follower splits a call into frames, so the leader may have
+// accepted an item after it rejected an earlier one, and a retry of the earlier one would reorder them.
+//
+// overflow reports that all the returned items found no room in the leader's queue, which a call can
+// exceed by itself. If none of the last round found room, others have filled the queue and the call ends.
+func (c *call) again(items []*Item) (open []*Item, overflow bool) {
+	open, overflow = items[:0], true
+	for slot := len(c.items) - 1; slot >= 0; slot-- {
+		if out := &c.outs[slot]; out.Err == ErrBusy || isRetried(out.Err) {
 			open = append(open, &c.items[slot])
+			overflow = overflow && out.Err == ErrBusy
+		} else if out.Result.Code != fsm.CodeInvalidCommand {
+			break
 		}
 	}
-	return open, len(open) > 0 && open[0].slot == rest
+	if len(open) == 0 || overflow && len(open) >= len(items) {
+		return nil, false
+	}
+	slices.Reverse(open)
+	return open, overflow
 }
 
 func isRetried(err error) bool { return err == fsm.ErrNoLeader || isUndecided(err) }

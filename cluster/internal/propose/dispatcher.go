@@ -102,8 +102,8 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 		d.cfg.Offer(ctx, items)
 		c.wait(ctx)
 		d.cfg.Requests.Exit()
-		var onlyRest bool
-		if items, onlyRest = c.again(items); onlyRest {
+		var overflow bool
+		if items, overflow = c.again(items); overflow {
 			if !hasTimeForAnother(ctx, time.Since(begun)) {
 				return
 			}

@@ -75,8 +75,8 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 	}
 }
 
-// Each case lists the responses to the items of each round. An item is applied (+), finds no room (b), or
-// finds no leader (n).
+// Each case lists the responses to the items of each round. An item is applied (+), finds no room (b),
+// finds no leader (n), or has an unknown outcome (u).
 func TestTheRestOfALargeBatch(t *testing.T) {
 	for _, tc := range []struct {
 		name                string
@@ -92,11 +92,14 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 		{"is rejected if it might time out", time.Hour, 10 * time.Second, 3 * time.Second, []string{"+bbb", "+bb"}, "++bb"},
 		{"is rejected if others fill the queue", time.Hour, time.Hour, 0, []string{"+bbb", "bbb"}, "+bbb"},
 		{"never fills a gap", time.Hour, time.Hour, 0, []string{"+b+b", "+"}, "+b++"},
+		{"never fills a gap that a failover left", time.Hour, time.Hour, 0, []string{"+nn+"}, "+nn+"},
+		{"follows only from the last gap on", time.Hour, time.Hour, 0, []string{"n+bn", "++"}, "n+++"},
+		{"treats an unknown outcome as applied", time.Hour, time.Hour, 0, []string{"nunn", "++"}, "nu++"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, rounds := parttest.New(t, nil), tc.rounds
-				errs := map[byte]error{'b': ErrBusy, 'n': fsm.ErrNoLeader}
+				errs := map[byte]error{'b': ErrBusy, 'n': fsm.ErrNoLeader, 'u': fsm.ErrUnknown}
 				d := NewDispatcher(DispatcherConfig{
 					Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: tc.leaderWait,
 					MayBundle: func() bool { return false }, Explain: func(err error) error { return err },
@@ -124,6 +127,26 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestAMalformedCommandDoesNotPreventARetry(t *testing.T) {
+	n, offers := parttest.New(t, nil), 0
+	d := NewDispatcher(DispatcherConfig{
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return false },
+		Offer: func(_ context.Context, items []*Item) {
+			if offers++; offers == 1 {
+				RefuseAll(items, fsm.ErrNoLeader)
+				return
+			}
+			for _, i := range items {
+				i.Resolve(fsm.Result{})
+			}
+		},
+	})
+	outs := d.DoAll(t.Context(), []fsm.Command{keyed("q", "k", ""), keyed("not a name", "k", "")})
+	if outs[0].Err != nil || outs[1].Result.Code != fsm.CodeInvalidCommand {
+		t.Errorf("the outcomes are %+v", outs)
 	}
 }
 

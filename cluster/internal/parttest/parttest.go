@@ -1,5 +1,3 @@
-// Package parttest helps to test one part of a node without a cluster, a network or a Raft log on
-// disk.
 package parttest
 
 import (

@@ -1,5 +1,3 @@
-// Package seam lets the simulator replace a node's disk and observe its state machine. The hooks
-// travel in the context of cluster.Start, so that they are no part of the public API.
 package seam
 
 import (

@@ -148,8 +148,8 @@ func (r *Repairer) round(ctx context.Context) progress {
 	for range repairWorkers {
 		workers.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(due)) && ctx.Err() == nil; i = next.Add(1) - 1 {
-				// Check the free space before creating each file, because the files of one round can together exceed the
-				// space that a node keeps free on a small disk.
+				// Check the free space before creating each missing file, because the files of one round can together
+				// exceed the space that a node keeps free on a small disk.
 				if f := due[i]; (!f.partial.Load() || r.HasRoom()) && r.repair(ctx, f, payloads[i]) {
 					advanced.Store(true)
 				}

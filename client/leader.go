@@ -91,7 +91,7 @@ func (s *shortcut) stop() {
 }
 
 // failed notes that a request to an address has failed. If that address is the known leader's, the client
-// forgets the leader, and searches skip the address for a while.
+// forgets the leader. For the duration avoidFor, it also skips that address when it looks for the leader.
 func (s *shortcut) failed(address string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

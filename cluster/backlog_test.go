@@ -25,7 +25,7 @@ func inMemory(bytes int64) func(string, *Config) {
 
 func payloadOf(i int) string { return strings.Repeat(fmt.Sprintf("payload %06d ", i), 64) }
 
-// stockBacklog sends messages and waits until every node has moved most of them to disk.
+// stockBacklog sends messages and waits until every node has moved at least half of them to disk.
 func stockBacklog(t *testing.T, c *testCluster, count int) {
 	t.Helper()
 	makeQueue(t, c.leader(), "q")

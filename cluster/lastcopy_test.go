@@ -252,8 +252,8 @@ func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
 	}
 }
 
-// behindOldVoter returns a stopped cluster with a backlog. Its voter c runs an earlier log version and
-// needs a snapshot. The function also returns the file in which node a stores the first payload.
+// behindOldVoter returns a stopped cluster with a backlog. The voter "c" runs an earlier log version and
+// needs a snapshot. The function also returns the file in which node "a" stores the first payload.
 func behindOldVoter(t *testing.T) (c *testCluster, file string) {
 	c = newCluster(t, 3, func(name string, cfg *Config) {
 		withOldVoter(name, cfg)

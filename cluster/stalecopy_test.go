@@ -191,7 +191,7 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 		c.putBack(name, dir)
 		c.start(name)
 	}
-	for _, name := range []string{"b", "c", "b", "c"} { // These restarts advance to a term that node a has not seen.
+	for _, name := range []string{"b", "c", "b", "c"} { // These transfers advance to a term that node "a" has not seen.
 		lead(t, c, name)
 	}
 	mustDo(t, c.leader(), keyed("q", "other", ""))

@@ -34,7 +34,7 @@ func (l *logCounter) count(kind string) int {
 
 // connectionLog receives the log lines of net/http, most of which are about a single connection. In each
 // logWindow, it logs the first line of each kind as a warning, and further lines of that kind at debug
-// level.
+// level. Panics are always warnings, and client disconnects are always logged at debug level.
 type connectionLog struct {
 	logger *slog.Logger
 	seen   logCounter

@@ -10,12 +10,13 @@
 //   - A position moves past a record only if the record was processed, is a known duplicate, is in the
 //     dead-letter topic, or was deleted by Kafka. Deleted records are reported. An operator's reset and
 //     the setting "start": "newest" are the only exceptions.
-//   - A position is trusted only for the topic ID, the partition's log history and the spoolraft cluster
-//     that it was made for. It includes Kafka's leader epoch from the moment the partition is located.
-//   - A partition's records are processed in order: one at a time, or many at once if they share an entry
-//     of the Raft log. No partition waits for another.
-//   - Every delivery of a record, on any node, claims the record's deduplication key under the same owner
-//     id. A retry therefore does not conflict with the claim of an earlier attempt.
+//   - A stored position is trusted only if it belongs to this topic ID and this spoolraft cluster, and if
+//     Kafka has not truncated the partition below it. To detect truncation, a position includes Kafka's
+//     leader epoch from the moment the partition is located.
+//   - A partition's records are processed in order. Several are processed together only if one Raft log
+//     entry stores them all. No partition waits for another.
+//   - Every delivery of a record, on any node, identifies itself in the same way when it claims the
+//     record's deduplication key. A retry therefore does not conflict with the claim of an earlier attempt.
 //   - A node gives up a partition only when it is no longer processing any of its records.
 //   - A node that cannot reach a quorum soon leaves its partitions to the other nodes.
 package kafka

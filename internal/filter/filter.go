@@ -56,7 +56,7 @@ func (m *member) match(parent value) bool {
 	}
 	found := false
 	if m.nested != nil {
-		// All names of a nested object must match in the same element of an array.
+		// If the message has an array here, one of its elements must match the filter's whole nested object.
 		return parent.anyAt(m.name, func(v value) bool {
 			found = found || v.is(anObject)
 			return v.is(anObject) && m.nested.match(v)

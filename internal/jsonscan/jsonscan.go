@@ -158,8 +158,9 @@ func hexRune(digits string) rune {
 	return rune(n)
 }
 
-// AppendText appends valid UTF-8 as a JSON string. It uses the shortest escapes, so that
-// attributes which fitted a request header also fit the response header.
+// AppendText appends valid UTF-8 as a JSON string. It uses the shortest escapes, so the result is never
+// longer than another JSON encoding of text. That matters for message attributes, which arrive as JSON in a
+// request header of limited size and are encoded again for a response header.
 func AppendText(dst []byte, text string) []byte {
 	const hexDigits = "0123456789abcdef"
 	dst = append(dst, '"')

@@ -48,7 +48,7 @@ func testCommand(t *testing.T, binary string) {
 	}
 	maps.Copy(tests, systemCommandTests)
 	for name, test := range tests {
-		each.run(name, func(t *testing.T) {
+		each.runInTurn(name, func(t *testing.T) {
 			test(t, shellSite{site: newSite(t, kind{name: "shell"}, nodes, client.Settings{MaxRetries: new(0)}), binary: binary})
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -75,6 +76,19 @@ type together struct {
 }
 
 func (g *together) run(name string, test func(*testing.T)) { g.Go(func() { g.t.Run(name, test) }) }
+
+// scenarioSlots limits the scenarios that run at a time. All of them at once start so many processes that
+// the tests of other packages get no CPU time, and their clusters lose their leaders.
+var scenarioSlots = make(chan struct{}, 4*runtime.GOMAXPROCS(0))
+
+// runInTurn is like run, but the subtest starts only when one of scenarioSlots is free.
+func (g *together) runInTurn(name string, test func(*testing.T)) {
+	g.Go(func() {
+		scenarioSlots <- struct{}{}
+		defer func() { <-scenarioSlots }()
+		g.t.Run(name, test)
+	})
+}
 
 // site is the environment of one scenario: its own spool with the queue "q", and the working directory of
 // its workers.

@@ -44,7 +44,7 @@ func TestWorkers(t *testing.T) {
 					"outage": outage, "poison": poison, "lost-responses": lostResponses, "stops": stopsUnderLoad,
 					"drain": drainDeadline, "suspension": suspension,
 				} {
-					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
+					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
 				if legacy {
 					continue
@@ -52,10 +52,10 @@ func TestWorkers(t *testing.T) {
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
 				} {
-					each.run(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
+					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
-					each.run("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
+					each.runInTurn("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
 				}
 			}
 		})

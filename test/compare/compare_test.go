@@ -1,9 +1,13 @@
 package main
 
 import (
+	"context"
+	"os"
+	"os/signal"
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -63,6 +67,25 @@ func TestBadSelections(t *testing.T) {
 
 // The report must show the median of the per-round ratios. The rates in this test are chosen so that this
 // median, 0.5, differs from the ratio of the medians.
+// A write to a closed socket raises SIGPIPE. The comparison must continue until the user stops it.
+func TestABrokenPipeIsNoInterruption(t *testing.T) {
+	ctx, stop := untilInterrupted()
+	defer stop()
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, syscall.SIGPIPE, syscall.SIGTERM)
+	defer signal.Stop(received)
+	for _, s := range []syscall.Signal{syscall.SIGPIPE, syscall.SIGTERM} {
+		if err := syscall.Kill(os.Getpid(), s); err != nil {
+			t.Fatal(err)
+		}
+		<-received
+	}
+	<-ctx.Done()
+	if cause := context.Cause(ctx).Error(); !strings.Contains(cause, syscall.SIGTERM.String()) {
+		t.Errorf("the comparison ended with %q, want SIGTERM", cause)
+	}
+}
+
 func TestReport(t *testing.T) {
 	measured, unmeasured := trials(send, near, 16<<10, 256)[0], trials(send, far, 256, 1)[0]
 	failover := trials(kill, loopback, 256, 2)[0]

@@ -38,7 +38,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(2)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	ctx, stop := untilInterrupted()
 	fmt.Print(o.note)
 	r := &report{systems: o.systems, trials: o.trials, rounds: map[trial][][]sample{}}
 	if err = o.measureAll(ctx, r); ctx.Err() != nil {
@@ -50,6 +50,15 @@ func main() {
 		fmt.Fprintln(os.Stderr, "compare: the results are incomplete:", err)
 		os.Exit(1)
 	}
+}
+
+// untilInterrupted returns a context that is canceled when the user stops the program.
+//
+// It also catches SIGPIPE, so that closed output does not kill the program before it has stopped its servers.
+// SIGPIPE does not cancel the context, because a write to any closed socket raises it too.
+func untilInterrupted() (context.Context, context.CancelFunc) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }
 
 func parse(args []string) (*options, error) {

@@ -111,7 +111,10 @@ func (o *options) measureGroup(ctx context.Context, round int, sys system.System
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(os.Stderr, "%s round %d, %s, %s, %d clients, %s: %v\n", time.Now().Format(time.TimeOnly), round+1, t.workload, t.conditions(), t.clients, sys.Name, s)
+		_, err = fmt.Fprintf(os.Stderr, "%s round %d, %s, %s, %d clients, %s: %v\n", time.Now().Format(time.TimeOnly), round+1, t.workload, t.conditions(), t.clients, sys.Name, s)
+		if err != nil {
+			return nil, err // Stop, because nobody reads the output any more.
+		}
 		if s.PerSecond == 0 && s.gap == 0 {
 			return nil, errors.New("no operation was measured; if none failed, raise -max-bytes or -duration")
 		}

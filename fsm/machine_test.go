@@ -337,6 +337,8 @@ func TestAnEntryIsLikeItsCommands(t *testing.T) {
 		keyed(4, "x"), // The spool is full until the ack.
 		{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}},
 		keyed(4, "x"), keyed(5, "x"),
+		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 7}},
+		keyed(5, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, // No later command updates the totals for "q".
 	}
 	together, apart := started(t), started(t)
 	results := together.Apply(2, fsm.Batch{NowMs: 2, Commands: commands})

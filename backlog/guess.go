@@ -10,13 +10,14 @@ import (
 // This file recovers the payloads of messages that moved between queues before the cluster upgraded to log
 // version [fsm.PayloadIdentity].
 //
-// Such a move did not record the message's original id and time. A node that learns of the move only from
-// a snapshot can therefore recognize its own copy of the payload only by length and checksum. Such a match
+// A node that installs a snapshot normally finds its own copy of a payload by the message's original id
+// and creation time (its [fsm.Birth]). A move before that version did not record them. If the node learns
+// of such a move only from the snapshot, it can match its copy only by length and checksum. Such a match
 // is called a guess. Among millions of messages some guesses are wrong, so a guess is a last resort.
 //
-// The node stores a guessed payload at the payload's normal position in its file, but with the first byte
-// inverted. Ordinary reads then fail the checksum, and a good copy from another member overwrites the
-// guess. The node also needs no separate record of its guesses, which a restart could lose.
+// The node stores a guess where the payload belongs in the payload file, but with the first byte inverted.
+// Ordinary reads then fail the checksum, and a good copy from another member overwrites the guess. The
+// node also needs no separate record of its guesses, which a restart could lose.
 
 const guessMask = 0xff
 
@@ -68,8 +69,8 @@ func (s shapes) has(p *fsm.Placed) bool {
 	return ok && p.Bytes > 0
 }
 
-// guessable visits the payloads in the node's state and log. It passes 0 as the creation time of each,
-// because these payloads are matched only by length and checksum.
+// guessable calls visit for each payload that could serve as a guess: those in the node's state and log. A
+// guess is matched only by length and checksum, so visit gets 0 in place of the message's creation time.
 func (in *Intake) guessable(visit visitText) error {
 	var from fsm.PlaceReader
 	for q := range in.have.Queues() {

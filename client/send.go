@@ -93,8 +93,8 @@ type Sent struct {
 	Attempts  int
 
 	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the server did not
-	// report the number, which is the case for a duplicate and for a message in a batch. The client also sends
-	// a single message as a batch if its attributes exceed 2 KiB.
+	// report the number, which is the case for a duplicate and for a message in a batch. It is also nil for a
+	// single message whose attributes exceed 2 KiB, because the client sends such a message as a batch.
 	Copies *int
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// deafDiscovery never discovers a node's new address by itself.
+// deafDiscovery prefers the addresses in its own hub to those of the wrapped service. Once the hub has a
+// peer's address, only a call of Heard can change that address.
 type deafDiscovery struct {
 	discovery.Service
 	hub *discovery.Hub // the addresses that the node learned from connections
@@ -58,8 +59,8 @@ func TestPeersReportTheirAddress(t *testing.T) {
 	c.settled()
 }
 
-// A peer announces this node's own address, as happens if both use a machine-local network. The
-// dial error must point to --advertise.
+// A peer announces the same address as this node, as happens if two machines both advertise an address
+// that is valid only locally. The dial error must mention --advertise.
 func TestAPeerAtTheNodesOwnAddressIsReported(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]

@@ -135,8 +135,8 @@ func TestAFullCluster(t *testing.T) {
 	}
 }
 
-// A node stops after it has adopted the cluster's id, but before the leader has added it. After a restart,
-// it must finish joining.
+// A new node stops after it has saved the cluster's id in its data directory, but before the leader has
+// added it as a member. After a restart, it must finish joining.
 func TestJoiningIsResumed(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -158,9 +158,9 @@ func TestJoiningIsResumed(t *testing.T) {
 	c.settled()
 }
 
-// The test empties one directory after another, each as soon as the previous node is ready, as
-// an operator who replaces machines would. If a node were ready before it could vote, the
-// cluster would lose its quorum.
+// The test wipes and restarts the nodes one at a time, as an operator who replaces machines would. It
+// moves on as soon as the restarted node is ready. If a node were ready before it could vote, the cluster
+// would lose its quorum.
 func TestEveryNodeIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = 2 * time.Second })
@@ -263,7 +263,7 @@ func TestASilentNodeIsNotGone(t *testing.T) {
 	await.Until(t, "it is missed", func() bool {
 		leader := c.leader("b")
 		alive := leader.mesh.Alive(silent.self)
-		if leader.membership.Gone(silent.self, &raftview.Leadership{}) { // A zero Leadership acts as if the node had been the leader forever.
+		if leader.membership.Gone(silent.self, &raftview.Leadership{}) { // Gone counts only the silence since the leadership began. With a zero Leadership, all of it counts.
 			t.Fatal("it is gone as soon as it is missed")
 		}
 		return !alive
@@ -330,7 +330,7 @@ func TestLeaderChangesWhileANodeJoins(t *testing.T) {
 			t.Fatal("it goes round in circles")
 		}
 		other := rest[steps%2]
-		_ = other.raft.Instance().LeadershipTransfer().Error() // One of the two nodes is the leader.
+		_ = other.raft.Instance().LeadershipTransfer().Error() // Ignore the error, because the transfer fails whenever this node is not the leader.
 	}
 	c.votersAre(c.ids()...)
 	ready(t, n)

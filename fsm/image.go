@@ -16,8 +16,8 @@ type Image struct {
 // treats all data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
-// Image returns a copy of the machine for saving. It needs the same lock as Apply. It does not process the
-// leases, messages and keys that are overdue to expire, so use [Machine.ImageAt] for queries.
+// Image returns a copy of the machine for saving. It needs the same lock as Apply. The copy may still hold
+// leases, messages and keys whose expiry time has passed, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
 	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
 	c := *m
@@ -99,7 +99,7 @@ func (i *Image) Header() HeaderRecord {
 // PayloadSizes is like [Machine.PayloadSizes].
 func (i *Image) PayloadSizes() PayloadSizes { return i.m.payloads }
 
-// Spools yields the spools by name.
+// Spools yields the spools, ordered by name.
 func (i *Image) Spools() iter.Seq[SpoolRecord] {
 	return func(yield func(SpoolRecord) bool) {
 		i.m.spools.Scan(func(_ string, sp *spool) bool {
@@ -108,7 +108,7 @@ func (i *Image) Spools() iter.Seq[SpoolRecord] {
 	}
 }
 
-// Queues yields the queues by number.
+// Queues yields the queues, ordered by number.
 func (i *Image) Queues() iter.Seq[SavedQueue] {
 	return func(yield func(SavedQueue) bool) {
 		i.m.queues.Scan(func(_ uint64, q *queue) bool { return q.topic != nil || yield(SavedQueue{q}) })
@@ -140,8 +140,9 @@ func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 }
 
 // BlockedSinceMs returns when the oldest blocked message became visible. A message is blocked while an
-// earlier message of its group exists. BlockedSinceMs reports false if no message is blocked, or if a
-// deliverable message has waited at least as long.
+// earlier message of its group exists. BlockedSinceMs reports false if no message is blocked. It also
+// reports false if a deliverable message has waited at least as long, because it examines only the oldest
+// grouped message, which may then be deliverable itself.
 func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 	first, ok := s.q.messages.firstQueued()
 	ready, some := s.q.firstReady()
@@ -211,21 +212,21 @@ func (i *Image) Receipts() iter.Seq[ReceiptRecord] {
 	}
 }
 
-// Channels yields the channels by name.
+// Channels yields the channels, ordered by name.
 func (i *Image) Channels() iter.Seq[SavedChannel] {
 	return func(yield func(SavedChannel) bool) {
 		i.m.channels.Scan(func(_ string, ch *channel) bool { return yield(SavedChannel{ch}) })
 	}
 }
 
-// Connectors yields the connectors by name.
+// Connectors yields the connectors, ordered by name.
 func (i *Image) Connectors() iter.Seq[DocumentRecord] { return i.plain(ConnectorDocument) }
 
 // APIKeys yields the documents of the API keys, ordered by digest.
 func (i *Image) APIKeys() iter.Seq[DocumentRecord] { return i.plain(APIKeyDocument) }
 
-// KeyStores yields, ordered by name, the documents that list the stores that hold each channel's
-// deduplication keys.
+// KeyStores yields the documents of kind [KeyStoresDocument], ordered by name. Each one lists where a
+// channel stores its deduplication keys.
 func (i *Image) KeyStores() iter.Seq[DocumentRecord] { return i.plain(KeyStoresDocument) }
 
 func (i *Image) plain(kind DocumentKind) iter.Seq[DocumentRecord] {
@@ -246,8 +247,8 @@ func (s SavedChannel) Record() ChannelRecord {
 	return ChannelRecord{DocumentRecord: s.ch.document.record(), Totals: s.ch.claims.totals}
 }
 
-// Claims yields the channel's claims, ordered by key. A claim records that a delivery with a deduplication
-// key is in progress or has finished.
+// Claims yields the channel's claims, ordered by key. A claim records that the channel is processing, or
+// has processed, an incoming event with a certain deduplication key.
 func (s SavedChannel) Claims() iter.Seq[ChannelClaimRecord] {
 	return func(yield func(ChannelClaimRecord) bool) {
 		s.ch.claims.byKey.Scan(func(x channelClaim) bool {

@@ -150,7 +150,7 @@ func (l *leaf[R, V]) restart(r *R, ref V) {
 }
 
 // open makes space for a row at index i. The caller sets filling if it is appending rows at the leaf's
-// end. A full array then doubles its capacity. Otherwise the array grows in small steps.
+// end. If l.data is full, open doubles it when filling is set, and otherwise grows it by a small step.
 func (l *leaf[R, V]) open(i int, filling bool) {
 	if l.offset(l.len()+1)+wordBytes > len(l.data) {
 		room := l.len() + 1 + l.len()/16

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// deadlineStep is the period during which commands share one context.
+// deadlineStep is how long one context is handed out to new commands before a fresh one replaces it.
 const deadlineStep = time.Second
 
 // deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later. Requests that

@@ -11,8 +11,8 @@ import (
 // message by its lease, or by a handle, which refers to a message in any state (see [fsm.Token]).
 func settle(c *request) *problem {
 	if c.op.command == fsm.OpRelease {
-		// The take-back operation ends another consumer's lease, so its caller has only a handle. The state
-		// machine's release needs a lease, so treat the handle as one.
+		// Both /release and /take-back use OpRelease, which needs a lease. The caller of /take-back ends another
+		// consumer's lease and has only a handle, so treat the handle as a lease.
 		c.token.Sort = fsm.Lease
 	}
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {

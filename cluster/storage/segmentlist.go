@@ -54,9 +54,9 @@ func readSegments(path string, state *types.PersistentState) func(bucket, key, v
 	}
 }
 
-// isLatest returns an error if a segment file was created after the list was written. That can happen
-// because Bolt falls back to its previous state if the newest state is damaged. Given such a list, the WAL
-// would delete the unlisted files.
+// isLatest returns an error if the list is outdated, which shows as a segment file that is newer than the
+// list. Bolt returns an outdated list if its newest state is damaged, because it then falls back to the
+// previous state. Given such a list, the WAL would delete the unlisted files.
 func (l *segmentList) isLatest(state types.PersistentState) error {
 	files, err := l.filer.List()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A channel with keys in Redis deduplicates across nodes, rejects deliveries while Redis is
-// down, and recovers when Redis restarts.
+// A channel that stores its deduplication keys in Redis detects duplicates across nodes. It rejects
+// incoming events while Redis is down, and accepts them again when Redis restarts.
 func TestRedis(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

@@ -112,10 +112,11 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// resume advances log time after an outage. The clients of the last batch may still have to retry, so
-// resume restarts the windows of what that batch created: deduplication keys, receive keys and receipts
-// (remembered settlements). From log version 27 on, it does so for all log entries of the last 250 ms,
-// because they may have been in flight together.
+// resume advances log time after an outage. The clients of the last batch before the outage may have
+// missed their responses, and the model must still recognize their retries. resume therefore sets the
+// timestamps of that batch's deduplication keys, receive keys and receipts (remembered settlements) to the
+// new time, so that the jump does not expire them. From log version 27 on, it does so for all log entries
+// of the last 250 ms before the outage, because they may have been in flight together.
 func (m *Model) resume(c *fsm.Command) fsm.Result {
 	if m.rules < 26 || c.AtMs < 0 {
 		return refuse(fsm.CodeInvalidCommand)
@@ -160,8 +161,9 @@ func (m *Model) keepFromVisible() {
 	}
 }
 
-// freezeIDs runs when the model upgrades to log version [fsm.StableIDs]. It sets the [fsm.StableID] of
-// each stored message to the id that SQS clients already use for that message.
+// freezeIDs runs when the model upgrades to log version [fsm.StableIDs]. The upgrade must not change the
+// ids that SQS clients have seen, so each stored message keeps its current id as its [fsm.StableID]. A
+// dead-lettered message keeps the id that it had in its origin queue.
 func (m *Model) freezeIDs() {
 	for _, s := range m.spools {
 		for _, q := range s.queues {
@@ -455,7 +457,7 @@ func (m *Model) add(q *queue, c *fsm.Command) fsm.Result {
 	return fsm.Result{ID: fsm.MessageID{Queue: q.number, Message: q.messagesMade}}
 }
 
-// settle applies the commands that end or renew a lease, or discard a message, by its token.
+// settle applies an ack, nack, release, fail, discard or renewal to the message that c.Token names.
 func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if c.Token.Sort != fsm.Lease && !(c.Op == fsm.OpDiscard && c.Token.Sort == fsm.Handle) {
 		return refuse(fsm.CodeInvalidToken)
@@ -495,8 +497,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		q.remove(msg, m.nowMs)
 	case fsm.OpRenew:
 		if msg.state == fsm.StateVisible {
-			// The renewal continues the last delivery, so subtract the retry that was counted when that delivery's
-			// lease ended.
+			// This is a late renewal: the lease has ended, which made the message visible and counted a retry. The
+			// renewal continues that delivery, so subtract the retry.
 			msg.retries -= min(msg.retries, 1)
 		}
 		if msg.state != fsm.StatePending {
@@ -536,9 +538,10 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 }
 
 // revive returns a failed message to its queue, at its old position in its group. From log version 28 on,
-// if the message's retention restarts, the retention of the later messages in its group restarts too. The
-// argument j is the job that recovers the message, or nil. With a job, these restarts stop after the next
-// message that the job will recover itself.
+// if the message's retention restarts, the retention of the later messages in its group restarts too.
+//
+// The argument j is the job that recovers the message, or nil. If j will also recover a later message of
+// the group, the restarts stop after that message. The messages behind it are handled when j revives it.
 func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""

@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// attempt applies a keyed send that carries an attempt number ([fsm.Command.Attempt]). A client numbers
-// the attempts of one request, so a known key with a new number is a retry.
+// attempt applies a send that has a deduplication key and an attempt number ([fsm.Command.Attempt]). A
+// client gives all attempts of one request the same key but different numbers, so a known key with a new
+// number is a retry.
 func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	q, missing := m.destination(c)
 	if q == nil {
@@ -29,8 +30,9 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 		known.attempts = append(slices.Clip(known.attempts), c.Attempt)
 		return fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: known.message}}
 	}
-	// A repeated attempt number shows that two different requests use this key. The model records the
-	// collision even if the send is refused, so that a retry of the send is not mistaken for a duplicate.
+	// A repeated attempt number shows that two different requests use this key, so from now on no send with
+	// the key counts as a duplicate. Record that even if this send is refused. Otherwise its retry, which has
+	// a new number, would look like a duplicate of the other request.
 	known.collided = true
 	r := m.send(&unkeyed)
 	r.Collision = r.Code == fsm.CodeOK

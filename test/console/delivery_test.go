@@ -133,8 +133,8 @@ func deadLetters(t *testing.T, b *browser, c *client.Client) {
 	b.await("no dead-letter queue", `!document.querySelector('main').innerText.includes('bills-dead does not')`)
 }
 
-// expiringRecovery checks that the console warns before it recovers messages that expire soon,
-// and restarts their retention unless the user declines.
+// expiringRecovery uses the console's Recover buttons on failed messages that expire soon. The console
+// must warn first, and must restart the messages' retention unless the user declines.
 func expiringRecovery(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.CreateQueue(t.Context(), "emails", client.Settings{RetentionSeconds: new(1800)})
 	must(t, err)

@@ -133,9 +133,10 @@ var lastPort = func() *atomic.Uint32 {
 	return &port
 }()
 
-// FreeAddress returns a loopback address that is free for both TCP and UDP. Its port is below
-// the ephemeral range, so no outgoing connection can take it. An abstract socket reserves the
-// port against other tests and the fault harness until the test ends.
+// FreeAddress returns a loopback address that is free for both TCP and UDP. Its port is below the
+// ephemeral range, so no outgoing connection can take it. Until the test ends, it holds an abstract Unix
+// socket that is named after the address. Other tests and the fault harness use that name as a lock, so
+// they skip the port.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for range 5000 {

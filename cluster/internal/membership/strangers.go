@@ -13,10 +13,14 @@ import (
 // This file handles nodes of other clusters. Gossip reports such nodes if a node of one cluster was ever
 // configured to join another cluster.
 
-// relevantPeers filters the discovered peers for a node that has no cluster yet. If the peers belong to
-// several clusters, it keeps only the cluster that is at the node's --join addresses. If those addresses
-// do not select exactly one cluster, it returns an explanation instead of peers. If any cluster exists, it
-// also drops the peers that have no cluster and whose --expect differs from this node's.
+// relevantPeers filters the discovered peers for a node that has no cluster yet.
+//
+// If the peers belong to several clusters, it keeps only the cluster that has a member at one of the
+// node's --join addresses. If not exactly one cluster has such a member, it returns an explanation instead
+// of peers.
+//
+// Once any peer has a cluster, relevantPeers also drops the peers that have none and whose --expect
+// differs from this node's. Such a peer would otherwise keep this node from joining.
 func relevantPeers(self discovery.Peer, others []discovery.Peer) (left []discovery.Peer, why string) {
 	names, seeds := make(map[string][]string), make(map[string]bool)
 	for _, p := range others {

@@ -54,8 +54,9 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 }
 
 // mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request. Some of
-// them may be commit notices: requests without entries, which let this follower commit an entry before the
-// leader has done so.
+// them may be commit notices: requests without entries, whose commit index is ahead of the leader's own.
+// The leader sends one if an entry will have a quorum as soon as this follower has stored it (see
+// notices.go).
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
 	requests uint64 // the number of requests, not counting commit notices

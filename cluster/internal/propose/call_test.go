@@ -8,7 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// offered returns a call of keyed sends whose items are queued in the batcher.
+// offered creates a call with one send for each deduplication key, submits the sends to b, and returns the
+// call.
 func offered(b *Batcher, number uint64, late func(fsm.Result), keys ...string) *call {
 	c := newCall(len(keys), late)
 	for slot, k := range keys {
@@ -55,8 +56,8 @@ func TestWithdrawnIsNeverProposed(t *testing.T) {
 	}
 }
 
-// When the caller gives up, each command of the call gets the outcome that it has at that
-// moment.
+// When the caller gives up, a command that is already settled keeps its result. A command that was taken
+// from the queue has an unknown outcome, and one that is still queued is not applied.
 func TestAbandonedCall(t *testing.T) {
 	b := testBatcher()
 	c := offered(b, 1, nil, "settled", "taken", "queued")
@@ -76,8 +77,8 @@ func TestAbandonedCall(t *testing.T) {
 	}
 }
 
-// The commands of one call may have the same key in flight. Other calls are rejected while any
-// of those commands is in flight.
+// Several commands of one call may use the same deduplication key. While any of them is in flight, the
+// batcher rejects that key in other calls.
 func TestCommandsOfOneCallShareAKey(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	c := offered(b, 1, nil, "k", "k")

@@ -75,8 +75,9 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 	}
 }
 
-// Each case lists the responses to the items of each round. An item is applied (+), finds no room (b),
-// finds no leader (n), or has an unknown outcome (u).
+// A round is one call of Offer. Each string in rounds has one character for each item offered in that
+// round: the item is applied (+), finds the queue full (b), finds no leader (n), or has an unknown outcome
+// (u). The string want gives the final outcomes in the same notation.
 func TestTheRestOfALargeBatch(t *testing.T) {
 	for _, tc := range []struct {
 		name                string
@@ -150,8 +151,8 @@ func TestAMalformedCommandDoesNotPreventARetry(t *testing.T) {
 	}
 }
 
-// The leader rejects a bundle as a whole if one of its keys is in flight. Only the send with that key may
-// fail as a result.
+// The dispatcher first combines several sends into one command, a bundle. The leader rejects the whole
+// bundle if one of its deduplication keys is in flight. The sends with other keys must still succeed.
 func TestABundleWithAKeyInFlightIsOfferedAsSingleSends(t *testing.T) {
 	n, b := parttest.New(t, nil), testBatcher()
 	b.Submit(new(outcomes).item(0, keyed("q", "busy", "")))
@@ -201,8 +202,8 @@ func TestTheKeysOfABundleAreInFlight(t *testing.T) {
 	}
 }
 
-// A bundle with an unknown outcome must not be offered again, because a second attempt could store an
-// unkeyed send twice.
+// If a bundle (several sends combined into one command) has an unknown outcome, the dispatcher must not
+// offer it again. A second attempt could store an unkeyed send twice.
 func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
 	n, offers, broken := parttest.New(t, nil), 0, Unknown("the link broke")
 	d := NewDispatcher(DispatcherConfig{

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// tenure is a period in which the simulator requires that no election happens. It lasts as long as one and
-// the same follower has been involved in every fault since the simulator last checked that the cluster had
-// recovered. The leader and the remaining followers are then still a healthy quorum.
+// tenure is a period in which the simulator requires that no election happens. It begins when the
+// simulator has checked that the cluster has recovered. It continues while all faults involve the same
+// follower, because the leader and the other followers are then still a healthy quorum.
 type tenure struct {
 	leader   *process
 	term     uint64
@@ -51,7 +51,7 @@ func (r *run) checkTenure() {
 
 // awaitFailover sends a message through every running machine except the failed leader, and requires all
 // acknowledgements within the step's duration. It retries, because the first attempts may still go to the
-// old leader. It does nothing with fewer than three voters, because they have no quorum without the old
+// old leader. It does nothing in a cluster of one or two voters, which has no quorum without the old
 // leader.
 func (r *run) awaitFailover(s Step) {
 	if r.count(voter) < 3 {

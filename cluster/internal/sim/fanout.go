@@ -111,8 +111,8 @@ func (l *fanoutLedger) changing(h *history, to interest) {
 }
 
 // changed records the outcome of an attempt to make the latest change in h, and reports whether that
-// change is now known to be applied. A version conflict shows that an earlier attempt has applied the
-// change.
+// change is now known to be applied. Only one client changes subscriptions, so a version conflict shows
+// that one of its earlier attempts has been applied.
 func (l *fanoutLedger) changed(h *history, out fsm.Outcome) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

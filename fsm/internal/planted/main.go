@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// switchSource is the source of an extra file for package fsm. Its code switches a bug on.
+// switchSource is the source of an extra file for package fsm. It declares plantedBug, which each planted
+// bug compares with its own name to decide whether it is switched on.
 const switchSource = `package fsm
 
 import "os"

@@ -63,7 +63,7 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	if prev.settled != nil && prev.settled.Reason != "" {
 		reason = prev.settled.Reason
 	}
-	if l.failed(prev) { // The previous delivery left the message failed. It can have been delivered again only after a recover operation, which resets these values.
+	if l.failed(prev) { // A failed message is delivered again only after a recover operation, which resets its retry count and reason.
 		retries, reason = 0, ""
 	}
 	if next.Retries != retries {

@@ -22,13 +22,13 @@ const (
 	expiresSoon = time.Hour
 )
 
-// offerRestart reports whether the user wants a recovery to restart the message's retention. If
-// --restart-retention was given, it returns the flag's value. Otherwise it warns if the message expires
-// soon and, at a terminal, asks the user.
+// offerRestart reports whether the user wants to restart the retention of a failed message that is being
+// recovered (made visible again). If --restart-retention was given, it returns the flag's value. Otherwise
+// it warns if the message expires soon and, at a terminal, asks the user.
 //
-// The function expiry returns the server's current time and the earliest expiry time. It returns a zero
-// expiry time if its lookup fails, for example because the API key lacks the read scope. Such a failure
-// must not prevent the recovery.
+// The expiry callback returns the server's current time and the earliest expiry time of the messages to
+// recover. It returns a zero expiry time if its lookup fails, for example because the API key lacks the
+// read scope. Such a failure must not prevent the recovery.
 func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (now, at time.Time)) bool {
 	if c.Flags().Changed(flagRestartRetention) {
 		restart, _ := c.Flags().GetBool(flagRestartRetention)
@@ -52,9 +52,9 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(answer)))
 }
 
-// warnOfPartialRestart warns if the cluster is not fully upgraded. Such a cluster restarts retention for
-// the recovered messages, but not for the later messages of their groups. This is only a warning, because
-// an error would prevent a recovery that earlier releases allow.
+// warnOfPartialRestart warns if the cluster is not fully upgraded. When such a cluster recovers a failed
+// message, it can restart the retention of that message, but not of the later messages in the same group.
+// This is not an error, because a recovery that worked in earlier releases must keep working.
 func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))
 	defer cancel()

@@ -24,7 +24,7 @@ type Delivery struct {
 
 	// Only a [Consumer] sets the following fields.
 	left         time.Duration // the lease's remaining time on arrival; 0 if it never expires
-	legacy       bool          // whether the message came from an older cluster that does not support receive keys
+	legacy       bool          // whether the message came from a cluster that is too old to support [ReceiveOptions.Key]
 	queueBackoff bool          // whether the queue has its own retry backoff
 }
 
@@ -46,8 +46,8 @@ type ReceiveOptions struct {
 }
 
 func (o ReceiveOptions) check() error {
-	// Validate the key here, because a 400 for a bad key would look like the response of a
-	// server that does not support receive keys.
+	// Validate the key before sending it. The server rejects a bad key with status 400, and so does an older
+	// server that does not support receive keys. The client would mistake the first case for the second.
 	blank := o.Key != "" && strings.Trim(o.Key, " ") == ""
 	if blank || len(o.Key) > maxReceiveKey || strings.ContainsFunc(o.Key, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return errors.New("the receive key must be 1 to 256 printable ASCII characters, and not only spaces")
@@ -94,8 +94,9 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 	})
 }
 
-// AbandonReceive releases whatever was leased under a receive key. Call it when you give up
-// on a receive whose outcome is unknown; otherwise its messages wait for their leases to expire.
+// AbandonReceive releases the messages that were leased under a receive key. It repeats the receive to
+// learn their leases. Call it when you give up on a receive whose outcome is unknown. Otherwise, any
+// messages from that receive stay leased until their leases expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 	if c.isLegacy() {
 		return nil // The client sends no receive keys to an older cluster that does not support them.
@@ -135,7 +136,7 @@ func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o Recei
 	if ctx.Err() != nil && errors.Is(err, Unknown) {
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonFor)
 		defer cancel()
-		_ = c.AbandonReceive(cleanup, queue, key) // A failure can be ignored, because err already says that a message may be leased.
+		_ = c.AbandonReceive(cleanup, queue, key) // Ignore a failed cleanup. The caller gets an Unknown error either way, and so knows that a message may be leased.
 	}
 	return received, err
 }
@@ -150,8 +151,9 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	if c.config.RetryFor > 0 { // Ask the server to wait for the rate limit, because the client would retry a 429 anyway.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
-	// Each attempt gets the full timeout. If the client gave up early on a receive that has no receive key,
-	// the server could lease a message that never reaches a consumer.
+	// Setting timeout stops the client from abandoning a slow attempt early in order to retry it. Without a
+	// receive key, the retry could not recover a message that the abandoned attempt had leased. [call.keyed]
+	// clears the timeout if it adds a key.
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 
@@ -193,7 +195,7 @@ func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Deliv
 func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Delivery) error {
 	replayed, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if e, failed := errors.AsType[*Error](err); failed {
-		e.Outcome = Unknown // The first request leased the message, whatever happened to the second.
+		e.Outcome = Unknown // Even if the batch receive had no effect, the original receive has leased d, so the error must not say that nothing happened.
 		return e
 	}
 	if len(replayed) > 0 && replayed[0].Lease == d.Lease {
@@ -246,8 +248,9 @@ const (
 )
 
 // until returns the remaining time of the lease in a response, given the time at which the lease expires.
-// Older servers omit the remaining time, or report decades just after a restart. In those cases, the
-// result is an estimate from the Date header of the response.
+// It normally reads the result from headerRemaining. Older servers omit that header, or send a wrong value
+// of several decades just after they restart. In those cases, until estimates the result from the Date
+// header.
 func (a *response) until(at time.Time) time.Duration {
 	if ms, err := strconv.ParseInt(a.header.Get(headerRemaining), 10, 64); err == nil && ms <= longestLease.Milliseconds() {
 		return max(time.Duration(ms)*time.Millisecond, time.Millisecond)

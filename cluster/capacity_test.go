@@ -116,8 +116,8 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 	}
 }
 
-// While a node has almost no memory left, the leader limits the receives that have a receive key. It
-// never rejects plain receives.
+// While a node has almost no memory left, the leader limits the receives that have a receive key, because
+// remembering the key takes memory. The leader never rejects plain receives.
 func TestACriticalNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000})
@@ -239,8 +239,8 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 }
 
 // A receipt is a record that lets the cluster recognize a repeated request. Receipts may use the memory
-// that a node has reserved for leasing, delaying or failing its stored messages. A nearly full node
-// therefore does not throttle consumers, even if their requests free no memory.
+// that a node has reserved for leasing, delaying or failing its stored messages. While that reserve lasts,
+// a nearly full node accepts even a repeatable release, which adds a receipt and frees no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
 	u := newUsage(map[string]int64{"a": 100})
 	c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })
@@ -257,7 +257,7 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	u.used["a"].Store(85<<20 - 200<<10) // Together with the reserve, the usage exceeds 85% of the limit.
+	u.used["a"].Store(85<<20 - 200<<10) // Together with the reserve, the usage exceeds 85% of the limit, the level at which memory is critical.
 	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {
 		if err := release(); err != nil {

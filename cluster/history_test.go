@@ -27,7 +27,7 @@ func TestHistory(t *testing.T) {
 	for _, n := range c.nodes {
 		await.Until(t, name(n)+" remembers something", func() bool { return len(past(n).TimesMs) > 0 })
 	}
-	later := time.Now() // Each further sample is a minute after the previous one.
+	later := time.Now() // the simulated time, which each call of sample advances by a minute
 	sample := func() {
 		t.Helper()
 		c.settled()

@@ -72,11 +72,15 @@ func reportTopics(topics []*topicSample, limit int, ch series) {
 	ch.gauge(descSubscriptionsOmitted, float64(max(0, len(subscriptions)-limit)))
 }
 
-// subscriptionsByUrgency returns the subscriptions of all topics. A subscription skips a publish if it is
-// not active, for example because its queue was deleted. Those that are currently skipping come first,
-// followed by those that have skipped in the past. Within each class, the order of the topics is kept. If
-// the list is too long, reportTopics drops its end. This order thus preserves the series that the alert on
-// skipped publishes needs.
+// subscriptionsByUrgency returns the subscriptions of all topics, in this order:
+//
+//   - Subscriptions that have skipped a publish and are still inactive, for example because their queue
+//     was deleted.
+//   - Subscriptions that have skipped a publish, but are active again.
+//   - All others.
+//
+// Within each class, the order of the topics is kept. reportTopics drops the end of a list that is too
+// long, so this order preserves the series that the alert on skipped publishes needs.
 func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	var skipping, skipped, others []subscriptionSample
 	for _, t := range topics {
@@ -100,7 +104,8 @@ const copyMemoryBytes = 120
 
 // reportSubscribers reports each subscribed queue that uses at least a tenth of its spool's quota, or of
 // the node's memory or disk. If a spool exceeds its quota, the threshold is a tenth of the spool's actual
-// usage instead. No quota therefore has more than ten metric series.
+// usage instead. At most ten queues of a spool can reach the threshold for one quota, which bounds the
+// number of metric series.
 func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, ch series) {
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {

@@ -239,8 +239,9 @@ func (b *Builder) endQueue() error {
 	b.countQueue(q)
 	windowMs := q.windowMs()
 	if q.rules < SparingSweeps {
-		// Before the log version SparingSweeps, an expired key was always removed before it was used again. Use an
-		// endless window, so that the check below rejects any key that appears twice.
+		// Before the log version SparingSweeps, the machine always removed an expired deduplication key before a
+		// send could reuse it, so no key may appear twice. The index method below rejects a key that appears twice
+		// within the window, so an endless window rejects every repeated key.
 		windowMs = never
 	}
 	if !q.claims.index(windowMs) || !q.invocations.claims.index(q.attemptWindowMs()) {

@@ -9,9 +9,9 @@ import (
 // MaxBundled is the number of commands that one [Bundle] can carry.
 const MaxBundled = 1_000
 
-// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. The commands stay encoded until they are
-// needed, and are then decoded a few at a time. Most components of a node therefore handle one command
-// instead of up to a thousand.
+// Bundle holds the commands of an [OpSendMany] or an [OpAckMany]. Bundling lets most components of a node
+// handle one command instead of up to a thousand. The bundled commands stay encoded until they are needed,
+// and are then decoded a few at a time.
 type Bundle struct {
 	count int
 	bytes int // the size of the encoded commands, or an estimate if they are not encoded yet
@@ -54,10 +54,12 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	return Command{Op: OpSendMany, Spool: first.Spool, Queue: first.Queue, Bundle: bundle}, true
 }
 
-// bundlesWith reports whether c may be in the same bundle as the command in the parameter first. Other
-// code must be able to tell, without decoding a bundle, which queue the bundle changes and how much memory
-// it adds. Commands that would prevent that are excluded. [Command.Needs] does not look inside a bundle
-// either, so any option that needs a later log version than [Bundles] must be excluded here too.
+// bundlesWith reports whether c may join the bundle whose first command is first.
+//
+// Other code must be able to tell, without decoding a bundle, which queue the bundle changes and how much
+// memory it adds. bundlesWith rejects any command that would make this impossible, such as a publish to a
+// topic. [Command.Needs] does not look inside a bundle either, so bundlesWith must also reject any option
+// that needs a later log version than [Bundles].
 func (c *Command) bundlesWith(first *Command) bool {
 	switch {
 	case c.Op != first.Op || c.Spool != first.Spool:

@@ -4,8 +4,8 @@ import "github.com/spoolraft/spoolraft/fsm"
 
 var expirySettings = fsm.Settings{RetentionSeconds: 60, DeadLetterQueue: "wide", DeadLetterExpired: true}
 
-// expiryCommands returns commands that need log version 28. They take effect if they are applied after
-// deliveryCommands.
+// expiryCommands returns commands that need log version 28. They all succeed on a machine that has just
+// applied deliveryCommands.
 func expiryCommands() []namedCommand {
 	expiring := func(c fsm.Command) fsm.Command {
 		c.Spool, c.Queue = fsm.DefaultSpool, "expiring"

@@ -36,7 +36,7 @@ type author struct {
 	uids    []string    // the uids of existing and deleted queues
 
 	settled  []fsm.Command // earlier acks and other settlements that succeeded, and that may be repeated
-	points   []fsm.Point   // moments in the history of queues, taken from earlier reads; see [fsm.Point]
+	points   []fsm.Point   // cutoffs from earlier reads; a job ignores messages that arrived or changed after its cutoff
 	delivery bool          // concentrate on the features of log version [fsm.DeliveryOptions]
 	adapter  bool          // among those features, concentrate on the ones that protocol adapters such as SQS use
 	topics   bool          // concentrate on topics
@@ -391,7 +391,8 @@ func clock(t *rapid.T, m *model.Model, nextDueMs int64) int64 {
 	}
 }
 
-// dueTimes returns log time and the times at which the state changes without a command.
+// dueTimes returns the model's current time, and the later times at which the state changes without a
+// command.
 func dueTimes(m *model.Model) []int64 {
 	times := []int64{m.NowMs()}
 	for _, name := range queueNames {

@@ -165,8 +165,9 @@ func receiveBatch(c *request) *problem {
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			// The header has one deadline, which is enough because the leases of a batch have the same deadline. They
-			// can differ only if the request repeats a receive key, and so gets the leases of an earlier receive.
+			// The header can describe only one lease, so use the first lease that has a deadline. The leases of a
+			// batch normally have the same deadline. They can differ only if the request repeats a receive key, and so
+			// gets the leases of an earlier receive.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)

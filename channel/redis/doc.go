@@ -8,6 +8,6 @@
 //     claim lapses, even if their clocks differ.
 //   - An operation returns within two seconds, even if the server hangs.
 //
-// If the server loses a key through an eviction, a flush or a failover, a repeat of that key is processed
-// again.
+// If the server loses a key through an eviction, a flush or a failover, the channel no longer recognizes
+// a later delivery with that key as a duplicate, and processes it.
 package redis

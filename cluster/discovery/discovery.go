@@ -46,9 +46,9 @@ type Service interface {
 	// Heard records an announcement that did not arrive through discovery. It ignores the announcement if a
 	// newer one is already known.
 	Heard(p Peer)
-	// Confirm records the address of the process that currently acts as a member. That address overrides the
-	// announcements of any other process with the member's id, even newer announcements, because any other
-	// process is either a copy of the node or has exited.
+	// Confirm records the address of the process that this node has accepted as a cluster member. That address
+	// overrides the announcements of any other process with the member's id, even newer announcements. Such a
+	// process has either exited, or is running on a copy of the member's data directory.
 	Confirm(p Peer)
 	// Forget drops the record of a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)

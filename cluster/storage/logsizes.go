@@ -76,7 +76,7 @@ func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
 	return s.sizes.within(first, bytes)
 }
 
-// count records the size of entries that come after the snapshot from which this process started.
+// count records the size of entries that were just appended, or that were read from the log at startup.
 func (s *checkedLog) count(first, last uint64, bytes int64) {
 	s.Bytes.Add(bytes)
 	s.Entries.Add(int64(last - first + 1))

@@ -136,7 +136,7 @@ func TestEncryptedCluster(t *testing.T) {
 	if now := e.serial(members[0]); now == before {
 		t.Errorf("the client still gets %s", now)
 	}
-	members[1].proc.kill() // The restart forces new connections between peers.
+	members[1].proc.kill() // Restart a node, so that its peer connections are made again with the new certificates.
 	members[1].start(e.args(members[1], e.gossipKeys())...)
 	if r := runCLI(t, cli(members[0]), "cluster", "status", "--wait", "1m"); r.code != 0 {
 		t.Fatalf("status: %+v", r)

@@ -7,9 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// document is a stored piece of configuration of any [fsm.DocumentKind]. Only a channel's document has
-// claims and marks. A claim reserves a deduplication key for one delivery. A mark is the channel's read
-// position in a source, such as a Kafka partition.
+// document is a stored piece of configuration of any [fsm.DocumentKind]. One kind configures a channel,
+// which runs a workflow for each incoming event (a delivery). Only that kind has claims and marks. A claim
+// reserves a deduplication key for one delivery. A mark is the channel's read position in a source, such
+// as a Kafka partition.
 type document struct {
 	kind        fsm.DocumentKind
 	name        string
@@ -132,7 +133,7 @@ func (d *document) find(key fsm.Fingerprint) int {
 	return slices.IndexFunc(d.claims, func(c channelClaim) bool { return c.key == key })
 }
 
-// admit checks whether an owner may claim a key.
+// admit checks whether c.Owner may claim the deduplication key c.Key in the channel d.
 func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	i := d.find(c.Key)
 	if i < 0 {

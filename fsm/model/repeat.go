@@ -77,7 +77,7 @@ func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result)
 }
 
 // RepeatTimes returns the times at which the model forgets its receipts, its receive keys, and the
-// deduplication keys that were sent with an attempt number.
+// deduplication keys of sends that set [fsm.Command.Attempt].
 func (m *Model) RepeatTimes() (times []int64) {
 	for _, r := range m.receipts {
 		times = append(times, r.atMs+repeatWindowMs)

@@ -10,8 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Each fault rule that delays requests reports the longest delay that a client waited through. A delay
-// does not count if the client disconnects, or if it retries while the first connection is still open.
+// Each fault rule that delays requests reports LongestWaitMs, the longest delay for which the client of a
+// send kept waiting. A client has stopped waiting if it disconnects, or if it repeats the send while the
+// delayed request is still open.
 func TestLongestWait(t *testing.T) {
 	const delayMs = 2000
 	servers := map[string]func(*testing.T) *server{

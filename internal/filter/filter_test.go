@@ -222,7 +222,8 @@ func TestMessageIsParsedOnce(t *testing.T) {
 	m := NewMessage([]Attribute{{"a", "String.Array", "[1]"}}, `{"a": [1]}`)
 	for _, on := range []Scope{OnAttributes, OnPayload} {
 		f := mustParse(t, `{"a": [1]}`, on)
-		// AllocsPerRun does not count its first call.
+		// The first match parses the message and may allocate. AllocsPerRun treats that call as a warm-up and does
+		// not count it.
 		if allocations := testing.AllocsPerRun(10, func() { f.Match(m) }); allocations != 0 {
 			t.Errorf("a later match in scope %d made %v allocations", on, allocations)
 		}

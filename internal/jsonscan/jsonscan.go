@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// Scanner reads a text that is known to be valid JSON, one value at a time and without copying it. The
-// API does not use encoding/json, which ignores the case of names, keeps only the last of repeated
-// members, and silently replaces invalid Unicode in strings.
+// Scanner reads a text that is known to be valid JSON, one value at a time and without copying it. It
+// exists because encoding/json ignores the case of names, keeps only the last of repeated members, and
+// silently replaces invalid Unicode in strings.
 type Scanner struct {
 	text string
 	at   int

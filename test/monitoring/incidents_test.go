@@ -66,7 +66,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	binary := parts.Build(t)
 	parts.NeedRelease(t)
-	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // A node that is rolled back to this release cannot read a log with a paused queue.
+	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // rollBackAfter needs a release that cannot read the log of a newer cluster. This one does not know paused queues.
 	must(t, err)
 	buggy := buildWithBug(t)
 	incidents := []incident{

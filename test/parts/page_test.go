@@ -10,8 +10,9 @@ import (
 
 func TestACommandDoesNotReadThePage(t *testing.T) {
 	page := filepath.Join(t.TempDir(), "page.md")
-	// If the page's first command does read a line, it also prints the marker that RunPage expects after each
-	// command's output. The test then fails instead of hanging.
+	// RunPage feeds the shell through its standard input, which the page's "read" command must not be able to
+	// consume. If it does consume a line, it prints the end-of-output marker itself, so that RunPage reports a
+	// failure instead of waiting forever for the marker.
 	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\"\n$ echo next\nnext\n```\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ type pipeline struct {
 	answered chan raft.AppendFuture
 	closed   chan struct{}
 	close    sync.Once
-	rejected bool // whether the follower rejected a request; guarded by the lock of [notices]
+	rejected bool // whether the follower rejected a request; guarded by t.notices.mu
 
 	mu      sync.Mutex
 	pending []*sentAppend // requests without a response, oldest first
@@ -73,10 +73,10 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 
 // AppendEntries implements raft.AppendPipeline. It delivers the response only through [pipeline.Consumer].
 //
-// Raft calls this method once for each new entry, and otherwise every 50 to 100 ms, with only a few
-// entries each time. A follower that is behind would hardly catch up at that rate. The pipeline therefore
-// keeps sending until the end of the log. On return, a.Entries holds the last entries that were sent,
-// because Raft computes the follower's next index from them.
+// Raft calls this method whenever the leader appends an entry, and every 50 to 100 ms while the leader is
+// idle. Each call carries only a few entries, so a follower that is behind would hardly catch up. The
+// pipeline therefore keeps sending until the end of the log. On return, a.Entries holds the last entries
+// that were sent, because Raft computes the follower's next index from them.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	var end uint64
 	if r := p.t.config.Raft.Load(); r != nil {

@@ -65,8 +65,9 @@ func compile(t *fsm.TopicStats) (*filters, error) {
 	return f, nil
 }
 
-// route sets the route of a publish command, or of each send in an ordered batch. It replaces fields of c,
-// but does not modify the data that those fields point to. If f is nil, the command needs no change.
+// route evaluates the filters for a publish command, and records in c.Route which subscriptions do not
+// match. For an ordered batch, it does so for each send. It replaces fields of c, but does not modify the
+// data that those fields point to. If f is nil, the command needs no change.
 func (f *filters) route(c *fsm.Command) {
 	if f == nil {
 		return

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// Raft's log attributes must be readable, and must not hide the attributes of the node's logger.
+// Raft's log attributes must be nested under "details", so that Raft's "node" does not replace the "node"
+// attribute of the underlying logger. An address must be logged as text.
 func TestRaftLogger(t *testing.T) {
 	var out bytes.Buffer
 	l := Logger(slog.New(slog.NewJSONHandler(&out, nil)).With("node", "a"))

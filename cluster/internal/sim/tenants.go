@@ -15,12 +15,12 @@ import (
 const (
 	tenantSpool  = "tenants"
 	sharedQueue  = "shared"  // Workers compete for this queue's slots, that is, for the leases that each tenant may hold.
-	blockedQueue = "blocked" // This queue allows one lease per tenant, and that lease is held from one recovery check ([run.check]) to the next.
+	blockedQueue = "blocked" // This queue allows one lease per tenant. Each call of [run.checkTenants] takes a lease and leaves it for the next call to ack.
 
 	sharedLimit = 2
-	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. The leader also looks
-	// periodically for polls to wake. wakeTime is shorter than that period, so that the periodic wake-up
-	// cannot hide a missing one.
+	// wakeTime is how soon after an ack a healthy cluster must wake a long poll. It is shorter than the
+	// interval of the leader's periodic search for polls to wake. Otherwise, that search could hide a bug in
+	// which the ack fails to wake the poll.
 	wakeTime = 100 * time.Millisecond
 )
 
@@ -46,8 +46,8 @@ type slots struct {
 
 type slot struct{ fromMs, untilMs int64 }
 
-// take records a lease. It returns how many of the tenant's leases were live at the moment when the
-// newest of them was granted.
+// take records a lease. It then finds the latest grant time among the tenant's recorded leases, and
+// returns how many of those leases were live at that time.
 func (s *slots) take(tenant string, taken *slot) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

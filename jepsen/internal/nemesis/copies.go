@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
 )
 
-// saveCopy waits until all nodes are ready, saves the data directory of a random node, restarts
-// that node and lets it run for runFor. On success it returns with e.maintenance locked, and
+// saveCopy waits until all nodes are ready. It then kills a random node, saves a copy of its data
+// directory, restarts it and lets it run for runFor. On success it returns with e.maintenance locked, and
 // the caller must unlock it. It returns errNoTarget if the nodes do not become ready.
 func (e *env) saveCopy(ctx context.Context, runFor time.Duration) (node string, err error) {
 	e.maintenance.Lock()

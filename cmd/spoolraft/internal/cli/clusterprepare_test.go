@@ -176,7 +176,8 @@ func TestPrepareWithMissingNodeDirectories(t *testing.T) {
 	remove("prod/nodes/n2")
 	prepares(t, "prod n4", ExitUsage, "separate cluster")
 
-	// An interrupted first run also leaves no node directories. Repeating that run must therefore succeed.
+	// The directory now lists nodes but has no node directories, just as after an interrupted first run. The
+	// operator must be able to repeat such a run, so a command that names all the listed nodes succeeds.
 	prepares(t, "prod n1 n2", ExitDone, "")
 }
 

@@ -96,8 +96,9 @@ func (k *Kind) Retried() bool {
 	return !k.SenderFault() || k.Code == RequestThrottled.Code || k.Code == throttling.Code
 }
 
-// retryAfterMs is the value of the X-Amz-Retry-After header. An SDK makes three attempts, and this pause
-// between them gives the cluster enough time to elect a leader.
+// retryAfterMs is the value of the X-Amz-Retry-After header, which tells an AWS SDK how long to wait
+// before a retry. An SDK gives up after three attempts, so the waits must be long enough for the cluster
+// to elect a leader before the last attempt.
 const retryAfterMs = "1000"
 
 // Encode adds the error's response headers to header, and returns the response body. The caller must first

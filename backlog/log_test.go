@@ -113,9 +113,9 @@ func TestEntriesAreNeededOnlyForADamagedPayloadThatTheyHave(t *testing.T) {
 	}
 }
 
-// install simulates a follower that installs a snapshot from the leader, which has only the length and
-// checksum of each payload. The "have" and "log" arguments are the follower's state and log. It returns
-// the payload locations in the follower's new state.
+// install simulates a follower that installs a snapshot from the leader. The snapshot holds no payloads,
+// only their lengths and checksums. The "have" and "log" arguments are the follower's state and log.
+// install returns the payload locations in the follower's new state.
 func install(t *testing.T, s *Store, have *fsm.Machine, log Log, leader *fsm.Machine) []fsm.Stored {
 	in, files, stored := s.NewIntake(have.Image()), new(Files), new(bytes.Buffer)
 	if err := errors.Join(in.ReadLog(log), snapshot.Relocate(stored, outlineOf(t, leader), files, in.Place), in.Finish()); err != nil {
@@ -138,9 +138,10 @@ func TestAnIntakeReplacesADamagedPayloadFromAnAppliedEntry(t *testing.T) {
 	}
 }
 
-// If a move between queues did not record the message's original id and time (its [fsm.Birth]), a follower
-// that installs a snapshot can match the payload in its files or its log only by length and checksum.
-// Ordinary reads must reject such a guess, because it may be the payload of another message.
+// A follower that installs a snapshot looks for each payload in its own files and log. If a move between
+// queues did not record the message's original id and time (its [fsm.Birth]), the follower can match the
+// payload only by length and checksum. Such a match is a guess, because it may be the payload of another
+// message. [fsm.PlaceReader] must therefore refuse to read it. Only [Reread] returns a guess.
 func TestAMoveWithoutABirthLeavesAGuess(t *testing.T) {
 	a, b := colliding()
 	for _, inLog := range []bool{false, true} {

@@ -73,7 +73,7 @@ type Client struct {
 type clusterState struct {
 	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
 	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster was upgraded; nil unless the cluster has rejected an optional feature
+	upgradeCheck   atomic.Pointer[time.Time] // set once the cluster has rejected a feature that it is too old for: when to next ask whether it has been upgraded; otherwise nil
 	shortcut       shortcut
 }
 
@@ -113,7 +113,8 @@ func New(config Config) (*Client, error) {
 	config.Repeatable = config.Repeatable || config.RetryFor > 0
 	c := &Client{config: config, clusterState: new(clusterState), firstTimeout: config.Timeout, http: &http.Client{
 		Transport: config.Transport,
-		// Do not follow redirects, because doing so could apply a change twice or drop the request's key.
+		// Do not follow redirects. Resending the request could apply a change twice, and net/http drops the API
+		// key on a redirect to another domain.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	for _, address := range config.Nodes {

@@ -103,7 +103,8 @@ func TestALeaderWithADamagedSnapshot(t *testing.T) {
 	c.settled()
 }
 
-// The leader's snapshot arrives while the node is writing its own.
+// The leader's snapshot arrives while the node is writing its own. The node's own snapshot must then fail
+// with ErrOutdated, or Raft would treat it as the newest.
 func TestASnapshotIsOvertaken(t *testing.T) {
 	t.Parallel()
 	n := newCluster(t, 1, nil).nodes["a"]
@@ -315,8 +316,9 @@ func TestLeaderWithABadClock(t *testing.T) {
 	}
 }
 
-// A single node's log time follows a step of its clock immediately. The host may have been suspended for
-// hours. If log time lagged, a deduplication key that is claimed now would not last for its whole window.
+// A single node's log time follows a jump of its clock immediately, such as after the host was suspended
+// for hours. If log time lagged, a new deduplication key would get an old timestamp, and would expire
+// early once log time caught up.
 func TestLoneNodeFollowsItsClock(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

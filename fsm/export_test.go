@@ -2,8 +2,8 @@ package fsm
 
 import "math"
 
-// SetSweepLimit sets the limit of the sweep, which applies overdue expiries a few at a time with each
-// batch. n is the limit for a batch without commands. A negative limit disables the sweep, so that a test
+// SetSweepLimit sets how many overdue expiries the machine applies (sweeps) at the start of each batch: at
+// most n, plus a few for each command in the batch. A large negative n disables the sweep, so that a test
 // can check that results do not depend on sweeping.
 func SetSweepLimit(m *Machine, n int) { m.sweepBase = n }
 

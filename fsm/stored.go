@@ -21,7 +21,7 @@ type Stored struct {
 
 // Extent describes consecutive payloads of one queue in a place.
 type Extent struct {
-	First MessageID // no message of the extent has a lower number
+	First MessageID // the id of the extent's first message, which may have been removed since
 	Bytes int64     // the size of the payloads whose messages still exist
 	End   int64     // the offset at which the extent ends
 }
@@ -82,8 +82,9 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
-			// Skip the run if its last message was created before fromMs. The run's other messages are even older, and
-			// a message's birth time is never later than its creation time.
+			// Skip the run if its last message was created in this queue before fromMs. The run's other messages were
+			// created even earlier. A message is born when it is created, or earlier if it was moved from another
+			// queue, so all of them were born before fromMs.
 			older := false
 			q.messages.ascend(r.first+uint64(r.after[len(r.after)-1]), func(_ uint64, x message) bool {
 				older = x.createdAtMs < fromMs
@@ -165,7 +166,7 @@ func (m *Machine) QueueOf(id MessageID) (spool, queue string) {
 	return "", ""
 }
 
-// Drop discards a message whose payload is lost. Like [Machine.Succeed], it bypasses the log, so it may be
+// Drop discards a message whose payload is lost. It changes the state without a log entry, so it may be
 // used only to prepare the initial state of a new cluster.
 func (m *Machine) Drop(id MessageID) {
 	q, ok := m.queues.Get(id.Queue)

@@ -144,8 +144,9 @@ func TestTenantIDsWrapAround(t *testing.T) {
 	}
 }
 
-// The listing skips most tenants without sorting them, so this test has many more tenants than
-// it asks for. Most of them have equal backlogs, which the listing orders by name.
+// A listing of the largest backlogs takes a shortcut if the queue has many more tenants than the query's
+// limit: it skips most tenants without sorting them. The test creates 500 tenants, so that the small
+// limits use that shortcut. Many tenants have equal backlogs, and the listing must order those by name.
 func TestTheLargestBacklogsAreListed(t *testing.T) {
 	r := tenantRig(t, 0)
 	for i := range 500 {

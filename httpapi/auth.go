@@ -26,9 +26,9 @@ func (c *request) authorize(need Scope) *problem {
 	if p != nil {
 		return p
 	}
-	// Charge the request's memory to this key only the first time that the request is authorized. A request
-	// that has waited is authorized again (see [request.authorizeAgain]). By then it holds memory that is
-	// charged to an owner, and that owner must not change.
+	// Charge the request's memory to this API key only the first time that the request is authorized. A long
+	// poll, for example, is authorized again after it has waited (see [request.authorizeAgain]). By then it
+	// already holds memory, which must stay charged to the same key.
 	if c.key == nil && !c.bodyRead {
 		c.chargeTo(ownerOf(digest))
 	}
@@ -59,7 +59,8 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	return nil
 }
 
-// rejectOwnChannel rejects a request that an http step of one of this cluster's own channels sent.
+// rejectOwnChannel rejects the request if it comes from one of this cluster's own channels. A channel's
+// http step may not call its own cluster.
 func (c *request) rejectOwnChannel() *problem {
 	if mark := c.r.Header[host.MarkHeader]; len(mark) > 0 && c.s.channels != nil && c.s.channels.OwnCall(mark[0]) {
 		return problemOwnChannel

@@ -6,8 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// expiryMachine extends birthMachine with two expired messages. One has moved to the dead-letter queue,
-// and the other waits behind the first message of its group.
+// expiryMachine extends birthMachine with a group of three messages, of which the first and the third have
+// expired. The first has moved to the dead-letter queue. The third has not moved yet, because it is behind
+// the second, which was sent with a delay and expires later.
 func expiryMachine(t testing.TB) *fsm.Machine {
 	m := birthMachine(t)
 	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}

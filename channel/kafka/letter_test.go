@@ -48,8 +48,8 @@ func TestARejectedDeadLetterIsRetriedAsANewRecord(t *testing.T) {
 	w.produce(0, "a", "b")
 	w.awaitCommitted(0, 2)
 	// The Kafka client measures a record's timeout from the record's first attempt, so each retry of a dead
-	// letter must create a new record. Only a retry after the fault can succeed, so the stored record's
-	// timestamp must not be earlier than the end of the fault.
+	// letter must create a new record. A reused record would keep the timestamp of its first attempt, which
+	// was before the topic's size limit was raised. The stored record must have a later timestamp.
 	if first := w.deadLetters(2)[0]; first.Timestamp.Before((<-mended).Truncate(time.Millisecond)) {
 		t.Errorf("the dead letter is of %v, when it could be none yet", first.Timestamp)
 	}

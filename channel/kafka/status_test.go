@@ -29,8 +29,8 @@ func TestTheStatusReportsProblems(t *testing.T) {
 	}
 }
 
-// The consumer group has a member from another program, which keeps every node from joining the group. The
-// status must report the unread records and an error.
+// Another program has joined the consumer group with a partition balancer that the nodes do not use, so
+// Kafka does not let any node join. The status must report the unread records and an error.
 func TestRecordsWithoutAReaderAreReported(t *testing.T) {
 	w := newWorld(t, 1)
 	outsider, err := kgo.NewClient(kgo.SeedBrokers(w.config.Brokers...), kgo.ConsumerGroup(w.config.Group), kgo.ConsumeTopics(w.topic), kgo.Balancers(kgo.RangeBalancer()))

@@ -64,7 +64,7 @@ type Config struct {
 	Dir      string
 	NodeID   string // must match the identity of an existing directory
 	LogStore string // WAL (the default) or Bolt
-	Private  bool   // whether the node listens only on loopback; [Identity.Private] records whether that was true at every start
+	Private  bool   // whether the node listens only on loopback at this start; used to update [Identity.Private]
 	Memory   *budget.Memory
 	Logger   *slog.Logger
 	Tuning
@@ -389,9 +389,9 @@ func (s *Directory) HasState() bool { return s.Held > 0 || s.Newest != nil }
 // LastIndexAtOpen is the last index of the log or the newest snapshot when the directory was opened.
 func (s *Directory) LastIndexAtOpen() uint64 { return max(s.Held, s.snapshotIndex()) }
 
-// Found bootstraps the log by writing the first entry, which is the same on all initial members. It
-// does not use Raft's BootstrapCluster, which makes two writes and refuses to run again after a power
-// failure between them.
+// Found bootstraps a new cluster's log by writing the first entry, which is the same on all initial
+// members. Raft's BootstrapCluster also writes the term and then the entry, but it refuses to run again if
+// the power fails between the two writes. Found can be called again in that case.
 func (s *Directory) Found(c raft.Configuration) error {
 	if term, err := s.Stable.GetUint64([]byte(CurrentTerm)); err != nil || term == 0 {
 		if err := s.Stable.SetUint64([]byte(CurrentTerm), 1); err != nil {

@@ -69,8 +69,8 @@ func (r *kafkaRig) create(topic string, partitions int32) {
 	}
 }
 
-// plain returns the broker settings for a plaintext connection. [kafkaRig.secured] returns the settings
-// for TLS and SASL.
+// plain returns the JSON members with which a channel's Kafka ingress connects to the brokers in
+// plaintext.
 func (r *kafkaRig) plain() string {
 	return r.list(func(b *kafkatest.Broker) string { return b.Plain })
 }
@@ -84,7 +84,8 @@ func (r *kafkaRig) list(of func(*kafkatest.Broker) string) string {
 	return `"brokers": ["` + strings.Join(r.addresses(of), `", "`) + `"]`
 }
 
-// read creates a channel that reads the topic into a queue of the same name.
+// read creates a channel that reads the topic into a queue of the same name. The "reach" argument holds
+// the connection settings, from [kafkaRig.plain] or [kafkaRig.secured].
 func (r *kafkaRig) read(topic, reach string) {
 	r.Helper()
 	r.nodes[0].put("/v1/spools/default/queues/"+topic, `{"maxRetries": 0, "leaseTimeoutSeconds": 0}`)
@@ -121,7 +122,7 @@ func (r *kafkaRig) awaitStored(queue string, least int64) {
 type events struct {
 	*kafkaRig
 	topic  string
-	repeat int          // About 1/repeat of the records duplicate an earlier event. If it is 0, there are no duplicates and no keys.
+	repeat int          // About 1/repeat of the records duplicate an earlier event. If repeat is 0, records are never duplicated and have no Idempotency-Key header.
 	next   []int        // the next sequence number in each partition
 	n      atomic.Int64 // the number of distinct events in Kafka
 }
@@ -242,9 +243,9 @@ func (e *events) check() {
 	}
 }
 
-// fail takes down one node and one broker, and then restarts the broker before the node. While the node is
-// down, it waits until the other nodes have stored further records. If there are several brokers, it does
-// the same while the broker is down.
+// fail takes down one node and one broker. It restarts the broker, waits until the other nodes have stored
+// further records, and then brings the node back. If there are several brokers, fail also waits for
+// further records before it restarts the broker.
 func (r *kafkaRig) fail(n int, topics []*events) {
 	r.Helper()
 	broker, node := r.brokers[n%len(r.brokers)], r.nodes[n%len(r.nodes)]

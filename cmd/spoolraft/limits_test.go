@@ -37,7 +37,7 @@ var (
 	beyondCell = regexp.MustCompile("^(\\d{3})(?: `(\\w+)`)?$")
 )
 
-// statedLimits reads the first table of the page.
+// statedLimits reads the first table of docs/reference/limits.md.
 func statedLimits(t *testing.T) (limits []statedLimit) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/reference/limits.md")
@@ -223,7 +223,7 @@ const (
 	enqueue        = `{"enqueue":{"queue":"orders"}}`
 	channelWithout = `{"steps":[` + enqueue + `],"timeout_ms":}`
 	broker         = `"127.0.0.1:9"`
-	deepest        = 10*8 + 1 // the length of a chain of channel calls that reaches ten times the depth limit
+	deepest        = 10*8 + 1 // the number of channels in a chain of nested calls that is ten times as deep as the limit of 8 calls
 )
 
 // channelWith returns a request that creates a channel with one additional JSON member.
@@ -304,7 +304,7 @@ func TestLimits(t *testing.T) {
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)
 	m.put("/v1/spools/default/queues/settings", "")
 	m.put(topicPath, "")
-	for i := range 120 { // These queues test the subscription limit. Create spare ones, because concurrent requests try to exceed the limit.
+	for i := range 120 { // Each subscription needs its own queue. The limit is 100 subscriptions, and the extra queues are for the concurrent requests that try to exceed it.
 		m.put(fmt.Sprint("/v1/spools/default/queues/subscriber", i), "")
 	}
 	m.put("/v1/spools/maxRetentionSeconds", fmt.Sprintf(`{"maxRetentionSeconds":%d}`, 60*capped))

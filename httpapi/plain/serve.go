@@ -53,8 +53,9 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	// If part of a request has already arrived, the idle timeout should apply instead of the header timeout of
-	// a new connection. Setting p.limited to a past time makes nextWait choose the idle timeout.
+	// If more than one byte has already arrived, run handles that request before it calls receive. The first
+	// receive then waits for a later request, so it needs the idle timeout instead of the header timeout.
+	// Setting p.limited to a past time makes nextWait choose the idle timeout.
 	if len(c.early) > 1 {
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
@@ -76,7 +77,7 @@ var (
 )
 
 func (p *plainConn) run() error {
-	if p.have == 1 && !p.receive() { // The buffer holds only the one byte that [Conn.sendsMore] read to detect this request, so wait for more.
+	if p.have == 1 && !p.receive() { // [Conn.sendsMore] reads a single byte to detect a request. If only that byte is buffered, wait for more.
 		return errOver
 	}
 	for {
@@ -131,8 +132,8 @@ func (p *plainConn) receiveRest(whole []byte) []byte {
 // receive waits for more bytes from the client. It returns false if none will arrive.
 func (p *plainConn) receive() bool {
 	// Setting deadlines for each request is expensive, so the deadlines include a margin and are renewed only
-	// occasionally. The write timeout is counted from the read deadline, because a request can arrive as late
-	// as that deadline.
+	// occasionally. The write deadline is the read deadline plus the write timeout, so that a request that
+	// arrives just before the read deadline still has the full time for its response.
 	now := time.Now()
 	if wait := p.nextWait(now); wait > 0 {
 		p.readBy = now.Add(wait)

@@ -9,8 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// progress is the number of sends that each producer must complete during a fault, so that
-// every node is tried several times.
+// progress is the number of sends that each producer must complete during a fault. A producer starts each
+// send at the next node in turn, so this many sends try every node several times.
 const progress = 9
 
 // Producers send keyed messages while containers are killed, paused and disconnected.
@@ -82,8 +82,8 @@ func TestCompose(t *testing.T) {
 	p.log("done")
 }
 
-// cut disconnects a container from its network, calls meanwhile, and reconnects the container
-// with a new address.
+// cut disconnects a container from its network, runs the "meanwhile" callback, and reconnects the
+// container with a new address.
 func (p *project) cut(service string, meanwhile func()) {
 	p.t.Helper()
 	container := p.containers[service]

@@ -20,7 +20,8 @@ var systemCommandTests = map[string]func(*testing.T, shellSite){
 	"process-1": unshared(workerIsProcessOne), "unshared-output": unshared(commandOutputIsComplete), "unshared-descendants": unshared(commandDescendants),
 }
 
-// unshared runs a test with the worker in a PID namespace that has no /proc of its own.
+// unshared runs a test with the worker in a new PID namespace. /proc is not remounted, so it still shows
+// the pids of the outer namespace.
 func unshared(test func(*testing.T, shellSite)) func(*testing.T, shellSite) {
 	return func(t *testing.T, s shellSite) {
 		s.container = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
@@ -32,9 +33,9 @@ func unshared(test func(*testing.T, shellSite)) func(*testing.T, shellSite) {
 	}
 }
 
-// These scripts show the ways in which a command can leave a process behind. Each script runs the shell
-// function "step" in such a process (see [shellSite.workLeftovers]), and passes the line that the function
-// prints to the worker's output.
+// These scripts show the ways in which a command can leave a process running after it exits. In each
+// script, the leftover process runs the shell function "step" (see [shellSite.workLeftovers]). The "done"
+// line that the function prints ends up in the worker's output.
 var (
 	backgroundJobs = []string{
 		`step &`,
@@ -109,8 +110,9 @@ func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesTimer checks that the worker stops a leftover sleep process without waiting for it,
-// even if that process holds an output filter's pipe open.
+// commandLeavesTimer checks that the worker stops a leftover sleep process without waiting for it. Scripts
+// that use sleep as a timer often leave one behind. Here the sleep process also holds the input pipe of an
+// output filter (sort) open, so the filter cannot finish until the sleep process is stopped.
 func commandLeavesTimer(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--linger", "600", "--", "bash", "-c", `exec > >(sort); sleep 600 & echo done now`)
@@ -212,8 +214,8 @@ func commandPrompts(t *testing.T, s shellSite) {
 }
 
 // workerIsProcessOne checks that a worker with pid 1 reaps orphans and still sees exit codes and stop
-// signals. The worker must also find a leftover sleep process, although its PID namespace has no /proc of
-// its own.
+// signals. The worker must also find and stop the leftover "sleep 600", although /proc lists that process
+// under its pid in the outer PID namespace.
 func workerIsProcessOne(t *testing.T, s shellSite) {
 	s.send("0", "3")
 	// A zombie still accepts signals, so the loop ends only when the orphan is reaped.

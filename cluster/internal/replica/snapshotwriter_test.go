@@ -53,7 +53,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Errorf("%d bytes arrived of %d, and %d were counted", sink.Len(), len(want), w.written)
 	}
 	close(stop)
-	for range 100 { // Repeat, because a write can finish its pause before it notices that stop is closed.
+	for range 100 { // Repeat, because a write may still succeed: if its pause is already over, its select can choose the timer instead of stop.
 		if _, err := w.Write(want[:pieceBytes]); err != nil {
 			if !errors.Is(err, lifecycle.ErrClosing) {
 				t.Error(err)

@@ -16,8 +16,8 @@ import (
 // contains bytes that SQS cannot carry.
 const attrEncoding = "spoolraft.encoding"
 
-// PlannedReceive is a checked ReceiveMessage. The server proposes Command, waits for up to Wait
-// if there is no message, and passes any deliveries to [Call.WriteMessages].
+// PlannedReceive is a ReceiveMessage request that has been validated. The server proposes Command, waits
+// for up to Wait if there is no message, and passes any deliveries to [Call.WriteMessages].
 type PlannedReceive struct {
 	Command fsm.Command
 	Wait    time.Duration
@@ -121,9 +121,9 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 		sender = accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
-		group = cmp.Or(d.Envelope.Group(), id) // Do not report a tenant as the group, because a tenant's messages are not ordered.
+		group = cmp.Or(d.Envelope.Group(), id) // Unlike above, do not fall back to the tenant. In a FIFO queue a group id implies an order, and a tenant's messages are not ordered.
 		if d.Origin != nil {
-			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. If a client resent it to the source queue with the original deduplication id, it would be dropped as a duplicate.
+			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. A client may send the message back to the source queue with the reported id, and that queue could drop the original deduplication id as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)

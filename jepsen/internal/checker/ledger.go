@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// ledger indexes the history of a retry-safe workload. In such a workload, clients repeat each request
-// until they know the outcome, so the checkers can demand exact counts.
+// ledger indexes the history of a workload whose clients repeat each request until they know the outcome.
+// Because every outcome is known, the checkers can demand exact counts.
 //
 // A message gets a new message id in each queue that it is moved to, so the ledger identifies it across
 // queues by its payload.
@@ -35,7 +35,7 @@ type sending struct {
 	removals []*grant    // the leases that ended in an ack or a discard
 }
 
-// stay is the time that a message spends in one queue, under one message id.
+// stay is the history of a message in one queue, under one message id.
 type stay struct {
 	id, queue, group string
 	grants           []*grant // sorted in log order
@@ -158,8 +158,8 @@ func (l *ledger) unseenLeases(queue string, during span) (n int) {
 // requested returns the start time of the first attempt of the receive that obtained the lease.
 func (l *ledger) requested(g *grant) int64 { return l.receives[receiveName(g.recv)][0].Start }
 
-// heldUntil returns the earliest time, on the harness's clock, at which the lease can have
-// ended.
+// heldUntil returns the time, on the harness's clock, until which the lease was certainly held. The lease
+// may have ended later.
 func (l *ledger) heldUntil(g *grant) int64 {
 	if g.settled != nil {
 		return g.attempts[0].Start

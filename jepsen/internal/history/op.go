@@ -58,7 +58,7 @@ type Op struct {
 	TokenOp      int64     `json:"tokenOp,omitempty"` // the id of the operation that issued this request's token, which is a lease or a handle
 	TokenMessage string    `json:"tokenMessage,omitempty"`
 	ByHandle     bool      `json:"byHandle,omitempty"`   // whether the token is a handle, which identifies a message in any state, instead of a lease
-	Expect       string    `json:"expect,omitempty"`     // the error kind that the client provoked on purpose, or ExpectDelivery
+	Expect       string    `json:"expect,omitempty"`     // the error kind that the client provoked on purpose, or [ExpectDelivery] for a long poll that must return a message
 	Settings     *Settings `json:"settings,omitempty"`   // the settings in the request or the response
 	StaleRead    bool      `json:"staleRead,omitempty"`  // whether the request asked for the node's local state
 	DeleteMode   string    `json:"deleteMode,omitempty"` // force or drain

@@ -21,9 +21,9 @@ const (
 // rotChance is the share of a node's eligible payloads that one fault damages.
 const rotChance = 0.1
 
-// payloadRot damages payloads on all running nodes at once. Each payload may be damaged on only one node,
-// which is selected by the payload's length. An intact copy therefore remains even while another node is
-// being replaced.
+// payloadRot damages payloads on all running nodes at once. It never damages the same payload on two
+// nodes: the payload's length selects the one node whose copy is eligible. With at least three nodes, an
+// intact copy therefore remains even if a second node loses its disk to the replace fault.
 func payloadRot(_ context.Context, e *env) (activeFault, error) {
 	if len(e.initialMembers) < 3 {
 		return activeFault{}, errNoTarget

@@ -27,8 +27,8 @@ func (q Queue) Create(ctx context.Context, s *Session) *history.Op {
 	return s.API.CreateQueue(ctx, s.Targets[0], s.Client, q.Name, q.Settings)
 }
 
-// Workload defines the units of work that clients execute. Its methods are safe for concurrent
-// use.
+// Workload defines what the clients do during a run. Each client repeatedly executes a unit of work, which
+// is a short sequence of requests. The methods of a Workload are safe for concurrent use.
 type Workload interface {
 	// Queues returns the queues to create before the run and to drain after it.
 	Queues() []Queue

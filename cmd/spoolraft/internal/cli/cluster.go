@@ -310,9 +310,9 @@ func (p *progressFilter) isNews(what string) bool {
 
 func (w watcher) note(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
 
-// instanceOf returns the instance id of the named node. While a node is being replaced, the old and the
-// new node have the same name, and instanceOf selects the unreachable one. It returns "" unless exactly
-// one node matches.
+// instanceOf returns the instance id of the named node, which is about to be removed. While a node is
+// being replaced, the old and the new node have the same name. instanceOf then assumes that the
+// unreachable node is the old one, and selects it. It returns "" unless exactly one node matches.
 func (w watcher) instanceOf(name string) (string, error) {
 	o, err := w.once()
 	if err != nil {

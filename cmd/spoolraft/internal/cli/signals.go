@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// stopGrace is how long an interrupted command waits for a step that is in progress.
+	// stopGrace is how long an interrupted command may take to finish its current work, such as a request in
+	// flight.
 	stopGrace = 5 * time.Second
 
 	// sameRequest is the period after a first signal in which further signals count as the same

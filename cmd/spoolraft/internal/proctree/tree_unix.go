@@ -13,7 +13,7 @@ type system struct {
 	table
 	leader   int          // the command's pid, which is also its process group id and its session id
 	sessions map[int]bool // the sessions that the command and its descendants are known to have started
-	filters  map[int]bool // the pids of processes known to filter the command's output; remembered because a filter may close its input before it exits
+	filters  map[int]bool // the pids of processes known to filter the command's output; remembered because a filter is recognized by its input pipe, which it may close before it exits
 }
 
 func (s *system) start(cmd *exec.Cmd) error {
@@ -96,8 +96,8 @@ func (s *system) group() []process {
 }
 
 // signalAll signals the command's process group, and then each listed process outside that group. The
-// group is signaled with a single call, so that a script cannot run its next command after its current
-// child has died.
+// group is signaled with a single call. If its processes were signaled one by one, a shell script could
+// see its child die and start its next command before the shell itself got the signal.
 func (s *system) signalAll(all []process, kill bool) {
 	s.signalEach([]process{{pid: -s.leader}}, kill)
 	s.signalEach(slices.DeleteFunc(slices.Clone(all), func(p process) bool { return p.group == s.leader }), kill)

@@ -10,8 +10,8 @@
 //     put a verified copy of a payload at that payload's offset.
 //   - A file gets its final name only once it has been fsynced with every payload that was still needed.
 //     Until then, the file is absent or its name ends in ".part". The node's snapshot may refer to both
-//     complete and incomplete files, so the files themselves record which payloads have arrived
-//     from other nodes.
+//     complete and incomplete files and does not distinguish them. Only the files on disk show which
+//     payloads have arrived from other nodes.
 //   - A file is removed when no state machine, [fsm.Image] or result of a receive refers to it, and the
 //     newest snapshot does not either. Go's garbage collector triggers the removal, so no file can be
 //     removed too early. Files that an earlier process left are removed after startup, unless the snapshot

@@ -20,11 +20,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 //
 //   - A payload that is already in one of this node's files stays there, even if its message now has a
 //     different id. If the log or the incoming snapshot may hold a second copy, the intake first verifies
-//     the copy in the file.
-//   - A payload that is in the incoming snapshot, in this node's memory or in its log is written once.
-//   - For any other payload, the intake reserves an offset in a planned file, which a [Repairer] fills
-//     later. Until then, that offset may hold a guess: a local payload with the same length and checksum
-//     (see guess.go).
+//     the copy in the file, so that it never discards a good copy in favor of a damaged one.
+//   - A payload that is in the incoming snapshot, in this node's memory or in its log is written to disk
+//     once, either inline in the new snapshot or to a file.
+//   - For any other payload, the intake only reserves an offset in a new file, called a planned file. A
+//     [Repairer] fetches the payload later. Until then, that offset may hold a guess: a local payload with
+//     the same length and checksum (see guess.go).
 type Intake struct {
 	store    *Store
 	have     *fsm.Image
@@ -40,8 +41,9 @@ type Intake struct {
 	fromLog, guesses carry
 
 	planned *file
-	// plannedToCarry is the planned file for payloads that will be guessed or copied from the log. These
-	// payloads get files of their own, so that a [carry] has to keep only a few files open.
+	// plannedToCarry is the planned file for payloads that will be guessed or copied from the log. A [carry]
+	// writes these payloads in no particular order and keeps the files open meanwhile. Giving them files of
+	// their own keeps the number of those files small.
 	plannedToCarry *file
 	writing        *file
 	to             *os.File // the open handle of the file in the writing field
@@ -151,7 +153,7 @@ func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	}
 }
 
-// plan reserves a position for p at the end of the given file, which is not written yet. If that file is
+// plan reserves a position for p at the end of the file last, without writing anything to disk. If last is
 // nil or full, plan starts a new file instead. It returns the file that it used.
 func (in *Intake) plan(last *file, p *fsm.Placed) *file {
 	if last == nil || last.bytes >= fileBytes {

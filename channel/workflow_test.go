@@ -179,7 +179,7 @@ func TestCallsDoNotShareAKey(t *testing.T) {
 	uuid := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 	for _, c := range []struct {
 		steps           string
-		calls, original int // the number of requests, and the index of the request that carries the delivery's own key
+		calls, original int // the number of requests, and the index of the one that carries the delivery's deduplication key unchanged
 	}{
 		{item + "," + item, 2, 0}, {item + "," + send, 2, 1}, {send + "," + item, 2, 0}, {items + "," + items + "," + item, 5, 0},
 	} {
@@ -221,7 +221,7 @@ func TestForwardedHeaders(t *testing.T) {
 	for name, c := range map[string]struct {
 		fields string
 		rules  fsm.Version
-		want   string // the first message's attributes, both requests' header names, and the last message's attributes
+		want   string // what each of the four steps passes on: message attributes for an enqueue step, header names for an http step
 	}{
 		"none by default": {`"timeout_ms": 60000`, fsm.LastVersion, "map[] [Content-Type] [] map[]"},
 		"selected":        {`"forward_headers": ["x-tenant", "X-Absent"]`, fsm.LastVersion, "map[x-tenant:a, \uFFFD] [Content-Type X-Tenant] [X-Tenant] map[x-tenant:a, \uFFFD]"},
@@ -304,7 +304,7 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		delivery channel.Delivery
 		response string // the server's Content-Encoding
-		want     string // the first message's attributes, the request's encoding, the second message's attributes, and the response's encoding
+		want     string // in order: the attributes of the first enqueued message, the encoding that the server received, the attributes of the second enqueued message, and the encoding of the delivery's response
 	}{
 		"request":  {channel.Delivery{Header: gzipped}, "", "map[content-encoding:gzip] [gzip] map[] []"},
 		"response": {channel.Delivery{}, "br", "map[] [] map[content-encoding:br] [br]"},

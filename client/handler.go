@@ -63,7 +63,7 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 		defer cancel()
 	}
 
-	own := *d // The handler gets a copy, because it may still write to it after it is abandoned.
+	own := *d // The handler gets a copy, because an abandoned handler keeps running and may still modify its delivery.
 	var returned error
 	err := isolate(waiting, "the handler", func() {
 		returned = r.Handle(ctx, &own)

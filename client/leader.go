@@ -12,9 +12,12 @@ import (
 // come from a follower, the client probes its other addresses in the background to find the leader. It
 // then sends writes directly to the leader. This file calls that route the shortcut.
 //
-// The shortcut is separate from failover. Retries, reads and long polls still go to the client's current
-// node. The reason is that a follower notices within seconds that its leader hangs, whereas a long poll
-// sent directly to that leader would keep waiting. The client never uses the caller's requests as probes.
+// The shortcut does not change the client's current node, which is the address that failover has selected.
+// Retries, reads and long polls still go to that node, even if it is a follower. The reason is that a
+// follower notices within seconds that its leader hangs, whereas a long poll sent directly to that leader
+// would keep waiting.
+//
+// Probes are separate requests. The client never uses the caller's requests to search for the leader.
 
 const (
 	headerLeader = "Spooler-Leader"
@@ -22,8 +25,8 @@ const (
 	// searchAfter is the number of consecutive forwarded writes after which the client searches for the
 	// leader. A program that makes fewer writes would exit before it could benefit from a search.
 	searchAfter = 3
-	// The pause between searches doubles until a write goes directly to the leader. Searching often
-	// would be wasteful if the client lacks the leader's address or seldom writes.
+	// The pause between searches doubles after each search, and is reset when a write goes directly to the
+	// leader. Searching often would be wasteful if the client lacks the leader's address or seldom writes.
 	firstSearchPause, maxSearchPause = time.Second, time.Minute
 	// avoidFor is how long searches skip an address at which the shortcut has failed. A node that fails
 	// requests may still respond to probes, so a search could otherwise choose it again.

@@ -51,7 +51,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 		switch {
 		case o.kind == opFlush:
 			flushed[o.file] = max(flushed[o.file], o.at)
-		case i >= flushed[of] && !newer[what]: // Losing a synced or superseded operation would change nothing.
+		case i >= flushed[of] && !newer[what]: // The operation is neither fsynced nor superseded by a later one, so losing it matters.
 			newer[what] = true
 			open = append(open, i)
 		}
@@ -69,7 +69,7 @@ func (d *recordedDisk) crashes(ops int) []crashPoint {
 	}
 	for i, lost := range open {
 		c := crashPoint{ops: ops, lost: []int{lost}}
-		if d.ops[lost].kind >= opLink { // Directory operations reach the disk in order.
+		if d.ops[lost].kind >= opLink { // Directory operations reach the disk in order, so losing one also loses the later ones.
 			for _, later := range open[i+1:] {
 				if d.ops[later].kind >= opLink {
 					c.lost = append(c.lost, later)

@@ -136,10 +136,10 @@ func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (diff
 	return false
 }
 
-// dueIndex returns the index that a healthy member must have applied by now. It normally comes from
-// earlier samples of the leader's progress. A node that has just started has no such samples. It instead
-// uses the last index that it has applied among the entries that were in its log at startup, because those
-// entries are not recent.
+// dueIndex returns the index that a healthy member must have applied by now. It normally comes from a
+// sample of the leader's progress that is several seconds old. A node that has just started has no such
+// sample. It instead uses its own applied index, limited to the entries that were in its log at startup.
+// Those entries predate the start, so a healthy member has had time to apply them.
 func (n *Node) dueIndex(now time.Time) uint64 {
 	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
 }

@@ -313,7 +313,7 @@ func BenchmarkBatch(b *testing.B) {
 // BenchmarkBundles measures the cost per message of filling a backlog and then draining it with bundles,
 // which are single commands that send or ack 1,000 messages. The cost includes decoding the log entries.
 func BenchmarkBundles(b *testing.B) {
-	const backlog, leasedAtOnce = 2_000, 8 // in batches
+	const backlog, leasedAtOnce = 2_000, 8 // Both are counted in bundles.
 	var m *fsm.Machine
 	var entry fsm.Batch
 	index, commands := uint64(1), make([]fsm.Command, fsm.MaxBundled)

@@ -133,8 +133,8 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// settleClaim marks the claim of c.Owner as settled and restarts its window, during which the key counts
-// as a duplicate. Repeating the command changes nothing.
+// settleClaim marks the claim of c.Owner as settled. The key then counts as a duplicate for
+// c.WindowSeconds from now. Repeating the command changes nothing.
 func (m *Machine) settleClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -183,8 +183,9 @@ func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// sendOnce appends a message and records c.Key as settled in the channel. If c.WindowSeconds is 0, the
-// command has no key, and sendOnce only appends the message.
+// sendOnce appends a message and records c.Key as settled in the channel, unless c.Owner may not claim
+// that key. A c.WindowSeconds of 0 turns deduplication off: sendOnce then ignores c.Key and only appends
+// the message.
 func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {
 		if r := ch.claims.admit(c, m.nowMs); r.Code != CodeOK {

@@ -10,13 +10,14 @@
 //
 //   - Log time never goes back. If a batch has an earlier time than the previous batch, it is applied at
 //     the previous batch's time.
-//   - Each batch sweeps a bounded number of due expiries, but no result depends on how far that sweep has
-//     progressed, because commands compare times themselves. There is one exception: after the receives of
-//     a batch have processed 10,000 overdue messages, they give up and return no message.
+//   - Each batch cleans up a bounded amount of expired state. No result depends on how far that cleanup has
+//     progressed, because commands check expiry times themselves. There is one exception: receives clean up
+//     the expired messages and leases that they encounter, and once the receives of a batch have cleaned up
+//     10,000, they give up and return no message.
 //   - A remembered deduplication key maps to exactly one message number until the key's window ends or the
 //     window setting changes. What happens to the message does not matter.
-//   - A channel's claim on a key ends only through the delivery that owns it, or through the passing of
-//     time.
+//   - A channel's claim on a key ends only through a command from the claim's owner, or through the passing
+//     of time.
 //   - Message numbers follow the order of creation.
 //   - No result and no hash depends on where a payload is stored. The machine never reads a payload from
 //     its [Place]. The caller does so with [Result.Load], after it has released the machine.

@@ -131,8 +131,9 @@ func TestDeletingAChannelDeletesItsMarks(t *testing.T) {
 	r.takeOver(0)
 }
 
-// A channel stores a position for each source, and the positions of deleted Kafka topics are never
-// removed. A channel that reaches its limit of sources must therefore forget the oldest source.
+// A channel stores a position for each source, and deleting a Kafka topic does not remove that topic's
+// positions. Unused sources can therefore pile up, so a channel that reaches its limit of sources must
+// forget the oldest one.
 func TestAChannelForgetsTheOldestSource(t *testing.T) {
 	r := newMarkRig(t)
 	take := func(n int) fsm.Result {

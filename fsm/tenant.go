@@ -30,7 +30,7 @@ type tenants struct {
 
 	messages int    // the number of messages in any state
 	pending  uint64 // the number of leased messages
-	content  uint64 // the sum of the digests of turns and of the messages' tenants
+	content  uint64 // a hash of this state: the sum of one digest per entry of turns and one [tenantDigest] per message
 }
 
 func newTenants(epoch uint64) tenants {
@@ -116,8 +116,8 @@ func (s *tenants) remove(number uint64, x *message) {
 }
 
 // postpone sets a tenant's turn time to grantedMs, the time at which it last got a lease, unless the turn
-// time is already later. A tenant without waiting messages needs no update, because its next message
-// cannot become visible before grantedMs.
+// time is already later. A tenant without waiting messages needs no update. When it next has a waiting
+// message, its turn time is set to that message's visibility time, which cannot be earlier than grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)

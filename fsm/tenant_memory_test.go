@@ -39,7 +39,7 @@ func (l *load) timeReceives(b *testing.B, next func(int) fsm.Command) {
 	const n = 50
 	var times []time.Duration
 	l.spill()
-	runtime.GC() // Collect now, because a collection of the whole backlog would take longer than a short benchmark run.
+	runtime.GC() // Collect now, so that no collection is due during the timing. With a large backlog, one can outlast a short benchmark run.
 	for b.Loop() {
 		l.each(n, next)
 		start := time.Now()

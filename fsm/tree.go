@@ -6,12 +6,12 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The machine holds its B-trees through interfaces to keep builds fast. If a field had one of the
-// library's generic types, every package that mentions a Machine would compile all methods of all
-// these types again, which takes about five seconds per package.
+// The machine holds its B-trees through interfaces to keep builds fast. If a field had one of the generic
+// types of package btree, every package that mentions a Machine would compile all methods of all these
+// types again, which takes about five seconds per package.
 //
-// A function that is passed to Scan or Ascend is allocated on the heap, so frequent lookups use
-// Floor and Ceiling.
+// Passing a closure to Scan or Ascend allocates the closure on the heap, so frequent lookups use Floor and
+// Ceiling instead.
 
 // tree is a sorted set. Copy takes constant time, and the copies share their items.
 type tree[T any] interface {

@@ -75,8 +75,8 @@ func newSQSRigAt(t testing.TB, v fsm.Version, change ...func(*Config)) *sqsRig {
 	return r
 }
 
-// sqsRequest returns a JSON request with the given members. It has a session token, unless the headers
-// in h override that.
+// sqsRequest returns a request whose body is the JSON object with the given members. The request has a
+// session token by default. h holds pairs of header name and value, and an empty value removes the header.
 func sqsRequest(action, members string, h ...string) *http.Request {
 	r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader("{"+members+"}"))
 	r.Header = http.Header{"Content-Type": {wire.JSON.ContentType()}, wire.HeaderTarget: {"AmazonSQS." + action}, "X-Amz-Security-Token": {"all-key"}}

@@ -142,7 +142,8 @@ func TestPlantedUsage(t *testing.T) {
 	}
 }
 
-// The flags that each deliberate bug's file lists must be valid for the harness's run command.
+// The file that defines a deliberate bug can list flags for the harness's run command. That command must
+// accept them.
 func TestBugsHaveValidFlags(t *testing.T) {
 	all, err := mutant.All()
 	if err != nil {

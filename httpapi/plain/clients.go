@@ -12,8 +12,8 @@ import (
 )
 
 // SpareConnections is the number of connections that are accepted beyond the limit, for clients that have
-// not presented an API key. They exist because a node whose connections are all taken by long polls is
-// healthy, and must still respond to health checks.
+// not presented an API key. Health checks are such clients. They must get a response even if long polls
+// have taken all regular connections, because the node is still healthy then.
 const SpareConnections = 16
 
 // Config configures [Clients].
@@ -29,7 +29,7 @@ type Config struct {
 
 // Times holds the timeouts for clients and for the server's shutdown.
 type Times struct {
-	Header time.Duration // for the first request of a connection
+	Header time.Duration // how long a new connection may take to send its first request
 	Idle   time.Duration // between two requests
 	Write  time.Duration // from the end of the request's headers until the client has read the response
 	// Closing is how long clients may take at a shutdown to read the responses to their long polls. LastCalls
@@ -48,7 +48,7 @@ type Clients struct {
 	drain       func()
 
 	mu               sync.Mutex
-	byKey, byAddress owners // the connections that an API key owns (see [Clients.Claim]), and all others, by client address
+	byKey, byAddress owners // byKey holds the connections that an API key owns (see [Clients.Claim]); byAddress holds the rest, grouped by client address
 }
 
 // NewClients returns an empty connection tracker.

@@ -133,8 +133,8 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
 	fmt.Fprintf(in, "PATH=$PATH:'%s'\n", tools)
 	for _, s := range all {
-		// Redirect the command's standard input, so that the command cannot consume the shell's input. Print the
-		// end mark after the command. If the mark is missing from the output, the shell has exited.
+		// Redirect the command's standard input, so that the command cannot consume the shell's input. Echo a mark
+		// after the command to show where its output ends. If the mark never arrives, the shell has exited.
 		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'\n", local.Replace(s.command), mark)
 		got, whole := untilMark(printed)
 		if want := local.Replace(s.want); !whole || !pattern(want).MatchString(got) {

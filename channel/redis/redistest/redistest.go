@@ -61,7 +61,7 @@ func (s *Server) Restart() {
 			s.t.Fatalf("redis-server does not respond on %s:\n%s", s.address, log)
 		}
 		select {
-		case <-s.ended: // start the server again; it exits if another test briefly holds the port to see whether it is free
+		case <-s.ended: // The server exits if its port is briefly in use, so start it again.
 			log = s.start()
 		default:
 		}

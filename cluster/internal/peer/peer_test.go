@@ -76,8 +76,9 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// A former leader's responses to Raft requests describe its log. They must wait until the log is fsynced,
-// so that they remain true after a power failure. The requests that the node sends need not wait.
+// A leader can append entries before it has fsynced them. After it steps down, its responses to Raft
+// requests may acknowledge those entries. The responses must therefore wait until the log is fsynced, so
+// that they remain true after a power failure. The requests that the node sends need not wait.
 func TestRaftResponsesWaitForTheFsync(t *testing.T) {
 	var happened []string
 	layer := &streamLayer{open: make(map[*raftConn]struct{}), awaitFsync: func() { happened = append(happened, "flushed") }}

@@ -15,7 +15,7 @@ type Noticed struct {
 	last    func() uint64
 	timeout time.Duration
 
-	ended atomic.Uint64 // the index of the last entry that is applied and whose deduplication keys are no longer in flight
+	ended atomic.Uint64 // the last index passed to [Noticed.OnEnded]
 	moved lifecycle.Broadcast
 }
 
@@ -25,8 +25,8 @@ func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }
 
-// OnEnded records that the leader has applied the entry at index, and that the entry's deduplication keys
-// are no longer in flight.
+// OnEnded records that the leader has applied the entry at index. Call it after [Batcher.OnApplied], so
+// that the batcher no longer treats the entry's deduplication keys as belonging to sends in progress.
 func (e *Noticed) OnEnded(index uint64) {
 	e.ended.Store(index)
 	e.moved.Fire()

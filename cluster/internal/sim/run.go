@@ -64,7 +64,7 @@ type run struct {
 	hub      *discovery.Hub
 	ledger   *ledger
 	fanout   *fanoutLedger
-	slots    *slots // the leases that workers hold, by tenant; replaced at each check, while the clients pause
+	slots    *slots // the leases that workers hold, by tenant; each check starts a new, empty record while the clients pause
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -79,7 +79,7 @@ type run struct {
 	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // There has been no fault since the last check.
-	tenure  *tenure  // the leader's term, which must not end; nil if a fault since the last check justifies an election
+	tenure  *tenure  // the leader and term that must stay unchanged; nil if a fault since the last check justifies an election
 	checks  int
 	dirs    int
 	report  Report
@@ -133,8 +133,9 @@ func (r *run) take(step Step, do func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// Wait until all links are up again, so that the time limits of transfers and failovers do not include
-		// reconnecting. Do not wait before a backup, which must be complete even while links are down.
+		// The faults are healed, but nodes may still be reconnecting if an earlier attempt to connect got no
+		// response. Wait until all links are up, so that reconnecting does not count toward the time limit of a
+		// transfer or failover. Do not wait before a backup, which must be complete even while links are down.
 		if r.calm && step.Verb != "backup" && r.net.dialLost.Swap(false) {
 			r.eventually(r.linked)
 		}

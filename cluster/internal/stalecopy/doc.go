@@ -3,11 +3,13 @@
 //
 // Invariants:
 //
-//   - A node uses Raft with at most one process per member at a time.
-//   - A restarted process is called provisional until it knows a leader. Such a process uses Raft only
-//     with members that accepted it, and only after every reachable voter has replied.
+//   - A node accepts at most one process as a given member at a time, and exchanges Raft messages only
+//     with that process.
+//   - A restarted process is called provisional until it knows a leader. Such a process exchanges Raft
+//     messages only with members that have accepted it, and only after every reachable voter has replied.
 //   - A process retires (stops to protect the cluster's data) if a peer rejects it as a stale copy or a
-//     clone. It does so only while it is provisional, and only if it accepts that peer itself.
+//     clone. It does so only while it is provisional, and it ignores a rejection from a peer that it has
+//     not accepted.
 //   - A provisional or rejected process changes no [Record], which is what a node remembers about a
 //     member.
 //

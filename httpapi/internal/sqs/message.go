@@ -16,7 +16,7 @@ import (
 
 const (
 	maxAttributes          = 10
-	maxAttributeNameLength = 256 // This limit also applies to a data type.
+	maxAttributeNameLength = 256 // This limit also applies to the name of an attribute's data type.
 	maxTraceHeaderBytes    = 4096
 	attrTraceHeader        = "AWSTraceHeader"
 

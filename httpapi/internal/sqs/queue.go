@@ -27,7 +27,7 @@ type metadata struct {
 	Attributes     map[string]string `json:"attributes,omitempty"`
 	Tags           map[string]string `json:"tags,omitempty"`
 	ModifiedAtMs   int64             `json:"modifiedAtMs,omitempty"`
-	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The VisibilityTimeout is 0. It is stored as a lease timeout of 1, because a lease timeout of 0 means that leases never expire.
+	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The queue's VisibilityTimeout is 0. The native lease timeout is then set to 1 second, because 0 would mean that leases never expire.
 	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
 }
 
@@ -142,9 +142,9 @@ func (c *Call) update(change func(next *metadata, patch *fsm.Patch) *wire.Error)
 		}
 		result, err := c.do(&command)
 		if result.FullNode() != nil && next.sameButForTime(q.meta) {
-			// A node that is out of memory or disk space rejects any update that carries metadata. Only ModifiedAtMs
-			// has changed in the metadata, so retry without it. An operator can then still free space by shortening
-			// the retention.
+			// A node that is out of memory or disk space rejects any update that carries metadata. An operator must
+			// still be able to change the settings, for example to free space by shortening the retention. This update
+			// changes nothing in the metadata except ModifiedAtMs, so retry it without the metadata.
 			command.Metadata = nil
 			result, err = c.do(&command)
 		}

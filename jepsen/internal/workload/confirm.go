@@ -168,7 +168,7 @@ func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	}
 	for i := range resend {
 		f := s.fork(finishers + i)
-		f.Unit = -int64(i) - 1 // A unique unit number makes the payload unique.
+		f.Unit = -int64(i) - 1 // The payload includes f.Unit, so give each resend its own value. Regular units are positive.
 		if k := l.old(f); k != nil {
 			work <- k
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// stepServer is the backend that a channel's step calls. It randomly succeeds, responds slowly,
-// fails, hangs or drops the connection, and it records every run.
+// stepServer is the backend that a channel's step calls. It randomly succeeds, responds slowly, fails,
+// hangs or drops the connection. It records each request in the history as one run of the step.
 type stepServer struct {
 	http http.Server
 	url  string

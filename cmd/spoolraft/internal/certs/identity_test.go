@@ -49,14 +49,14 @@ func newAuthority(t *testing.T) *Authority {
 }
 
 // Reload rejects a certificate that would fail verification, gives the reason, and keeps the previous
-// certificate. In lenient mode, the load at startup accepts the same certificate with a warning, and later
-// reloads accept it too.
+// certificate. If the load at startup is Reload(true), which is lenient, it accepts the same certificate
+// with a warning. Later reloads then accept that certificate too, even if they are not lenient.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {
 		by            *Authority
 		differ        func(*x509.Certificate)
-		peer, clients string // the expected error as a peer certificate and as an API certificate; empty if valid
+		peer, clients string // the expected errors when the certificate is used between nodes and for the API; empty if it is valid
 	}{
 		"good":              {ca, func(*x509.Certificate) {}, "", ""},
 		"of another node":   {ca, func(c *x509.Certificate) { c.DNSNames = []string{"n2"} }, "valid for n2, not n1", ""},

@@ -49,8 +49,9 @@ Exits with code 3 if there are none.`,
 		if err != nil {
 			return err
 		}
-		// Print a note about omitted messages, unless the user evidently wanted only a sample. That is the case if
-		// the limit is 1, or if the user chose a limit below maxPeek and it cut the listing short.
+		// Point out messages that the listing omits, because they are in other states or beyond maxPeek. Skip this
+		// if the user evidently wanted only a sample: the limit is 1, or the user chose a limit below maxPeek that
+		// cut the listing short.
 		if limit > 1 && (page.Next == "" || limit == maxPeek) {
 			notePeekLeftOut(c, api, args[0], page.Next != "")
 		}

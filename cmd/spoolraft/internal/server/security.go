@@ -51,8 +51,8 @@ func (c *Security) addFlags(f *pflag.FlagSet) {
 	f.IntVar(&c.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections (0: unlimited)")
 }
 
-// checkSecurity validates the security settings and completes the API's listen addresses.
-// httpGiven says whether --http was set explicitly.
+// checkSecurity validates the security settings. If TLS is on, it also gives c.HTTPS its default, and
+// turns plain HTTP off unless httpGiven says that --http was set explicitly.
 func (c *Config) checkSecurity(httpGiven bool) error {
 	switch {
 	case c.Keys == "" && !c.InsecureAnyKey:
@@ -93,7 +93,7 @@ type secrets struct {
 	// The map's key is the name of the flag that specifies the file.
 	fingerprints map[string]string
 
-	lenient  bool     // whether the initial load accepts files that only earlier releases allowed; see [storage.MadeLenient]
+	lenient  bool     // whether the initial load tolerates problems that the first release did not reject; see [storage.MadeLenient]
 	warnings []string // problems that the initial load tolerated, to be logged
 }
 

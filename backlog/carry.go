@@ -12,19 +12,19 @@ import (
 
 const (
 	// ambiguousMask is XORed into the first byte of a copied payload if two different payloads have the same
-	// [Identity]. The copy may be the wrong one, and the mask makes it fail its checksum, so that the repairer
-	// fetches the right payload.
+	// [Identity], so that it is unknown which of them is wanted. The mask makes the copy fail its checksum,
+	// and a [Repairer] then fetches the right payload.
 	ambiguousMask = 0x55
 	// maxCarryFiles is the maximum number of files that a [carry] keeps open.
 	maxCarryFiles = 32
 )
 
-// carry copies payloads from this node's log or state into planned files, before a leader's snapshot
-// replaces that log and state. A planned file is one in which [Intake.plan] has reserved a position for
-// each payload. The files keep a temporary name until a [Repairer] has checked them and fetched the
-// remaining payloads.
+// carry saves the payloads that this node already has, before a leader's snapshot replaces its log and
+// state. It copies each payload from that log or state to the position that [Intake.plan] has reserved for
+// it in a new file. The new files keep a temporary name until a [Repairer] has checked them and fetched
+// the payloads that are still missing.
 type carry struct {
-	mask   byte // XORed into the first byte of each copy; 0, or [guessMask] if the copies may belong to other messages
+	mask   byte // XORed into the first byte of each copy; 0, or [guessMask] if only length and checksum are matched, which can pick the wrong payload
 	wanted []wantedPayload
 }
 
@@ -33,7 +33,7 @@ type wantedPayload struct {
 	Identity
 	in      *file
 	at      int64
-	written uint64 // a hash of the payload that was written, stronger than its checksum; 0 if none was written
+	written uint64 // a hash of the payload that was written, to tell apart payloads with the same Identity; 0 if none was written
 }
 
 func (c *carry) want(bornMs int64, p *fsm.Placed) {

@@ -33,8 +33,9 @@ const (
 	// settleGrace is how long the consumer keeps trying to settle a message after the drain deadline has
 	// passed or the lease has ended.
 	settleGrace = 5 * time.Second
-	// maxHeld limits how many messages the consumer keeps leased while they wait for a retry. The consumer
-	// does this only on an older cluster that cannot delay a nack. These messages do not occupy a worker.
+	// maxHeld limits how many messages the consumer keeps leased during their retry backoff, without occupying
+	// a worker. The consumer holds messages like this only if the cluster runs an older release that cannot
+	// delay a nack.
 	maxHeld = 1000
 )
 
@@ -196,10 +197,10 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		k = c.receiveBatchCall(r.Queue, count, o)
 	}
 	k = k.keyed(key)
-	// A cluster that runs an older release gets this fallback request, which receives one message at a time,
-	// for two reasons. First, that cluster's batch responses lack the messages' creation times. Second, it has
-	// no receive keys, so the leases of a lost response would expire. That would use up a retry of every
-	// message in the batch.
+	// A cluster that runs an older release gets this fallback request, which receives a single message.
+	// Batches have two drawbacks there. First, only the response for a single message includes its creation
+	// time. Second, that release has no receive keys, so the leases in a lost response would expire, and every
+	// message in the batch would use up a retry.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	k.read = func(a *response) (ok bool) {

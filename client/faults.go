@@ -27,14 +27,14 @@ type FaultRule struct {
 	Matched         uint64 `json:"matched,omitempty"`
 	Injected        uint64 `json:"injected,omitempty"`
 	HiddenSuccesses uint64 `json:"hiddenSuccesses,omitempty"`
-	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay during which the client of a send neither disconnected nor retried
+	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay that a sender waited through without disconnecting or retrying
 }
 
 // FaultState is the state of fault injection on a server that was started with --faults.
 type FaultState struct {
 	Items        []FaultRule `json:"items"`
 	PendingSends int         `json:"pendingSends"` // sends that the server is delaying or executing now
-	Injector     string      `json:"injector"`     // an id that is the same on nodes that share their rules
+	Injector     string      `json:"injector"`     // the id of the server's set of rules; nodes that share one set report the same id
 }
 
 const faultsPath = "/faults"

@@ -287,7 +287,7 @@ func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
 	entry := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "x"}}})
-	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // This overwrites the op, which follows the count.
+	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // The search finds the number of commands, which is 1 like OpInit. The op is the next byte.
 	if _, err := fsm.DecodeBatch(entry); err == nil {
 		t.Fatal("the entry can be read")
 	}

@@ -19,10 +19,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// releases lists the test data that each release wrote, by commit. The data consists of a backup, and of a
-// single node's data directory for each of the two log stores. The node used every command of its version,
-// and the state's digest is recorded after each log entry. A checksum ensures that this data never
-// changes. Add an element for each new release.
+// releases lists the test data that each release wrote, keyed by the release's commit. For each release,
+// the data holds a backup and two data directories of a single node, one for each log store. That node ran
+// every command that the release supports, and the data includes the state's digest after each log entry.
+// A checksum ensures that the data never changes. Add an element for each new release.
 var releases = map[string]releasedData{
 	"72eb2f2": {
 		sum:       "a6b8415a8f59dc5969749b7d7072b56e5a62a83c55a2035b80b301fda783412a",

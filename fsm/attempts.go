@@ -26,9 +26,10 @@ func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attem
 type invocations struct {
 	claims claims
 	// seen holds the set of attempt numbers that were applied under each key. It is indexed by the number of
-	// the message that was stored under the key. A key under which only attempt 1 was applied has no entry.
-	// The sets cannot be stored in the claims field, because they change, and that field shares its memory
-	// with each [Image] of the machine.
+	// the key's message. A key under which only attempt 1 was applied has no entry.
+	//
+	// The sets change, so they cannot be stored in claims, which shares its memory with each [Image] of the
+	// machine.
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets
 }
@@ -79,7 +80,8 @@ func (q *queue) attemptWindowMs() int64 { return min(q.windowMs(), AttemptWindow
 
 // invoked looks up the key of c, which is a send with an attempt number. It returns the number of the
 // first message that was stored under that key, or 0 if there is none. It also reports whether c is a
-// retry of the call that stored that message.
+// retry of the call that stored that message. That is the case if c's attempt number is new for the key,
+// and no second call is known to have used the key.
 func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	x, ok := q.invocations.claims.get(c.Key)
 	if !ok || nowMs >= x.atMs+q.attemptWindowMs() {
@@ -88,9 +90,9 @@ func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	return x.message, q.invocations.get(x.message)&(collided|c.attempt()) == 0
 }
 
-// sendAttempt applies a send that has an attempt number. It stores the message unless the send is clearly
-// a retry. A repeated key alone does not prove a retry, because a client library chose the key and two
-// different calls may share it.
+// sendAttempt applies a send that has an attempt number. It stores the message unless [queue.invoked]
+// recognizes the send as a retry. A repeated key alone does not prove a retry, because the clients that
+// number their attempts may use the same key for two different messages.
 func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	q, code := m.findDestination(sp, c)
 	if code != CodeOK {

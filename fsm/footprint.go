@@ -3,7 +3,7 @@ package fsm
 // These constants estimate how many bytes each kind of state adds to the heap, rounded up.
 // TestFootprintCoversTheHeap compares them with measurements.
 const (
-	messageBytes    = 120 // a newly sent message's record, its payload's entry and its deduplication key
+	messageBytes    = 120 // the bookkeeping for a newly sent message, its payload and its deduplication key; not the payload's bytes
 	groupBytes      = 240
 	tenantBytes     = 120 // not including the tenant's name
 	keyedLeaseBytes = 200
@@ -13,9 +13,11 @@ const (
 )
 
 // Footprint estimates how many bytes of memory the command adds to the state if it succeeds completely.
-// The estimate ignores memory that the command frees, and memory that [Machine.Reserve] covers. It errs on
-// the high side, because a node uses it to decide when to measure its heap again. For a publish, the
-// estimate applies to each queue in [Result.Targets].
+// The estimate ignores memory that the command frees, and memory that [Machine.Reserve] covers. For a
+// publish, the estimate applies to each queue in [Result.Targets].
+//
+// A node adds up these estimates to decide when to measure its heap again. The estimate errs on the high
+// side, so that the node measures before the heap exceeds its limit.
 func (c *Command) Footprint() int {
 	size := 0
 	switch {
@@ -40,7 +42,7 @@ func (c *Command) Footprint() int {
 			size = max(1, int(c.Count))*keyedLeaseBytes + receiptBytes
 		}
 		if c.NoFailedState {
-			size += int(c.Count) * movedBytes // A later receive may move each of these messages to the dead-letter queue.
+			size += int(c.Count) * movedBytes // A later receive may move each message that this one leases to the dead-letter queue.
 		}
 	case c.Op == OpDeadLetter, c.Op == OpWork:
 		size = int(c.Count) * movedBytes

@@ -13,10 +13,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/model"
 )
 
-// auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks that a job changes only
-// messages that the operator saw before opening the job. The auditor compares listings from before and
-// after each command and predicts no result, so it also finds mistakes that the machine shares with the
-// reference implementation in package model. It uses that model only to draw meaningful commands.
+// auditor checks invariants 1 to 10, 13 and 14 of DELIVERY.md. It also checks a rule for bulk jobs: if an
+// operator counts a queue's messages and then opens a job on them, the job changes only messages that were
+// counted.
+//
+// The auditor compares listings from before and after each command, and predicts no result. It therefore
+// also finds mistakes that the state machine shares with the reference implementation in package model. It
+// uses that model only to generate meaningful random commands.
 type auditor struct {
 	*rapid.T
 	machine *subject
@@ -27,7 +30,7 @@ type auditor struct {
 	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
 	grants    map[queueKey]auditedGrant
 	receipts  map[fsm.Command]auditedReceipt
-	counts    []view // the views that operators saw before they opened jobs
+	counts    []view // the view at each time that an operator counted messages; a later job may be limited to one of them
 	jobs      map[[2]string]view
 }
 
@@ -305,7 +308,8 @@ func (a *auditor) auditReceive(before view, c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// auditRetries checks each message's count of retries and notes how long it must wait.
+// auditRetries checks each message's count of retries. It also records in a.notBefore when the message may
+// be delivered next.
 func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result) {
 	for id, x := range after.messages {
 		was, ok := before.messages[id]
@@ -315,7 +319,7 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		named, backoff := r.Code == fsm.CodeOK && id == idOf(c.Token), before.queues[x.queue].Settings.RetryBackoff
 		if named && c.Op == fsm.OpRenew {
-			if was.State == fsm.StateVisible || was.State == fsm.StateDelayed { // a late renewal continues the last delivery
+			if was.State == fsm.StateVisible || was.State == fsm.StateDelayed { // The lease had expired, which counted as a retry. The renewal resumes that delivery and takes the retry back.
 				was.Retries -= min(was.Retries, 1)
 			}
 			was.State, a.backoff[id], a.notBefore[id] = fsm.StatePending, backoff, 0
@@ -328,9 +332,9 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
-		case x.Failure == fsm.FailedByExpiry: // The retention ended. If a lease expired before that, it counted as a retry.
+		case x.Failure == fsm.FailedByExpiry: // The retention ended. A second state change means that a lease expired first, which counts as a retry.
 			was.Retries += min(x.Moves-was.Moves-1, 1)
-		case was.State == fsm.StateFailed: // The message was recovered.
+		case was.State == fsm.StateFailed: // A command recovered the failed message, which resets its retries.
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000
 		case named && c.Op == fsm.OpNack:
 			if retry(after.atMs, backoff); c.HasDelay {
@@ -338,7 +342,7 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 			}
 		case named && c.Op != fsm.OpRenew:
 			a.notBefore[id] = after.atMs + int64(c.DelaySeconds)*1000
-		case c.HasLease: // a lease of length zero
+		case c.HasLease: // The message is not leased although c set a lease time, so that time was zero and the lease ended at once.
 			retry(after.atMs, a.backoff[id])
 		default:
 			retry(was.LeaseExpiresAtMs, a.backoff[id])
@@ -432,9 +436,10 @@ func (a *auditor) command() fsm.Command {
 	return c
 }
 
-// countAndDiscard acts like an operator who counts the messages in one state and immediately discards
-// them. The operator's clock is ahead of log time, which is the time of the last applied entry. Some
-// messages are therefore counted as visible although they are still delayed in log time.
+// countAndDiscard counts the messages, as an operator would, and then runs a job that discards those
+// counted as delayed or those counted as failed. The count uses a clock that is ahead of log time, which
+// is the time of the last applied entry. Some messages are therefore counted as visible although they are
+// still delayed in log time, and the job must not discard them.
 func (a *auditor) countAndDiscard() {
 	count := a.look(a.view.atMs + oneOf[int64](a.T, "ahead", 2_000, 62_000))
 	a.counts = append(a.counts, count)

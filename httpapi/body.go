@@ -63,8 +63,8 @@ func (c *request) readBody() *problem {
 	if length > limit {
 		return problemLongBody(limit, what)
 	}
-	// The deadline applies only to the body. net/http clears it at the end of the body, when it
-	// starts to watch for a disconnect.
+	// This deadline limits only the reading of the body. Once the body has been read, net/http clears the
+	// deadline and starts to watch the connection for a disconnect.
 	_ = http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(c.s.bodyTimeout))
 	maxBytes := length
 	if length < 0 {
@@ -102,8 +102,9 @@ var errNoBodyMemory = errors.New("no memory is available for the body")
 // readUpTo reads the body until it ends or maxBytes have been read. It reserves memory piece by piece, so
 // that a stalled client holds little more memory than the bytes that it has sent.
 func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
-	// The first plain.MaxBytes of a body are not counted against the memory budget for bodies, because the
-	// connection's own buffer is already that large. Most bodies are no longer than that.
+	// Read the first plain.MaxBytes without reserving memory from the budget for bodies. Every connection
+	// already has a buffer of that size, so this adds little memory per connection. Most bodies are no longer
+	// than that.
 	headBytes := min(maxBytes, plain.MaxBytes)
 	if maxBytes > headBytes && plain.HasArrived(c.r) {
 		if !c.bodyMemory.Grow(maxBytes, maxBytes, memoryTimeout) {

@@ -31,7 +31,7 @@ type statsJSON struct {
 	OldestCreatedAt string `json:"oldestCreatedAt,omitempty"` // omitted if there are no messages
 	SampledAt       string `json:"sampledAt,omitempty"`       // omitted if the leader runs an earlier version
 	StartedAt       string `json:"startedAt,omitempty"`
-	AsOf            string `json:"asOf,omitempty"` // a token for the current moment, with which a client limits a bulk job to the messages counted here (see formatPoint); omitted for a spool
+	AsOf            string `json:"asOf,omitempty"` // a token that a client passes to a bulk job to limit it to the messages counted here (see formatPoint); omitted for a spool
 
 	DeadLetteredTotal uint64 `json:"deadLetteredTotal,omitempty"`
 	Groups            uint64 `json:"groups,omitempty"`

@@ -14,9 +14,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Operators usually change a connector or a channel while its store of deduplication keys is failing. At
-// exactly that time, keys are still waiting to be settled (recorded as done), so these pending settlements
-// must survive the change.
+// A failing store of deduplication keys is a common reason for an operator to change a connector or a
+// channel. While the store is down, keys are waiting to be settled (recorded as done). These pending
+// settlements must survive the change.
 func TestPendingSettlementsSurviveAConfigurationChange(t *testing.T) {
 	for changed, change := range map[string]func(r *rig, url string){
 		"connector": func(r *rig, url string) { r.connector(url + "/0") },

@@ -54,8 +54,8 @@ func TestGossipLearnsANewAddress(t *testing.T) {
 	}
 }
 
-// [Service.Confirm] records the address of the process that acts as a member. That address replaces the
-// known one, even if another process of the same node has announced itself more recently.
+// If two processes claim to be the same member, [Service.Confirm] records the address of the one that was
+// accepted. That address replaces the known one, even if the other process started later.
 func TestConfirmedAddress(t *testing.T) {
 	t.Parallel()
 	for name, d := range map[string]Service{
@@ -77,8 +77,8 @@ func TestConfirmedAddress(t *testing.T) {
 		is("a copy was started", clone)
 		d.Confirm(original)
 		is("the original speaks", original)
-		// The clone is confirmed after the original. This order also occurs when a node restarts, if the first
-		// messages of the new process overtake the last messages of the old one.
+		// A later confirmation must replace an earlier one. An ordinary restart needs this too: a delayed message
+		// can confirm the old process after the new one has announced itself.
 		d.Confirm(clone)
 		is("the later start speaks", clone)
 	}

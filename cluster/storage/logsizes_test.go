@@ -16,7 +16,7 @@ func TestLogSizes(t *testing.T) {
 			t.Errorf("%d entries fit into %d bytes, want %d", got, bytes, want)
 		}
 	}
-	expect(1, 10<<20, 10) // An estimate from the average entry size would give 9,000 entries instead of 10.
+	expect(1, 10<<20, 10) // The newest 10 entries fill 10 MiB. An estimate from the average entry size would give 9,000.
 	expect(1, 100<<20+500_000, 5100)
 	if len(s.marks) > 200 {
 		t.Errorf("%d marks for 110 MiB", len(s.marks))

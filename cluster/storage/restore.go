@@ -20,10 +20,10 @@ type Restoration struct {
 	Replace  bool   // move an existing data directory aside
 }
 
-// Restore bootstraps a single-node cluster from a backup. The leases and handles of the old cluster are
-// invalid in the new cluster, and the old cluster's ids are not reused; see [fsm.Machine.Succeed]. If
-// Restore moves an existing directory aside, it returns that directory's new path as the second result.
-// After an error, nothing has changed.
+// Restore bootstraps a single-node cluster from a backup. The leases and message handles that the old
+// cluster issued are invalid in the new cluster, and its queue and message ids are not reused; see
+// [fsm.Machine.Succeed]. If Restore moves an existing directory aside, it returns that directory's new
+// path as the second result. After an error, nothing has changed.
 func (r Restoration) Restore(m *fsm.Machine) (clusterID, aside string, err error) {
 	return r.RestoreFrom(context.Background(), func(func(*fsm.Machine) error) (*fsm.Machine, error) { return m, nil })
 }

@@ -72,8 +72,9 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	default:
 		j.AsOf.Last.Message = min(j.AsOf.Last.Message, asked.Last.Message)
 		// The client copied the requested AsOf from an earlier query, whose time may be ahead of log time. The job
-		// normally uses the earlier of the two times. From log version 27 on, a job on delayed messages always
-		// uses the query's time, so that it does not select messages that the query reported as visible.
+		// normally uses the earlier of the two times. However, a message whose delay ends between log time and a
+		// later query time was reported as visible, although it is still delayed in log time. From log version 27
+		// on, a job on delayed messages always uses the query's time, so that it does not select such a message.
 		if asked.AtMs < m.nowMs || m.rules >= 27 && j.State == fsm.StateDelayed {
 			j.AsOf.AtMs = asked.AtMs
 		}
@@ -152,7 +153,7 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 		j.Status, j.EndedAtMs = fsm.JobDone, m.nowMs
 	}
 	if j.ToOrigin {
-		return fsm.Result{} // The result names no queue, because a redrive returns each message to the queue that it came from.
+		return fsm.Result{} // ID.Queue would name the destination, but a redrive has no single one: each message returns to the queue that it came from.
 	}
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
@@ -233,8 +234,10 @@ func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	case msg.visibleAtMs <= j.AsOf.AtMs:
 		return j.State == fsm.StateVisible
 	}
-	// The message becomes visible after the point j.AsOf. It was already delayed at that point, unless its
-	// delay is the backoff of a retry that began later.
+	// The message becomes visible after the point j.AsOf. It counts as delayed at that point in two cases:
+	//   - Its retention does not start before it is visible. From log version 26 on, this marks a delay that a
+	//     command requested.
+	//   - Its delay is a retry backoff that had begun by j.AsOf.
 	delayed := msg.keptFromMs >= msg.visibleAtMs || msg.retriedAtMs != 0 && msg.retriedAtMs <= j.AsOf.AtMs
 	return delayed && j.State == fsm.StateDelayed
 }

@@ -63,9 +63,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 }
 
 // clearFailed moves the failed messages to the dead-letter queue. If there is no dead-letter queue that
-// accepts messages, it instead retries the messages that failed because their lease expired. The result is
-// not a real message id: only its Queue field matters, which is the number of the queue in which messages
-// became visible.
+// accepts messages, it instead retries the messages that failed because their lease expired. The result's
+// Queue field is the number of the queue in which messages became visible. The result does not identify a
+// message.
 func (m *Model) clearFailed(q *queue) (gained fsm.MessageID) {
 	if m.canDeadLetter(q) {
 		return m.deadLetter(&fsm.Command{Queue: q.name, Count: 1_000}).ID

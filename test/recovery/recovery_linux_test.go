@@ -87,9 +87,9 @@ func (c *cluster) recover(n *parts.Node) {
 	c.b.ReportMetric(c.peakMemoryMiB(n), "peak-RSS-MiB")
 }
 
-// BenchmarkFillANewNode measures how long a replacement node in an idle cluster takes to become
-// ready. It stores the data in the temporary directory. It also works with the -binary of an
-// earlier release.
+// BenchmarkFillANewNode measures how long a replacement node in an idle cluster takes to become ready. It
+// stores the data in the temporary directory. To measure an earlier release, name its program with the
+// -binary flag.
 func BenchmarkFillANewNode(b *testing.B) {
 	c := start(b, false)
 	c.fill(*diskMiB * mib)

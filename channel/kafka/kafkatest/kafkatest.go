@@ -38,7 +38,7 @@ type Broker struct {
 	packages, dir string
 
 	process *os.Process
-	alive   *os.File      // the write end of a pipe; the broker is killed when it is closed, or when the test process exits
+	alive   *os.File      // the write end of a pipe; closing the pipe kills the broker, and so does the exit of the test process
 	ended   chan struct{} // closed when the process has exited
 }
 

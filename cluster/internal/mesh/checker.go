@@ -25,7 +25,7 @@ type Checker struct {
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // this node's EverApplied index when it first saw that a quorum with a stale copy had a leader; 0 if it never has
+	bypassedAt atomic.Uint64 // EverApplied at the time when this node first saw a stale copy take part in a quorum that has a leader; 0 if it never has
 }
 
 // raftGateTimeout is how long a Raft connection waits for the stale-copy check.
@@ -34,8 +34,8 @@ const (
 	raftGateInterval = 100 * time.Millisecond
 )
 
-// Lapse is the wire encoding of a stale-copy rejection. Its values match those of earlier
-// releases.
+// Lapse says in a pong why the stale-copy check rejected a process. Earlier releases use the same numbers,
+// so the numbers must not change.
 type Lapse uint8
 
 // These are the values of [Lapse].
@@ -47,7 +47,7 @@ const (
 
 // CopyStatus is the part of a ping that the stale-copy check uses.
 type CopyStatus struct {
-	Starts    []int64            `json:",omitempty"` // The numbers of the recent starts on this data directory, oldest first. See [storage.Identity].
+	Starts    []int64            `json:",omitempty"` // The start numbers that this data directory records, oldest first. Each identifies one recent run of the node; see [storage.Identity].
 	Started   int64              `json:",omitempty"` // The number of this start. It is the last element of Starts, unless the disk was too full to record it.
 	Base      uint64             `json:",omitempty"` // The last log index when the process started.
 	Standing  stalecopy.Standing `json:",omitempty"`
@@ -115,8 +115,8 @@ func (v *Status) report(id member.ID) stalecopy.Report {
 }
 
 // IsAccepted reports whether the status v comes from the process that this node has already accepted as
-// the member id. If so, checking that process does not block, because no competing process has to be
-// contacted.
+// the member id. If so, checking v does not block: a check blocks only to probe the accepted process when
+// a different one claims the same id.
 func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	start, _, ok := c.copies.Accepted(id)
 	return ok && start == v.start()
@@ -186,9 +186,9 @@ func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict
 	}
 }
 
-// checkAnnounced pings and checks a second process that has announced itself under a member's id. Copies
-// of members that form a separate quorum never connect to this node, so without this ping the node would
-// never report them.
+// checkAnnounced pings and checks a second process that has announced itself under a member's id. If
+// copies of several members have formed a quorum of their own, they never connect to this node. Without
+// this ping, the node would never report them.
 func (c *Checker) checkAnnounced(id member.ID, address string) {
 	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
 	if err == nil {
@@ -248,9 +248,10 @@ func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 // AcceptsSnapshot reports whether a leader's snapshot may replace this node's state. If not, it also
 // retires this node, which stops it.
 //
-// A quorum that includes a stale copy may have lost entries that this node has applied. Raft would notice
-// the loss as a conflict between log entries, but installing a snapshot would hide it. After this node has
-// detected such a quorum, it therefore rejects snapshots until it has applied a further entry.
+// A quorum that includes a stale copy may have lost entries that this node has applied. Appending the
+// leader's entries would reveal the loss as a conflict with this node's log, but installing a snapshot
+// would hide it. After this node has detected such a quorum, it therefore rejects snapshots until it has
+// applied one more entry without such a conflict.
 func (c *Checker) AcceptsSnapshot() bool {
 	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
 		return true
@@ -292,7 +293,7 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	timeout := time.After(raftGateTimeout)
 	for {
 		linked := c.cfg.Raft.Changed()          // This channel also signals each new link.
-		running := c.cfg.Raft.Instance() != nil // Before Raft runs, the configuration is empty, so the check would accept any peer.
+		running := c.cfg.Raft.Instance() != nil // Wait until Raft runs. Until then the configuration is empty, and open would accept any peer.
 		config := stalecopy.Configuration{Members: c.cfg.Raft.Peers(), Voters: c.cfg.Raft.PeerVoters()}
 		if running && open(config) {
 			return true
@@ -345,7 +346,7 @@ func objectionText(node string) string {
 }
 
 // Record returns what this node remembers about a member in order to recognize stale copies of it. The
-// second result is false if no process of that member has taken part in the cluster.
+// second result is false if this node has no record of the member.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 
 // MemoryLimit returns the memory limit that a member last reported, or 0.
@@ -363,7 +364,8 @@ func (c *Checker) Forget(id member.ID) { c.copies.forget(id) }
 // EverApplied returns the highest index that this node has applied, in this process or an earlier one.
 func (c *Checker) EverApplied() uint64 { return c.copies.noteApplied(c.cfg.Applied()) }
 
-// Run saves the members' progress periodically and when the node stops.
+// Run saves the records that detect stale copies, such as each member's highest applied index. It does so
+// periodically and when the node stops.
 func (c *Checker) Run(stop <-chan struct{}) {
 	for stopped := false; !stopped; {
 		select {

@@ -27,9 +27,10 @@ func TestTicketsNameForwardedSendsAndAcks(t *testing.T) {
 	}
 }
 
-// A follower can get a forwarded command's result in two ways: from its own state machine, by way of a
-// [ticket] in the log entry, and from the leader's response. The command must be resolved only once. The
-// test needs no explicit check for that, because the outcomes type panics on a second result.
+// A follower can learn the result of a forwarded command in two ways. The leader sends it in a response.
+// The follower also computes it when it applies the log entry, in which a [ticket] marks the follower's
+// commands. The command must be resolved only once. The test needs no explicit check for that, because the
+// outcomes type panics on a second result.
 func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	here, there := net.Pipe()
 	l := peer.NewLink("leader", here)

@@ -12,9 +12,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// The test never spills payloads from memory to disk in the background, which simulates a disk that cannot
-// keep up. Even then, a node with the minimum memory budget must be able to hold its current payloads plus
-// the payloads that a snapshot in progress still references, no matter when that snapshot began.
+// The test runs no background task to spill payloads from memory to disk, which simulates a disk that
+// cannot keep up. Even then, payloads must not fill a node that has the minimum memory budget. A snapshot
+// in progress keeps the payloads from its start in memory beside the current ones, so the budget must hold
+// twice their peak size.
 func TestPayloadsAloneDoNotFillASmallNode(t *testing.T) {
 	t.Parallel()
 	const limit, payloadBytes = 64 << 20, 256 << 10

@@ -25,7 +25,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 	paths, _ := filepath.Glob(filepath.Join(m.dir, storage.BacklogDir, "*")) // The pattern is valid.
 	files := map[string][]byte{}
 	for _, path := range paths {
-		if data, err := os.ReadFile(path); err == nil { // The node may have removed it.
+		if data, err := os.ReadFile(path); err == nil { // The node may have removed the file since the Glob.
 			files[path] = data
 		}
 	}
@@ -36,7 +36,7 @@ func (m *machine) payloadFiles() map[string][]byte {
 // for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
-	synctest.Wait() // Wait until all nodes are idle. Otherwise a node that has just found its payload files intact could truncate its log after the damage, and lose a good copy.
+	synctest.Wait() // Wait until all nodes are idle. Otherwise the damage could fall between a node's check of its payload files and its log truncation, and the node would lose both copies.
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()
@@ -106,9 +106,10 @@ func (m *machine) keepsLog() bool {
 	})
 }
 
-// mayLose reports whether the named messages would survive if machine m lost them from its payload files.
-// They survive if a voter has another good copy. In that case, mayLose records that the copies in m's
-// files are no longer good. ownLog says whether m keeps its log, which may then supply a copy.
+// mayLose reports whether machine m may lose the named messages from its payload files. It may if each
+// unacked message has a good copy in another voter's payload files or in a voter's log. The log of m
+// itself counts only if ownLog is true. If mayLose reports true, it also records that the copies in m's
+// files are no longer good.
 func (r *run) mayLose(m *machine, names []string, ownLog bool) bool {
 	var others, loggers []string
 	for _, other := range r.where(func(other *machine) bool { return other.role == voter }) {
@@ -178,8 +179,8 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 		_, err := backup.WriteTo(&b)
 		written <- err
 	}()
-	// Stop waiting if the node crashes. In the simulation, the goroutine that writes the backup would keep
-	// looking for payloads, whereas a real client would lose its connection.
+	// Stop waiting if the node crashes. A real client would lose its connection then, but a simulated crash
+	// does not stop the goroutine above, which keeps looking for payloads.
 	for done := false; !done; {
 		select {
 		case err = <-written:

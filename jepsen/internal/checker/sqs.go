@@ -71,15 +71,14 @@ func newSQSLedger(x *index) *sqsLedger {
 	}
 	for _, s := range l.sent {
 		if l.cloned(s) {
-			s.accepted = nil // The payload may be stored under several ids.
+			s.accepted = nil // The payload may be stored under several ids, so checkEnvelopes must not expect the id of one send.
 		}
 	}
 	return l
 }
 
-// lateUses returns the requests that used the receipt handle of an earlier delivery, and that may
-// have taken effect after the grant g. It returns none for a FIFO queue, which rejects such
-// handles.
+// lateUses returns the requests that used a receipt handle from an earlier delivery of g's message, and
+// that may have taken effect after g began. It returns none for a FIFO queue, which rejects such handles.
 func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
 	for _, earlier := range l.stays[g.ID].grants {
 		if l.fifo || earlier.Retries >= g.Retries || earlier.recv.Queue != g.recv.Queue {
@@ -94,8 +93,9 @@ func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
 	return late
 }
 
-// inTime reports whether the response to the request o arrived while the lease g was certainly live. The
-// lease also counts as live if o itself, or an earlier attempt of o, ended it.
+// inTime reports whether the response to the request o arrived before the lease g can have expired or been
+// ended by another request. A request of the same kind as o is taken for an attempt of o, so it does not
+// count as another request.
 func (l *sqsLedger) inTime(g *grant, o *history.Op) bool {
 	return o.End < g.expires-l.tolerance && (g.settled == nil || g.settled.Kind == o.Kind)
 }

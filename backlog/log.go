@@ -132,8 +132,9 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 // read from its payload file. In that case Needed notifies the [Repairer], and the caller must keep the
 // entries until the file is repaired.
 //
-// To detect new damage as well, Needed reads every payload that the entries may hold from its payload
-// file. A log entry that is itself unreadable is never needed.
+// Needed does not rely on damage having been noticed before. It tries to read the payload file's copy of
+// every payload whose birth time lies within the time range of the entries. A log entry that is itself
+// unreadable is never needed.
 func (l Log) Needed(state *fsm.Image) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)

@@ -54,7 +54,7 @@ func (s *slots) beginReceive(ctx context.Context) int {
 		s.changed.Wait()
 	}
 	s.mu.Unlock()
-	runtime.Gosched() // Yield, so that other messages that were settled in the same request can free their slots first.
+	runtime.Gosched() // One request can settle several messages. Yield, so that all of them can free their slots and this receive can ask for a larger batch.
 	s.mu.Lock()
 	if ctx.Err() != nil {
 		return 0
@@ -73,7 +73,7 @@ func (s *slots) endReceive(taken, filled int, limited bool) {
 	switch _, receives := s.limits(); {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
-	case !s.limited: // Do not widen the window after a rate-limited receive. Getting a message then does not show that more can be received at once.
+	case !s.limited: // Do not widen the window if the previous receive hit the rate limit. Under a rate limit, getting a message does not show that additional receives would get any.
 		s.window = min(s.window+1, receives)
 	}
 	s.limited = limited

@@ -76,8 +76,9 @@ func stallFollowers(disks map[string]*gatedFS) (release func()) {
 	}
 }
 
-// TestKeysOfAllEntriesInFlightSurviveAnOutage commits three entries after the deduplication window of
-// their keys has passed. The senders could not retry earlier, so every key must still be known.
+// TestKeysOfAllEntriesInFlightSurviveAnOutage stalls three entries, so that they commit only after the
+// deduplication window of their keys has passed. During the stall, a retry cannot tell a sender whether
+// its message is stored. A retry after the commit must therefore still be recognized as a duplicate.
 func TestKeysOfAllEntriesInFlightSurviveAnOutage(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)

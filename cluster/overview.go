@@ -22,7 +22,7 @@ type Overview struct {
 	ClusterID string
 	Term      uint64
 	Leader    string // "" if no leader is known
-	SeenBy    string // the node that reported this overview; normally the leader, unless it was unreachable
+	SeenBy    string // the node that reported this overview: the leader or, if the leader was unreachable, the node that was asked
 	Voters    int
 	Well      int      // the number of healthy voters: reachable, up to date, compatible and with disk space
 	Healthy   bool     // whether there is a leader and a quorum of healthy voters
@@ -90,9 +90,9 @@ func (n *Node) Overview(ctx context.Context) Overview {
 	return n.ownView()
 }
 
-// addProgress adds this node's own view of the members' progress to an overview, if the leader runs a
-// release that cannot detect a stuck member. Detecting a stuck member matters most during an upgrade, when
-// the operator is about to stop the next node.
+// addProgress fills in [Member.Behind] and [Member.BehindDetail] from this node's own observations, if the
+// leader runs a release that does not report them. These fields reveal a member that does not keep up with
+// the log. That matters most during an upgrade, when the operator is about to stop the next node.
 func (n *Node) addProgress(ctx context.Context, o *Overview) {
 	if l := n.mesh.LeaderLink(); l == nil || l.Process().LogVersion >= reportsProgress {
 		return

@@ -11,9 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// bundleCommands returns commands for the golden files that are bundles: single commands that carry many
-// sends or many acks (see [fsm.Bundled]). They need log version 28, and take effect only if they are
-// applied after tenantCommands.
+// bundleCommands returns the bundles that the golden files contain. A bundle is a single command that
+// carries many sends or many acks (see [fsm.Bundled]). These bundles need log version 28, and take effect
+// only if they are applied after tenantCommands.
 func bundleCommands() []namedCommand {
 	plain := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "wide", Payload: "p"}
 	full := plain

@@ -72,7 +72,8 @@ func TestKeysFarApart(t *testing.T) {
 	}
 }
 
-// These keys share a prefix, as keys chosen by an attacker could.
+// The keys in this test differ only in their last byte. The key index hashes only the first four bytes, so
+// all of these keys collide, as keys chosen by an attacker could.
 func TestKeysWithACommonPrefix(t *testing.T) {
 	m := started(t)
 	const n, apartMs = 200, 1000

@@ -24,7 +24,8 @@ func wantDecodeError(t *testing.T, err error) {
 	}
 }
 
-// everyField returns a command with a combination of fields that no log contains.
+// everyField returns a command with many fields set, more than any real command combines. Decoding into a
+// batch that holds this command reveals fields that the decoder fails to reset.
 func everyField() fsm.Command {
 	return fsm.Command{Op: fsm.OpSend, Drain: true, Keyed: true, Count: 1, Version: 1, Name: "n", Queue: "q", Payload: "p", UID: "u", ClusterID: "c", Secret: fsm.Secret{1}}
 }

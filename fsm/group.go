@@ -9,8 +9,9 @@ type groups struct {
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
 	// removed. A head counts as ready no earlier than that time. When a message is removed, its successor's
-	// entry becomes the latest of three times: the removal time, the removed message's entry and the
-	// successor's own entry. The result therefore does not depend on the order in which expiries are applied.
+	// entry becomes the maximum of three times: the removal time, the removed message's entry and the
+	// successor's own entry. Taking the maximum gives the same result in whatever order expired messages are
+	// removed.
 	unblocked treeMap[uint64, int64]
 	content   uint64 // sum of the digests of the entries in the unblocked map, for the machine's hash
 }
@@ -44,8 +45,9 @@ func (g *groups) replace(number uint64, old, x *message) {
 	}
 }
 
-// remove takes a message out of its group as of atMs. If the group then has a new head, remove returns the
-// new head and its number.
+// remove takes a message out of its group. The time of the removal is atMs, and later messages of the
+// group count as ready no earlier than that. If the group then has a new head, remove returns the new head
+// and its number.
 func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) (uint64, message) {
 	next, head := g.members.remove(x.group, number)
 	if head {
@@ -125,8 +127,8 @@ func (q *queue) firstUnnamed() (timed, bool) {
 }
 
 // visibleSuccessor returns the message that follows the given message in its group, and reports whether
-// that successor is visible. It removes expired messages on the way, and subtracts one from *work for
-// each.
+// that successor is visible. It removes expired messages on the way, but at most *work of them. Each
+// removal subtracts one from *work, and visibleSuccessor reports false if *work runs out.
 func (q *queue) visibleSuccessor(group *Fingerprint, number uint64, nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		_, _, next := q.groups.members.locate(group, number)

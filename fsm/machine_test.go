@@ -158,7 +158,7 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDedupKeys: 1}})
 	r.want(fsm.CodeSpoolFull, chain("out", "free"))
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxDataBytes: 5}})
-	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // The new payload "y" would replace "x", but "y" and the stored payload "taken" need 6 bytes together.
+	r.want(fsm.CodeSpoolFull, chain("out", "free"))                                       // The ack would remove "x" and the send would add "y". With "taken" in the queue "out", that makes 6 bytes, and the quota is 5.
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2, MaxDataBytes: 6}}) // The ack frees enough quota for the send.
 	if s := r.states("in"); s != "1:pending/0 " {
 		t.Fatalf("refusals moved the message: %q", s)
@@ -248,7 +248,7 @@ func TestReceiveMany(t *testing.T) {
 		{3, 0, []string{"large"}}, // The first message is delivered regardless of its size.
 		{2, 2, []string{"a", "b"}},
 		{9, 4, []string{"", "fits"}},
-		{9, 100, []string{"too much"}}, // The rate limit has no more tokens.
+		{9, 100, []string{"too much"}}, // This sixth message uses the rate limit's last token, so "c" and "d" stay in the queue.
 	} {
 		got := r.ok(many(step.count, step.maxBytes)).Deliveries
 		if !slices.Equal(payloads(got), step.want) {
@@ -338,7 +338,7 @@ func TestAnEntryIsLikeItsCommands(t *testing.T) {
 		{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}},
 		keyed(4, "x"), keyed(5, "x"),
 		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 7}},
-		keyed(5, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, // No later command updates the totals for "q".
+		keyed(5, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, // A send defers updating the machine's sums for its queue. The switch to "other" must complete that update for "q", because no later command uses "q".
 	}
 	together, apart := started(t), started(t)
 	results := together.Apply(2, fsm.Batch{NowMs: 2, Commands: commands})

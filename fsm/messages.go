@@ -1,8 +1,9 @@
 package fsm
 
 // messages holds the messages of a queue by number. A message is "untouched" if it was sent without a
-// delay and has not changed since, and such messages are stored more compactly. The other visible or
-// delayed ("waiting") messages are indexed by the time at which they become visible.
+// delay and has not changed since, and such messages are stored more compactly. A message is "waiting" if
+// it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
+// which they become visible.
 type messages struct {
 	untouched  untouched // untouched messages without a group or a tenant
 	grouped    untouched // untouched messages with a group
@@ -187,7 +188,8 @@ func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool
 	})
 }
 
-// ascendLikely is like [messages.ascend], but skips most messages that cannot be in the given state.
+// ascendLikely is like [messages.ascend], but yields only the candidates for the given state. These
+// include every message in that state, and may include others, so the caller must still check each state.
 // Listing a few failed or leased messages therefore does not scan the whole backlog.
 func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
 	switch state {

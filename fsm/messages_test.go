@@ -93,8 +93,8 @@ func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// This test compares the [messages] type with a map. It also checks copy-on-write copies, such as an
-// [Image] holds, and changes those copies too.
+// This test compares the [messages] type with a map. It also makes copy-on-write copies of the messages,
+// as creating an [Image] does. It checks those copies, and changes them too.
 func TestMessagesAreLikeAMap(t *testing.T) {
 	type pair struct {
 		messages

@@ -207,8 +207,8 @@ type closer func()
 func (c closer) Close() error { c(); return nil }
 
 // TestTooManyConnections checks that a request with an API key is rejected once the connection limit is
-// reached. It also opens connections that send nothing. They must not block a health check, nor keep a new
-// client from taking the place of a client that has disconnected.
+// reached. It also opens connections that send nothing. These idle connections must not block a health
+// check. Nor may they keep a new client from being served after an earlier client has disconnected.
 func TestTooManyConnections(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.MaxConnections = 2 })
 	addr, _ := listen(t, s)

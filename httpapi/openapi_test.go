@@ -1,7 +1,7 @@
 //go:build !race
 
-// This file is excluded from race builds, because compiling the large validator with the race detector
-// takes longer than everything else. `make test` runs these tests without the race detector.
+// This file is excluded from race builds, because the large OpenAPI validator takes too long to compile
+// with the race detector. `make test` runs these tests without the race detector.
 
 package httpapi
 
@@ -134,8 +134,8 @@ func TestDocumentIsValid(t *testing.T) {
 	}
 }
 
-// TestDocumentMatchesRoutes compares routes, parameters, bodies, scopes and
-// security in both directions.
+// TestDocumentMatchesRoutes checks that the OpenAPI document describes everything that the server serves,
+// and nothing else. It compares routes, parameters, bodies, scopes and authentication requirements.
 func TestDocumentMatchesRoutes(t *testing.T) {
 	c := loadContract()
 	routes := map[string]*operation{}

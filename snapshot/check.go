@@ -26,9 +26,10 @@ func Check(r io.Reader) (s Summary, err error) {
 	return check(r, nil, func(*blockReader, []byte) error { return nil })
 }
 
-// Scan is like [Check], but also decodes the records, and returns the messages whose payloads the snapshot
-// left out. The places argument gives access to the payload files that the snapshot refers to. If it is
-// nil, a snapshot that refers to such files is rejected.
+// Scan is like [Check], but also decodes the records. It returns the messages whose payloads are missing,
+// meaning that the snapshot neither contains them nor names a file that does. The places argument gives
+// access to the payload files that the snapshot refers to. If places is nil, Scan rejects a snapshot that
+// refers to such files.
 func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	var (
 		files numbered

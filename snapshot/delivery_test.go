@@ -30,7 +30,8 @@ func leaseOf(d fsm.Delivery) fsm.Token {
 	return fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}
 }
 
-// deliveryMachine extends adoptingMachine with everything that version 4 of the snapshot format added.
+// deliveryMachine returns the machine from adoptingMachine, with additional state that uses everything
+// that version 4 of the snapshot format added.
 func deliveryMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: adoptingMachine(t), nowMs: startMs + 3_000}
 	f.index = f.m.AppliedIndex()
@@ -58,7 +59,8 @@ func deliveryMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// largestMachine has a message with the largest payload and every optional part at its longest.
+// largestMachine returns a machine that holds a message with the largest payload and with every optional
+// part at its maximum length.
 func largestMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(fsm.DeliveryOptions, false))
@@ -97,8 +99,9 @@ func TestRepeatsSurviveARestore(t *testing.T) {
 	}
 }
 
-// A restore from a backup leaves gaps in the message ids. Storing the gaps requires snapshot format 4, so
-// a snapshot must use that format even if the cluster has not upgraded to the matching log version,
+// A restore from a backup calls [fsm.Machine.Succeed], which skips a range of message ids so that the new
+// cluster reuses none of the old cluster's ids. Storing these gaps requires snapshot format 4, so a
+// snapshot must use that format even if the cluster has not upgraded to the matching log version,
 // [fsm.DeliveryOptions].
 func TestGapsNeedVersion4(t *testing.T) {
 	m := smallMachine(t)

@@ -20,16 +20,17 @@ const (
 	recordConnector    = 7
 	recordAPIKey       = 8
 
-	recordMark = 9 // a channel's position in a source of records; from format version 3 on
+	recordMark = 9 // a channel's position in a source, such as a Kafka partition; from format version 3 on
 
-	recordReceipt = 10 // the record of a settlement or receive that a client may repeat; from format version 4 on
+	recordReceipt = 10 // a settlement or receive key that is remembered in order to recognize a repeated request; from format version 4 on
 
 	recordKeyStores = 11 // the stores that may hold a channel's deduplication keys; from format version 5 on
 	recordTopic     = 12 // from format version 5 on
 )
 
-// Each constant settingsVN is the log version whose queue settings were added in format version N. A
-// queue's paused flag is stored in the queue's state, and not among its settings.
+// These constants map snapshot format versions to log versions. For example, settingsV4 says that format
+// version 4 added the queue settings that log version 27 introduced. The exception is the paused setting,
+// which is stored in the state byte of a queue.
 const (
 	settingsV1 fsm.Version = 0
 	settingsV4 fsm.Version = 27
@@ -39,7 +40,7 @@ const (
 // counts holds the number of records of each kind. The end block stores these numbers.
 type counts struct {
 	spools, queues, messages, claims   uint64
-	channels, channelClaims, documents uint64 // documents excludes channels and includes topics
+	channels, channelClaims, documents uint64 // documents counts the records of connectors, API keys, key stores and topics
 	marks, receipts                    uint64
 }
 
@@ -101,8 +102,8 @@ func appendSpool(dst []byte, s fsm.SpoolRecord) []byte {
 	return appendUvarints(dst, c.MaxMessages, c.MaxDataBytes, c.MaxDedupKeys, c.MaxQueues, uint64(c.MaxRetentionSeconds))
 }
 
-// withJobs is a flag in a queue's state byte. If it is set, the record includes the queue's jobs. The flag
-// needs format version 3.
+// withJobs is a flag in a queue's state byte. If it is set, the record includes the queue's jobs, which
+// are operations on many messages (see [fsm.Job]). The flag needs format version 3.
 const withJobs = 16
 
 // paused is a flag in a queue's state byte. It is set if the queue is paused. The flag needs format

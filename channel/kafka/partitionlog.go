@@ -56,8 +56,8 @@ func (l *partitionLog) offset(ctx context.Context, bound int64) (int64, error) {
 	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }
 
-// endOfEpoch returns the position after the last record whose leader epoch is at most epoch. The
-// position's offset is negative if the partition's leader does not know it.
+// endOfEpoch returns the position after the last record whose leader epoch is at most epoch. The returned
+// offset is negative if the partition's leader does not know where that epoch ends.
 func (l *partitionLog) endOfEpoch(ctx context.Context, epoch int32) (position, error) {
 	p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = l.at.partition, l.leaderEpoch, epoch

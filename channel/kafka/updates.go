@@ -14,10 +14,12 @@ import (
 // duplicates; see [updates].
 const updatesLogged = time.Minute
 
-// updates detects records that were wrongly skipped as duplicates. A channel can use a record's key as its
-// deduplication key. Most topics use an entity's ID as that key, so a second record with the key is an
-// update and not a repeat. The field "last" is a hash table that holds a hash of the most recently
-// processed body for each key. Keys that share a slot overwrite each other.
+// updates detects records that were wrongly skipped as duplicates. A channel can use a Kafka record's key
+// as its deduplication key. In most topics, the record key is the ID of an entity, such as an order. A
+// second record with the same key is then an update of that entity, and not a repeat.
+//
+// The field "last" is a hash table that holds a hash of the most recently processed body for each key.
+// Keys that share a slot overwrite each other.
 type updates struct {
 	seed maphash.Seed
 

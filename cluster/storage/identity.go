@@ -31,12 +31,12 @@ type Identity struct {
 	NodeID       string      `json:"nodeId"`
 	InstanceID   string      `json:"instanceId"` // generated when the directory is created
 	ClusterID    string      `json:"clusterId,omitempty"`
-	Founders     []member.ID `json:"founders,omitempty"` // the initial members, until this node has bootstrapped
+	Founders     []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
 	Strict       bool        `json:"strict,omitempty"`    // false if the first release created the directory; see [MadeLenient]
 	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
-	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally its time in milliseconds; see [Identity.start]
+	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
 	Starts       []int64     `json:"starts,omitempty"`    // the numbers of recent starts, oldest first
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
 	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
@@ -55,7 +55,7 @@ var ErrRemoved = errors.New("this node was removed from the cluster and cannot r
 type Retirement string
 
 const (
-	RetiredOlder Retirement = "older" // The directory is older than another member's record of this node.
+	RetiredOlder Retirement = "older" // The directory is an outdated copy: another member has seen this node in a later state.
 	RetiredClone Retirement = "clone" // Another process is running as the same member.
 	RetiredAhead Retirement = "ahead" // The node applied entries that the cluster's log lacks.
 	RetiredOdd   Retirement = "odd"   // The node's state differs from that of a quorum.
@@ -103,10 +103,10 @@ func (i *Identity) Ended(dir string) error {
 // Reinstate undoes the retirement of a stopped node's data directory. It returns the node's ID and the
 // retirement. If the node was not retired, the retirement is empty and nothing is changed.
 //
-// Reinstate also clears the directory's history of starts. If a copy of the directory was started, peers
-// remember that start, and would otherwise reject the node because its history lacks it. Peers still
-// reject the node if its log lacks entries that it had applied, or if another process is running in its
-// place.
+// Reinstate also clears the directory's history of starts. If a node was started on a copy of the
+// directory, peers remember that start. They would reject this node if they found that start missing from
+// its history. Peers still reject the node if its log lacks entries that it had applied, or if another
+// process is running as the same member.
 func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	path := filepath.Join(dir, IdentityFile)
 	if _, err := os.Stat(path); err != nil {
@@ -190,7 +190,8 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 
 // checkNothingRestoredInside fails if a subdirectory of dir holds restored or recovered data on which no
 // node has run yet. Without this check, a node started on dir could bootstrap an empty cluster, and the
-// operator could mistake that for a successful restore. Data that an operator has moved aside is allowed.
+// operator could mistake that for a successful restore. A subdirectory may hold data on which a node has
+// already run, such as old data that an operator has moved aside.
 func checkNothingRestoredInside(dir string) error {
 	for inside, id := range dataInside(dir) {
 		if id.Unstarted {

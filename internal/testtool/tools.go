@@ -44,7 +44,8 @@ var (
 	// Compose plugin.
 	DockerCompose = Tool{Name: "docker-compose", advice: "install it, or Docker's Compose plugin"}
 
-	// FUSE is the permission to mount a user-space file system. For root, its path is empty.
+	// FUSE is the fusermount3 program, with permission to mount a user-space file system. Root does not need
+	// the program, so looking it up as root returns an empty path.
 	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3"}
 	// Mount is the mount program, with permission to mount a tmpfs.
 	Mount = Tool{Name: "mount", check: mounts, advice: "run as root on Linux"}
@@ -81,7 +82,7 @@ func succeeds(args ...string) func(string) (string, error) {
 }
 
 // interpreter returns the path of the real Python interpreter. The given path may be a version manager's
-// shim, which would depend on PATH.
+// shim, which could stop working if PATH changes.
 func interpreter(path string) (string, error) {
 	return output(path, "-c", "import ensurepip, sys; print(sys.executable)")
 }

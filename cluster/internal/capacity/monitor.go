@@ -187,8 +187,8 @@ func (c *Monitor) reserve() {
 }
 
 // Crowded reports whether this node's current state and the state in the leader's snapshot might not fit
-// into memory together. If the node held both while it installed that snapshot, it would report itself as
-// full, and the cluster would reject sends.
+// into memory together. In that case the caller drops the current state before it installs the snapshot.
+// Holding both could make the node report itself as full, and the cluster would then reject sends.
 func (c *Monitor) Crowded() bool {
 	memory := c.cfg.Memory
 	incoming := memory.Used()

@@ -33,7 +33,7 @@ type write struct {
 	file     string
 	offset   int64
 	old      []byte
-	messages []string // the names of the messages in the new bytes
+	messages []string // the workload's names, such as "m12", for the messages whose payloads begin in the written bytes
 }
 
 func (d *disk) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -71,7 +71,7 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	n, err := f.WritableFile.WriteAt(b, offset)
-	if err == nil { // A failed write needs no undo record, because the node has already erased it.
+	if err == nil { // A failed write needs no undo record. If the disk fills up during a write, the underlying WriteAt erases the partial write.
 		f.disk.mu.Lock()
 		f.disk.unsynced = append(f.disk.unsynced, w)
 		f.disk.mu.Unlock()

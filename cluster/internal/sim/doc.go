@@ -15,10 +15,11 @@
 //
 // These invariants keep virtual time moving and the verdicts sound:
 //
-//   - Only the current step of the schedule changes machines or calls synctest.Wait.
+//   - Only the current step of the schedule changes a machine's state or calls synctest.Wait.
 //   - No goroutine sleeps while it holds a mutex that another goroutine is waiting for. Virtual time
 //     stands still while any goroutine waits for a mutex, so that sleep would never end.
-//   - A crashed process cannot reach the network, the disk of its successor or a client.
+//   - A crashed process cannot reach the network, a client, or the disk that the machine's next
+//     process uses.
 //   - The schedule respects the product's assumptions: a quorum of nodes retains its data, each payload
 //     has an intact copy, and at most one clock is wrong. A step that would break an assumption does
 //     nothing.

@@ -103,9 +103,10 @@ func TestValidFiles(t *testing.T) {
 	}
 }
 
-// TestReload checks that an error leaves the keys unchanged. It also checks a line that looks like a
-// mistake, such as a digest without its "sha256:" prefix. Once a lenient reload has loaded such a line as
-// a key, strict reloads must accept it too.
+// TestReload checks that a failed reload leaves the keys unchanged. It also checks a line that looks like
+// a mistake, such as a digest without its "sha256:" prefix. Reload rejects such a line unless its argument
+// "lenient" is true. Once the line is loaded as a key, later reloads must accept it even if "lenient" is
+// false.
 func TestReload(t *testing.T) {
 	const long, digits, other = "a-key-nobody-guesses\n", someDigest + "\n", "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef" + "\n"
 	keys := new(File)

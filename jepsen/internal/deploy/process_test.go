@@ -62,7 +62,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// starts returns the number of starts that a node has recorded in a file.
+// starts returns the number of starts that a node has recorded in a file. The stub server appends one byte
+// to the file at each start.
 func starts(p *Process, node, file string) int {
 	text, err := p.node(node).readFile(file)
 	if err != nil {
@@ -104,7 +105,8 @@ func TestStartKillPauseAndStop(t *testing.T) {
 	}
 }
 
-// One fault can start a node while another fault is stopping it.
+// The harness injects faults concurrently, so it may call Start for a node while a call of Stop is still
+// in progress.
 func TestStartedWhileItStops(t *testing.T) {
 	p := startStubs(t, false)
 	n := p.node("n1")
@@ -210,7 +212,8 @@ func TestUnexpectedExitIsReportedAndRestarted(t *testing.T) {
 func TestDamagedAndWipedData(t *testing.T) {
 	for _, disks := range []bool{false, true} {
 		p := startStubs(t, disks)
-		// Write the damage marker "!" directly, because FlipBit is unlikely to turn the file's "x" into "!".
+		// The stub server treats the file as damaged only if it contains "!". Write that byte directly, because
+		// FlipBit is unlikely to produce it.
 		must(t, p.node("n1").whileDown(func() error { return p.node("n1").writeFile("flushed", []byte("!"), 0) }))
 		must(t, p.Start("n1"))
 		await.Until(t, "an exit is reported", func() bool { return len(p.Exits()) > 0 })

@@ -41,7 +41,7 @@ func lineContent(line []byte) []byte {
 type importKeys struct {
 	prefix  string
 	seen    map[contentID]int   // how often each content has occurred
-	earlier map[contentID][]int // the line numbers under which an earlier import stored each content
+	earlier map[contentID][]int // for each content, the line numbers that an earlier import used in its deduplication keys
 }
 
 func newImportKeys(prefix string) importKeys {
@@ -69,10 +69,11 @@ const probeLines = 4
 
 var errConsumed = errors.New("some of its messages have already left the queue")
 
-// adoptPositionKeys lets this import continue one that an earlier release began. Earlier releases built
-// each deduplication key from the prefix and the line number. adoptPositionKeys reads the messages that
-// are stored under such keys and records them in im.keys.earlier. A line then gets its old key even if it
-// has moved within the input. firstLine is the line number of the input's first message.
+// adoptPositionKeys lets this import resume an import that an earlier release began. Earlier releases
+// built each deduplication key from the prefix and the line number. adoptPositionKeys reads the messages
+// that are stored under such keys, and records their contents and line numbers in im.keys.earlier.
+// [importKeys.ofContent] can then find a line's old key by its content, even if the line has moved within
+// the input. firstLine is the line number of the input's first message.
 func (im *importer) adoptPositionKeys(ctx context.Context, firstLine int) error {
 	for from, count := 1, firstLine-1+probeLines; ; from, count = from+count, batchItems {
 		var found atomic.Bool

@@ -32,7 +32,7 @@ type remote struct {
 	json    bool
 	timeout seconds
 
-	retryFor   time.Duration // how long to retry; if 0, a request is repeated only at another node, and only if it had no effect
+	retryFor   time.Duration // how long to retry; if 0, the client only fails over to another node, and only if the failed attempt had no effect
 	onRetry    func(*client.Error)
 	repeatable bool // whether to make receives and settlements safe to repeat, even if retryFor is 0
 	answer     responseRecorder
@@ -136,7 +136,7 @@ var transport = func() *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.DialContext = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // Keep enough idle connections for all concurrent jobs of "spoolraft work".
-	t.IdleConnTimeout = time.Minute                   // shorter than the server's idle timeout
+	t.IdleConnTimeout = time.Minute                   // This is shorter than the server's idle timeout, so the client closes an idle connection before the server does.
 	return t
 }()
 
@@ -169,7 +169,7 @@ func (a *responseRecorder) trust(pem string) error {
 func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	next := cmp.Or(a.trusting, transport)
 	if r.Method == http.MethodHead {
-		return next.RoundTrip(r) // Do not record the client's background search for the leader.
+		return next.RoundTrip(r) // The client sends HEAD requests in the background to find the leader. Do not record their responses.
 	}
 	a.keyed.Store(r.URL.Query().Has("receiveKey"))
 	res, err := next.RoundTrip(r)

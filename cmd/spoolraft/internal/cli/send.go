@@ -236,8 +236,8 @@ func keyHash(key string) string {
 }
 
 // mistakenForDedupKey reports whether the user probably meant the value of --key, which is the API key, as
-// a deduplication key. If SPOOLER_KEY is set, any other value is suspect. Otherwise a value is suspect if
-// it looks like "order-9".
+// a deduplication key. If SPOOLER_KEY is set, any value that differs from it is suspect. If SPOOLER_KEY is
+// not set, a value is suspect if it looks like "order-9".
 func mistakenForDedupKey(key string) bool {
 	usual := os.Getenv("SPOOLER_KEY")
 	return key != usual && (usual != "" || numbered.MatchString(key))

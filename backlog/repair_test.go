@@ -109,8 +109,7 @@ func (f *follower) restart() {
 }
 
 // repair runs rounds of repairs until a round makes no progress. The source serves the given number of
-// requests normally. After that, it reports the same outcome for every payload: the value of the parameter
-// "without".
+// requests normally, and then reports the given Outcome for every payload.
 func (f *follower) repair(requests int64, without Outcome) Health {
 	f.source.requests.Store(requests)
 	f.source.without = without

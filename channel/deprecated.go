@@ -2,6 +2,6 @@ package channel
 
 // MaxKeys is how many deduplication keys a channel could remember in the first release.
 //
-// Deprecated: If a channel keeps its keys in the cluster's replicated state, only memory limits their
-// number now.
+// Deprecated: The cluster no longer enforces this limit. It stores as many keys as fit in its nodes'
+// memory.
 const MaxKeys = 1_000_000

@@ -109,7 +109,7 @@ func (s *countingStore) fail(call string, times int) {
 	s.fails = map[string]int{call: times}
 }
 
-// lose applies the next claims but drops their responses.
+// lose makes the store drop its responses to the next claims. The claims still take effect.
 func (s *countingStore) lose(claims int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +174,7 @@ type rig struct {
 	store    *countingStore
 	env      *channel.Env
 	channels map[string]*channel.Channel
-	rules    fsm.Version // the log version that the cluster has adopted
+	rules    fsm.Version // the version of the state machine's rules that the cluster uses
 	runs     int         // the number of requests to the server
 	server   stepServer
 	queued   []channel.Message

@@ -74,8 +74,8 @@ func (ch *Channel) traces(ctx context.Context) bool {
 	return ch.env.Tracer != nil && trace.SpanContextFromContext(ctx).IsSampled()
 }
 
-// endSpan ends a span, which may be nil. It marks the span as failed unless the delivery succeeded or was
-// a duplicate.
+// endSpan ends a span, which may be nil. It marks the span as failed unless err is nil or reports a
+// duplicate delivery.
 func endSpan(span trace.Span, err error) {
 	if span == nil {
 		return

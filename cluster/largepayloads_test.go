@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// While large payloads are in memory, a snapshot would only rewrite them, so their log entries must not
-// count as space that a snapshot frees. They must count once the messages are deleted.
+// A snapshot has to write out every payload that is in memory. For large payloads, it would thus use as
+// much disk space as it frees in the log, so their log entries must not count as space that a snapshot
+// frees. Once the messages are deleted, those entries must count.
 func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 	t.Parallel()
 	const sent = replica.MinRewriteBytes + 8<<20

@@ -63,8 +63,8 @@ func newGatedCluster(t *testing.T) (*testCluster, map[string]*gatedFS) {
 	return c, disks
 }
 
-// hold blocks the fsyncs of node a and sends a message. It returns when a quorum has stored the entry,
-// while node a's fsync is still blocked.
+// hold blocks the fsyncs on the disk of node "a", the leader, and sends a message. It returns once Raft
+// has advanced the leader's commit index to the entry, while the leader's fsync is still blocked.
 func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan error) {
 	<-a.gate
 	n := c.nodes["a"]
@@ -79,8 +79,9 @@ func hold(t *testing.T, c *testCluster, a *gatedFS) (index uint64, answer chan e
 	return before + 1, answer
 }
 
-// While the leader's fsync hangs, the followers store the entry, but no node treats it as
-// committed.
+// While the leader's fsync of an entry hangs, both followers store the entry. Until that fsync completes,
+// no node may apply the entry, no follower may learn that it is committed, and the client must get no
+// response.
 func TestNothingDependsOnAnEntryBeforeItsFsync(t *testing.T) {
 	t.Parallel()
 	c, disks := newGatedCluster(t)
@@ -188,8 +189,8 @@ func TestDeletingOldLogFilesBlocksNoSend(t *testing.T) {
 	send()
 }
 
-// If the fsync of a full segment fails, the node stops. It must still shut down, although the
-// WAL holds its lock while it waits for that fsync.
+// If the fsync of a full segment fails, the node reports a fatal error. Shutting the node down must not
+// hang then, although the WAL holds its lock while it waits for that fsync.
 func TestAFailedFsyncOfAFullSegmentStopsTheNode(t *testing.T) {
 	t.Parallel()
 	var disk *gatedFS

@@ -6,13 +6,13 @@ import (
 )
 
 // ascending is a list of pointers, sorted by a number that each entry has. Most entries are added at the
-// end and removed from the front.
+// end and removed from the front. The machine uses it to index blocks of messages or of their payloads.
 //
 // The list is a single slice. A copy made by [ascending.fork] shares that slice, and clones it before the
-// copy's first change. Cloning is cheap, because each entry points to a block of a few hundred messages.
+// copy's first change. Cloning is cheap, because one entry covers a block of a few hundred messages.
 //
-// The B-tree library is not suitable here. When it splits a node, both halves share one array, so removed
-// payloads would stay in memory for a long time.
+// The B-tree library is not suitable here. When it splits a node, both halves share one array, which would
+// keep removed blocks and their payloads in memory for a long time.
 type ascending[T any] struct {
 	shared  bool // whether this list is a fork that still shares its entries with the original
 	entries []entry[T]

@@ -37,8 +37,8 @@ type QueueInfo struct {
 type Totals struct {
 	Added, Acked, Nacked, Released, Failed, Discarded, Expired uint64
 
-	// DeadLettered counts the moves to the dead-letter queue. Like every move, such a move also counts as
-	// Discarded.
+	// DeadLettered counts the messages that were moved to the dead-letter queue. Like every message that is
+	// moved to another queue, they also count as Discarded.
 	DeadLettered uint64 `json:",omitempty"`
 	// FailedByExpiry counts the messages that failed at the end of their retention because
 	// [Settings.DeadLetterExpired] was set. They also count as Failed, but not as Expired.
@@ -54,7 +54,7 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
-	AsOf                                           Point  `json:",omitzero"` // the [Point] at which these stats were taken, by which a job can exclude later messages; not set in a sum over queues
+	AsOf                                           Point  `json:",omitzero"` // when these stats were taken; a job that is given this [Point] skips the messages that arrived or changed later; not set in a sum over queues
 
 	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
 	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.
@@ -63,7 +63,7 @@ type Stats struct {
 	FailedGroups       uint64 `json:",omitempty"` // groups whose first message has failed
 	DeliverableSinceMs int64  `json:",omitempty"` // when the next message to deliver became ready
 	OldestActiveMs     int64  `json:",omitempty"` // when the oldest visible or leased message became visible
-	FailedExpiresAtMs  int64  `json:",omitempty"` // when retention deletes the first failed message
+	FailedExpiresAtMs  int64  `json:",omitempty"` // the earliest time at which retention deletes a failed message
 	LastReceiveMs      int64  `json:",omitempty"` // when a message was last leased
 
 	// Exhausted counts the messages that failed because their last lease expired. It is set from log version
@@ -94,7 +94,7 @@ type MessageInfo struct {
 	ID               MessageID
 	State            MessageState
 	Retries          uint32
-	Moves            uint32 // the number of state changes so far, which a [Token] for the message must carry
+	Moves            uint32 // the number of state changes so far; a [Token] with another count is stale
 	CreatedAtMs      int64
 	VisibleAtMs      int64 // if delayed or visible
 	LeaseExpiresAtMs int64 // if pending, unless the lease never expires
@@ -129,7 +129,7 @@ const (
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
 	QueryStats    QueryKind = 3 // Names, Match, Limit, After -> QueueCount, Sum, Queues, More
 	QueryMessages QueryKind = 4 // Queue, State, Limit, AfterMessage -> Messages, More
-	QueryInspect  QueryKind = 5 // Token (handle) -> Messages[0], Payload
+	QueryInspect  QueryKind = 5 // Token (of the sort Handle) -> Messages[0], Payload
 
 	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
@@ -214,7 +214,7 @@ type Answer struct {
 	QueueCount   uint64
 	Sum          Stats
 	Queues       []QueueStats
-	QueueNumber  uint64   // set by QueryMessages, and from log version [DeliveryOptions] on also by QueryQueue
+	QueueNumber  uint64   // the queue's number, as in [MessageID]; set by QueryMessages, and from log version [DeliveryOptions] on also by QueryQueue
 	IDs          IDSpace  `json:",omitzero"` // set by QueryQueue
 	StableID     StableID `json:",omitzero"` // set by QueryInspect, from log version [StableIDs] on
 	Messages     []MessageInfo
@@ -234,7 +234,8 @@ type Answer struct {
 	placed *Placed // the payload's location, if it is not loaded
 }
 
-// DocumentInfo describes a document and, for a channel, its claims.
+// DocumentInfo describes a document. For a channel, it also describes the claims that deliveries hold on
+// the channel's deduplication keys.
 type DocumentInfo struct {
 	Name        string
 	Version     uint64

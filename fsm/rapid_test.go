@@ -30,7 +30,7 @@ type subject struct {
 	sweepLimit int  // 0 for the default
 	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, [moveOut] takes payloads out of memory after each batch, with this value as its argument
+	lean       int  // if positive, [moveOut] spills payloads after each batch, but leaves one in this many runs of payloads in memory
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -201,8 +201,9 @@ func (r *trial) restart(t *rapid.T) {
 	}
 }
 
-// image saves an image of the machine, as of now or a later time. The image is checked later,
-// or concurrently by another goroutine.
+// image saves an image of a random machine. Some images show the state as it would be at a later time, if
+// no more commands arrived. Either [trial.readImage] checks the image in a later step, or another
+// goroutine checks it while the test continues.
 func (r *trial) image(t *rapid.T) {
 	s := oneOf(t, "machine", r.subjects...)
 	if s.quiet {

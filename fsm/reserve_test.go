@@ -11,9 +11,9 @@ import (
 
 const yearMs = 1000 * fsm.MaxRetentionSeconds
 
-// churn moves every message of a backlog through one state after another. It uses values that are as
-// irregular as a client can make them, so that the machine's compressed message tables take as much memory
-// as possible.
+// churn moves every message of a backlog through one state after another. The machine compresses its
+// message tables, so the test uses random delays and lease lengths, and settles in random order. The
+// tables then compress badly, and take as much memory as a client can make them take.
 type churn struct {
 	*load
 	random *rand.Rand
@@ -27,7 +27,8 @@ func (c *churn) do(cs ...fsm.Command) []fsm.Result {
 	return c.apply(cs...)
 }
 
-// leaseAll leases whatever can be received within a week.
+// leaseAll advances the clock by the longest possible delay, and then leases every message that can be
+// received.
 func (c *churn) leaseAll() {
 	c.m.Apply(c.m.AppliedIndex()+1, fsm.Batch{NowMs: c.m.NowMs() + 1000*fsm.MaxDelaySeconds})
 	c.tokens = c.tokens[:0]
@@ -179,8 +180,9 @@ func TestRationKeepsConsumersWorking(t *testing.T) {
 }
 
 // A cluster that is out of memory still accepts an ack-and-send that replaces a message with another of
-// the same size. If one message fails while its neighbors are replaced, the failed message must not keep
-// the neighbors' entries in memory. Otherwise the state would grow.
+// the same size, so such commands must not make the state grow. Here one message in 250 fails and stays in
+// the queue, while the others are replaced. A failed message must not keep the memory of the replaced
+// messages around it from being freed.
 func TestAckAndSendLeavesLittleBehind(t *testing.T) {
 	const n, failing = 2_000, 250
 	l := newLoad(t)

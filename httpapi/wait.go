@@ -44,9 +44,9 @@ var (
 	errParked = errors.New("the request was parked")
 )
 
-// preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a
-// rate limit instead of getting 429. The API uses Prefer because earlier releases ignore it, while
-// they would reject an unknown parameter or Spooler header.
+// preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a rate
+// limit instead of getting 429. The API uses Prefer because earlier releases ignore it. They would reject
+// an unknown query parameter, or an unknown header that begins with "Spooler-".
 const preferWaiting = "wait-for-rate-limit"
 
 // waitsAfter reports whether a long poll should keep waiting after it got the result r, provided that it
@@ -123,10 +123,10 @@ func (w *waiter) run(sleep func() error) *problem {
 	}
 }
 
-// await registers the waiter with the [Broker], so that it is woken when a message is available. A
-// rate-limited waiter is registered only if the cluster has upgraded to log version
-// [fsm.RateLimitedWaits], because an older leader would not wake it. Otherwise it sleeps until the rate
-// limit allows the next delivery.
+// await registers the waiter with the [Broker], so that it is woken when a message is available. There is
+// one exception. Until the cluster has upgraded to log version [fsm.RateLimitedWaits], the leader may not
+// wake a rate-limited waiter. Such a waiter therefore sleeps until the rate limit allows the next
+// delivery, and is not registered.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {

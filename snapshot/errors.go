@@ -20,7 +20,7 @@ func (e *DamagedError) Error() string {
 // VersionError reports that a snapshot seems intact, but was written by a later release.
 type VersionError struct {
 	Version uint32      // the format version
-	Rules   fsm.Version // the snapshot's log version, or 0 if this release cannot even read the format version
+	Rules   fsm.Version // the version of the state machine's rules that the snapshot uses, or 0 if the format version is already too new
 }
 
 func (e *VersionError) Error() string {

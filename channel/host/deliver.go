@@ -41,7 +41,7 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.logStepFailure(x, err)
 			return body, err
-		} // If enter failed, the connection to the channel's key store has just been replaced, so look the channel up again.
+		} // x.conn, the connection to the channel's store of deduplication keys, has just been replaced and admits no more deliveries. Look the channel up again.
 	}
 }
 
@@ -60,7 +60,7 @@ func (h *Host) deliverRecord(ctx context.Context, conn *connection, ch *channel.
 // deliverRecords is like deliverRecord for a batch of records.
 func (h *Host) deliverRecords(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
 	errs, err := guarded(h, func() ([]error, error) { return r.Deliver(ctx, ds), nil })
-	if err != nil { // after a panic, the first record counts as failed and is retried alone
+	if err != nil { // The batch panicked. Report only its first record, as failed, so that this record is retried alone.
 		return []error{err}
 	}
 	return errs

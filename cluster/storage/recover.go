@@ -19,7 +19,7 @@ type Remains struct {
 	NodeID, InstanceID, ClusterID string
 	Members                       []string // "<node>/<instance> <suffrage>", as the log has them
 	LastIndex, LastTerm           uint64   // the position of the last entry
-	NowMs                         int64    // the log time of the last entry
+	NowMs                         int64    // the state machine's clock after the last entry, in Unix milliseconds
 	Queues, Messages              int
 	Removed                       bool            // the node was removed from the cluster
 	Successor                     string          // the id of a cluster that was already recovered from this directory

@@ -66,8 +66,9 @@ func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) e
 }
 
 // scrubSegments checks the WAL's files. It opens them by name, as a starting node would, because reading
-// through the open WAL would hide damage. The open WAL can still read a file that was deleted, and it
-// remembers where the entries of its last segment are.
+// through the open WAL would hide damage. The open WAL can still read a file that was deleted. It also has
+// the offsets of its last segment's entries in memory, whereas a starting node must find them by scanning
+// the file.
 func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) error {
 	list := s.Log.wal.list
 	if damage, err := list.restore(); err != nil {

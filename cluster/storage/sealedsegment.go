@@ -18,8 +18,9 @@ type segmentFiler struct {
 }
 
 // lostSegments lets a node start although it cannot open some sealed segments, provided that its snapshot
-// covers them. The lost segments become a gap in the log. The entries before the gap are kept, because
-// they may have the last good copy of a payload.
+// covers them. The lost segments become a gap in the log. The entries before the gap are kept, because the
+// log holds a second copy of recently sent payloads. If a payload file is damaged, that copy may be the
+// last good one.
 type lostSegments struct {
 	dir     string
 	covered uint64 // the last entry of the newest snapshot
@@ -84,7 +85,7 @@ func (s *tailSegment) Append(entries []types.LogEntry) error {
 		return types.ErrSealed
 	case len(s.filer.staged.entries) > 0:
 		return w.Append(s.filer.staged.replace(entries))
-	case w.LastIndex() == 0: // A write without staged entries is the signal from [stagingWAL.seal] to seal the segment. An empty segment cannot be sealed, so do nothing.
+	case w.LastIndex() == 0: // With no staged entries, this write is a request from [stagingWAL.seal] to seal the segment. The default case does that, but an empty segment cannot be sealed.
 		return nil
 	default:
 		_, err := w.ForceSeal()

@@ -72,8 +72,8 @@ func (p *project) log(format string, args ...any) {
 	p.t.Logf("%3.0fs "+format, append([]any{time.Since(p.began).Seconds()}, args...)...)
 }
 
-// composeCommand returns the command for the Compose plugin or the standalone program. It also
-// requires a running Docker engine.
+// composeCommand returns the command for the Compose plugin or the standalone program. It skips the test
+// if neither is installed, or if no Docker engine is running.
 func composeCommand(t *testing.T) []string {
 	t.Helper()
 	if testtool.Command(t, testtool.Docker, "compose", "version").Run() == nil {
@@ -99,8 +99,8 @@ func (p *project) run(args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// try is like [project.run], but returns an error as text instead of stopping the test. Stopping the test
-// could hide an earlier failure.
+// try is like [project.run], but returns an error as text instead of stopping the test. The cleanup uses
+// it to fetch the logs of a failed test, and must continue even if that fails.
 func (p *project) try(args ...string) string {
 	out, err := p.command(args...).CombinedOutput()
 	if err != nil {

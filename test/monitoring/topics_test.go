@@ -35,7 +35,8 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 
 // fillDiskWithCopies gives a node a small disk, and publishes to a subscribed queue without consumers
 // until the queue takes more than a tenth of the disk. The alert under test also requires the free space
-// to be less than twice the minimum that the node keeps free. On this disk, that is always true.
+// to be less than twice the 64 MiB that the node keeps free. That is always true here, because the whole
+// disk has only 128 MiB.
 func fillDiskWithCopies(t *testing.T, nodes []*parts.Node, s server) {
 	nodes[0].Kill()
 	mountSmallDisk(t, nodes[0])

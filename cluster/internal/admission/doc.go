@@ -6,11 +6,12 @@
 //   - The retry of a stored send is never rejected for lack of capacity.
 //   - This node confirms its leadership before it reports that a receive found nothing or that the cluster
 //     is full, because a deposed leader's state may be stale. There are two exceptions. A send without a
-//     deduplication key is always safe to reject. A command that combines several sends
-//     ([fsm.OpSendMany]) is also rejected at once, because [propose.Dispatcher] then submits those sends
-//     one by one.
+//     deduplication key is rejected at once, because it cannot be a duplicate of a stored send. A command
+//     that combines several sends ([fsm.OpSendMany]) is also rejected at once, because
+//     [propose.Dispatcher] then submits those sends one by one.
 //   - A rejection with [propose.ErrCritical] (a node is almost out of memory) needs no confirmation of
-//     leadership, because it says only that the command is in no log.
+//     leadership. It says only that this attempt was not appended to the log, which even a deposed leader
+//     knows.
 //   - A full cluster still accepts the commands that free capacity.
 //
 // DESIGN.md gives the reasons.

@@ -51,7 +51,7 @@ func TestOneMembersMemoryFillsTheClusterButOneDiskDoesNot(t *testing.T) {
 	n.StartRaft(t, b, c)
 	m := NewMonitor(Config{Disk: testDisk(t, &free), Replica: n.Replica, Raft: n.Raft, Mesh: n.Mesh, Log: n.Log})
 	for _, test := range []struct {
-		b, c string // the resource that the nodes b and c each lack
+		b, c string // the resource that node "b" and node "c" each lack, or "" for none
 		want fsm.FullNode
 	}{
 		{"", "", fsm.FullNode{}},

@@ -8,11 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A commit notice lets a follower apply an entry one round trip before the leader could report the entry's
-// commit. The notice is an AppendEntries request that has no entries, and whose commit index is ahead of
-// the leader's own. The leader sends a notice only for an entry of its own term that it has fsynced, and
-// only if the leader and this follower form a quorum. The follower's Raft accepts the notice only if the
-// follower has stored that entry too. A quorum then has the entry, so the entry is committed.
+// A commit notice tells a follower that an entry is committed as soon as that follower has stored it. The
+// follower can then apply the entry one round trip sooner than if it waited for the leader's commit index
+// to advance. The notice is an AppendEntries request without entries, whose commit index is the index of
+// that entry.
+//
+// The leader sends a notice only for an entry of its own term that it has fsynced, and only if the leader
+// and this follower form a quorum. The follower's Raft accepts the notice only if the follower has stored
+// that entry too. A quorum then has the entry, so the entry is committed.
 
 // notify sends a commit notice after the request a, if a notice is safe and some follower is waiting for
 // an entry of the request. A follower waits for the entries that contain commands that it forwarded to the
@@ -47,8 +50,8 @@ func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
 	return 2*agreeing > voters && r.CurrentTerm() == term
 }
 
-// notices remembers the highest index that a commit notice may have made a follower commit. The leader may
-// not know yet that this index is committed.
+// notices remembers the highest index that a follower may have committed because of a commit notice (see
+// [pipeline.notify]). The leader's own commit index may still be lower.
 type notices struct {
 	furthest atomic.Pointer[notice]
 
@@ -86,8 +89,8 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 
 // retract forgets the commit notices that were sent after a rejected request on the same pipeline, because
 // the follower discards them. A read at the leader waits until the leader has applied every entry that a
-// notice covers. Without retract, a follower that rejects entries because its disk is full would delay
-// those reads.
+// remembered notice covers. If a follower rejects entries, for example because its disk is full, reads
+// would otherwise wait for entries that the follower cannot have applied.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -107,8 +110,8 @@ func (n *notices) publish() {
 	n.furthest.Store(&furthest)
 }
 
-// Noticed returns the index of the last entry that a follower may have applied because of a commit notice
-// in the given term, or 0.
+// Noticed returns the index of the last entry that a follower may have applied ahead of the leader,
+// because the leader sent it a commit notice in the given term. It returns 0 if there is no such entry.
 func (t *Transport) Noticed(term uint64) uint64 {
 	if n := t.notices.furthest.Load(); n != nil && n.term == term {
 		return n.index

@@ -29,7 +29,7 @@ const (
 
 // Preamble opens every connection. The acceptor responds with an [Admission].
 type Preamble struct {
-	Version  uint8 // ProtocolVersion or, on a Raft connection, the log version that is needed to read the caller's log
+	Version  uint8 // ProtocolVersion or, on a Raft connection, the fsm.Version that a node must support to read the caller's log entries
 	Kind     Kind
 	Cluster  string
 	From, To member.ID

@@ -13,9 +13,10 @@ const (
 	// maxForwards limits the number of frames that a follower has sent to the leader and that have no response
 	// yet. A frame is one request that carries one or more forwarded commands.
 	maxForwards = 64
-	// maxForwardedBytes limits the total size of the frames without a response. Above the limit, the follower
-	// sends only small commands. Those small commands do not count toward the limit, because a steady load of
-	// them would then keep a large command waiting forever.
+	// maxForwardedBytes limits the total size of the frames without a response. Once the limit is reached, the
+	// follower sends only small commands. The frames that it sends then do not count toward the limit.
+	// Otherwise a steady load of small commands could keep the total at the limit, and a large command would
+	// wait forever.
 	maxForwardedBytes = 4 << 20
 	// A follower spreads its commands in flight over about minShares frames, plus one more frame for each
 	// shareTime in the round-trip time. If there are few callers, each command therefore gets its own frame
@@ -33,7 +34,7 @@ type Forwarder struct {
 	mu          sync.Mutex
 	queue       commandQueue
 	out         int // the number of unsettled frames, in which some command has no outcome yet
-	outBytes    int // the size of the unsettled frames, except those sent while maxForwardedBytes was exceeded
+	outBytes    int // the total size of the unsettled frames that count toward maxForwardedBytes
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
@@ -153,9 +154,9 @@ func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 }
 
 // OnApplied delivers the results of forwarded commands as soon as this follower has applied their log
-// entry, without waiting for the leader's response. The argument tickets is the entry's Raft extensions,
-// in which the leader has recorded which results belong to which frame (see [ticket]). OnApplied skips the
-// commands whose results the leader has already sent.
+// entry, without waiting for the leader's response. The caller passes the entry's Extensions field as
+// tickets. In that field, the leader has recorded which results belong to which frame (see [ticket]).
+// OnApplied skips the commands whose results the leader has already sent.
 func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()

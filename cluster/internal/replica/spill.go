@@ -11,8 +11,8 @@ import (
 )
 
 // PayloadsPart limits the payloads in memory to 1/PayloadsPart of the node's memory. Beyond that limit,
-// the oldest payloads are moved ("spilled") to files on disk. While a snapshot is being written, the
-// snapshot's copy of the state can keep as many payload bytes again in memory.
+// the oldest payloads are moved ("spilled") to files on disk. While a snapshot is being written, payloads
+// can take twice the limit, because the snapshot's copy of the state keeps its own payloads in memory.
 const PayloadsPart = 8
 
 // overheadBytes is the memory that a busy node of any size needs for the Go runtime, the log's buffers and

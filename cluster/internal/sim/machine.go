@@ -206,11 +206,11 @@ func (p *process) config() cluster.Config {
 		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
 		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
 		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
-		Note:   func() string { return m.name }, // Each node publishes its name to its peers, so that [run.linked] can count the reachable nodes.
+		Note:   func() string { return m.name }, // A node learns the notes of the peers that it can reach, so [run.linked] counts notes to check the connections.
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {
-		c.Expect = maxMachines // Expect more initial members than will appear, so that a node that starts later does not bootstrap a cluster of its own.
+		c.Expect = maxMachines // A bootstrap now needs all machines as initial members, so that a node that starts later does not bootstrap a cluster of its own.
 	}
 	if r.Bolt {
 		c.LogStore = storage.Bolt

@@ -40,7 +40,7 @@ type Setup struct {
 	Payload       int           // the largest payload size, in bytes
 	Spill         int64         // how many bytes of payloads a node keeps in memory; 0 means all
 	Bolt          bool          // The log is in Bolt instead of the WAL.
-	FreeMiB       uint64        // the free space of each disk; below 2,048, a leader has no space to keep extra log entries for nodes that are down
+	FreeMiB       uint64        // the free space of each disk; below 2,048, a leader is too short of space to keep old log entries for a node that is down
 }
 
 // flags sets the fields of s to their defaults, and returns a flag set that writes to those fields.

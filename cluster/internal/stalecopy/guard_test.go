@@ -7,9 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// These tests cover the cases that the model in TestEnumeration leaves out: earlier releases, nodes that
-// have restarted many times, outdated configurations, and nodes that return after a copy of their data
-// directory was admitted in their place.
+// TestEnumeration simulates a cluster under many combinations of conditions. The tests in this file cover
+// the cases that it leaves out: earlier releases, nodes that have restarted many times, outdated
+// configurations, and a node that returns after its peers have accepted a process that runs on a copy of
+// its data directory.
 
 const b, c member.ID = "b/1", "c/1"
 
@@ -147,9 +148,9 @@ func TestCrashLoopDoesNotExtendTheGracePeriod(t *testing.T) {
 	}
 }
 
-// A node that was rolled back to the first release connects without giving its address. This node may
-// dial it while the incoming connection is still being checked. The dialed address must be kept,
-// because Raft has no other way to reach the node.
+// A peer that was rolled back to the first release connects without giving its address. While the guard is
+// still checking that connection, the guard's own node may dial the peer. The guard must keep the dialed
+// address, because Raft has no other way to reach the peer.
 func TestCallKeepsTheAddressThatWasDialedMeanwhile(t *testing.T) {
 	for _, given := range []string{"", "unverified"} {
 		g, rolledBack := remembering(false), processOfB(Unreported, 0)

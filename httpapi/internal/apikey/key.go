@@ -20,9 +20,9 @@ const (
 	Read
 	Admin
 
-	// Backup permits backups, which Admin also permits. Only a key in a key file can have this scope. Keys
-	// that are stored in the cluster appear in listings, and clients that were generated from a released
-	// OpenAPI document would reject a listing that contains this newer scope.
+	// Backup permits backups, which Admin also permits. Only a key in a key file can have this scope. If a key
+	// stored in the cluster had it, the scope would appear in the API's listing of keys. Clients generated
+	// from an older OpenAPI document do not know the scope, and would reject that listing.
 	Backup
 
 	// AllScopes permits everything. It omits Backup, because Admin already permits backups.

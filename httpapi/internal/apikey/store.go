@@ -69,8 +69,8 @@ type cache struct {
 	changed <-chan struct{}
 }
 
-// NewStore returns a store of the API keys in the cluster and in the node's key file. The master keys
-// derive the AWS credentials of API keys. The file and the master keys may be nil.
+// NewStore returns a store of the API keys in the cluster and in the node's key file. The store uses the
+// master keys to derive each API key's AWS credentials. The file and the master keys may be nil.
 func NewStore(cluster Cluster, file *File, masters *Masters) *Store {
 	return &Store{cluster: cluster, file: cmp.Or(file, new(File)), masters: cmp.Or(masters, new(Masters)), lookups: make(chan struct{}, maxLookups)}
 }
@@ -131,8 +131,9 @@ func (c *cache) valid() bool {
 	}
 }
 
-// stored returns the cache of stored keys, and rebuilds it first if a document has changed. A rebuild
-// also records in the cluster which revoked keys are still in this node's key file.
+// stored returns the cache of stored keys, and rebuilds it first if a document has changed. If a rebuild
+// finds a revoked key that this node's key file still lists, it sets [Document.InFile], so that the
+// cluster keeps the record of the revocation.
 func (s *Store) stored() *cache {
 	if c := s.cache.Load(); c.valid() {
 		return c
@@ -173,8 +174,8 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 }
 
 // update replaces the document of k with d. It does nothing if the document has changed since k was read,
-// so it cannot undo a revocation. It also does nothing until the cluster has adopted the log version in
-// its last argument.
+// so it cannot undo a revocation. The parameter "since" is the log version that d requires. If the cluster
+// has not upgraded to that version, update also does nothing.
 func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

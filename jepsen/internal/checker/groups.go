@@ -21,7 +21,7 @@ func (l *ledger) checkGroups(r *report) {
 	}
 	for _, group := range inOrder(groups) {
 		slices.SortFunc(group, func(a, b *stay) int { return cmp.Compare(messageNumber(a.id), messageNumber(b.id)) })
-		var stored []*grant // the last lease of each predecessor, sorted by the time at which the lease ended
+		var stored []*grant // the last lease of each message before s in the group, sorted by the time at which the lease ended
 		for _, s := range group {
 			for _, g := range s.grants {
 				r.Checked++

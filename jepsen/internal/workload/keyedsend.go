@@ -12,7 +12,8 @@ import (
 const (
 	longWindowSeconds  = 24 * 60 * 60
 	shortWindowSeconds = 3
-	// resendAtEnd is the number of confirmed keys that are sent again at the end of a run.
+	// resendAtEnd is the number of deduplication keys that are sent again at the end of a run. They are drawn
+	// from the sends that the cluster has already confirmed.
 	resendAtEnd = 200
 )
 

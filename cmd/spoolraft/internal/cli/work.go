@@ -18,7 +18,8 @@ import (
 
 const (
 	// abortFor is how long the worker has to release its messages after a second signal. It is long enough for
-	// a receive in flight to finish.
+	// a receive in flight to finish, so that the worker can also release the messages that this receive
+	// leases.
 	abortFor = 3 * time.Second
 	// stopJobWithin is how long the consumer waits for a canceled command before it settles the message
 	// anyway. The message must not return to the queue while the command's processes are still running. The

@@ -99,8 +99,9 @@ func (j workJob) run(ctx context.Context, d *client.Delivery) error {
 }
 
 // lingerWithin returns how long to wait for the processes that a command leaves behind. Unless --linger
-// was given, the wait is at most half of the time that remains until the timeout. Without this cap, a
-// command that always leaves a process behind would time out in every attempt.
+// was given, the wait is at most half of the time that remains until --timeout expires. Without this cap,
+// the wait itself could outlast a short timeout, and a command that always leaves a process behind would
+// fail in every attempt.
 func (j workJob) lingerWithin(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok && !j.lingerIsSet {
 		return min(j.linger, time.Until(deadline)/2)
@@ -163,9 +164,9 @@ func commandError(err error, tail *stderrTail) error {
 
 func isStopSignal(s syscall.Signal) bool { return s == syscall.SIGTERM || s == syscall.SIGINT }
 
-// environment returns the environment variables that describe a message to the command. It includes
-// variables with empty values, so that the command cannot inherit their values from a worker that started
-// this worker.
+// environment returns the environment variables that describe a message to the command. It also sets the
+// variables whose values are empty. This worker may itself be the command of another worker, and its
+// command would otherwise inherit the values for that other worker's message.
 func (j workJob) environment(d *client.Delivery) []string {
 	attributes, movedFrom, omitted := []byte("{}"), []byte(nil), ""
 	if len(d.Attributes) > 0 {
@@ -205,8 +206,8 @@ type stderrTail struct {
 	end []byte
 }
 
-// Write keeps the end of p and forwards p to the log. It never returns an error, because a closed log must
-// not make the command fail.
+// Write keeps the end of p and forwards p to t.copyTo. It ignores errors from t.copyTo, because the
+// command must not fail just because the worker's own standard error is closed.
 func (t *stderrTail) Write(p []byte) (int, error) {
 	const keep = 4 * maxReasonBytes // Keep more than a reason needs, because trailing blank lines are trimmed later.
 	t.mu.Lock()
@@ -219,8 +220,8 @@ func (t *stderrTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// awaitEnd waits up to stderrWait for the command's standard error to close. Time spent writing to a slow
-// log does not count toward that limit, unless hurry() returns true.
+// awaitEnd waits up to stderrWait for the command's standard error to close. Time spent blocked in a write
+// to t.copyTo does not count toward that limit, unless hurry() returns true.
 func (t *stderrTail) awaitEnd(hurry func() bool) {
 	const step = stderrWait / 20
 	for left := stderrWait; left > 0; {

@@ -25,8 +25,8 @@ type process struct {
 	pid                    int
 	name                   string
 	parent, group, session int  // only on Unix
-	filter                 bool // whether the process is an output filter: it or an ancestor reads from a pipe; only on Linux
-	marked                 bool // whether its environment shows that the command started it; only on Linux
+	filter                 bool // whether it is an output filter: its standard input, or an ancestor's, is a pipe other than the command's own input; only on Linux
+	marked                 bool // whether its environment has the SPOOLER_RUN_ID that the command was given; only on Linux
 }
 
 // Tree is a command and its descendants. It is not safe for concurrent use.

@@ -29,8 +29,8 @@ type Store struct {
 	written atomic.Int64 // payload bytes that this process has written to files
 
 	woken     chan struct{} // signals that a file may need repair
-	replaced  atomic.Bool   // the node's state was replaced by a state with missing payloads
-	surveying sync.Mutex    // keeps the result of [Store.Health] for an old state from overwriting the result for a newer state
+	replaced  atomic.Bool   // set when [Store.Replace] installs a state that refers to payloads which are missing from this node's files
+	surveying sync.Mutex    // held while [Store.Health] is recomputed, so that a result for an old state cannot overwrite one for a newer state
 	health    atomic.Pointer[Health]
 
 	removing sync.Mutex
@@ -39,8 +39,8 @@ type Store struct {
 
 // Open returns a store for dir, which must not be used for anything else. The directory is not created
 // until the first file is written, so that a node can start on a full disk. The second argument is how
-// many bytes of payloads a machine may keep in memory, or 0 for no limit. Existing files are kept as if a
-// snapshot referred to all of them.
+// many bytes of payloads a machine may keep in memory, or 0 for no limit. The files that are already in
+// dir become the result of [Store.Kept], so that they are not deleted before a snapshot has been loaded.
 func Open(dir string, most int64) (*Store, error) {
 	if most <= 0 {
 		most = math.MaxInt64
@@ -64,8 +64,9 @@ func (s *Store) Close() {
 func (s *Store) Written() int64 { return s.written.Load() }
 
 // Image returns a point-in-time copy of the machine. If payloads are being moved to a new file, Image
-// waits until the move is complete. Otherwise the copy could refer to only some of the payloads in the new
-// file, and a caller that frees the unreferenced parts of files would destroy the rest.
+// waits until the move is complete. A copy made during the move could refer to only some of the payloads
+// in the new file. A caller that frees whatever the copy does not refer to would then destroy the other
+// payloads in that file.
 func (s *Store) Image(m Machine) *fsm.Image {
 	s.moving.Lock()
 	defer s.moving.Unlock()
@@ -84,7 +85,8 @@ func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most
 
 // Swamped reports whether a machine is over the hard limit of 1.5 times the memory limit, and must spill
 // payloads before it continues. This happens if payloads arrive faster than the disk can store them, for
-// example while a node catches up. Swamped reports false if the last spill failed.
+// example while a node catches up. The hard limit does not apply after a failed spill, until a spill
+// succeeds again.
 func (s *Store) Swamped(m Machine) bool {
 	return m.PayloadSizes().InMemory/3*2 > s.most && !s.failed.Load()
 }

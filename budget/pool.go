@@ -11,19 +11,22 @@ import (
 //
 // Each request has an owner. An owner may use one share, which is the size that was passed to [NewPool].
 // The pool has another half share in reserve, so that other owners can still work when one owner has used
-// its whole share. Even a request that is larger than the pool can succeed, because the pool admits any
-// request once half a share is free. Only one reservation at a time may grow beyond half a share.
+// its whole share.
 //
 // A request may take its memory in steps. The pool grants a step only if it could grant all the memory
 // that the request may need. The request that received the latest grant can therefore always finish, so
 // requests that hold a part of their memory cannot deadlock.
+//
+// In that check, a request counts as needing at most half a share, so that even a request that is larger
+// than the pool can succeed. A reservation that actually grows beyond half a share is called oversized.
+// Only one reservation at a time may be oversized.
 //
 // A slow client cannot keep other requests waiting. See [Reservation.BeginTransfer].
 type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the one reservation that has grown beyond half a share, or has called Exceed on a full pool; may be nil
+	oversized *Reservation // the one reservation that may grow without limit (see [Pool] and [Reservation.Exceed]); nil if there is none
 	taken     int64        // the bytes that all accounts hold, counting at most one share for each account
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
@@ -78,8 +81,8 @@ func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 }
 
 // Exceed is like Grow, but adds bytes beyond the total that the caller declared to Grow. The pool has not
-// set such bytes aside, so requests that wait for them could deadlock. To prevent that, the pool grants
-// them to one request at a time even if it is full.
+// set such bytes aside, so requests that wait for them could deadlock. To prevent that, even a full pool
+// grants them, but to only one request at a time.
 func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
 	return r.Grow(bytes, r.bytes+bytes, 0) || r.grow(bytes, 0, true, timeout)
 }
@@ -275,8 +278,9 @@ func (p *Pool) serve() {
 //
 // A request that already holds memory never queues behind another request, because the other requests may
 // be waiting for it to finish and release its memory. A new request queues behind the earlier requests of
-// its owner. It may overtake a request of another owner only if its own owner then holds at most half of
-// the reserve. Small requests therefore cannot starve a large one.
+// its owner. It may overtake a request of another owner only if its need, plus what its own owner already
+// holds, is at most half of the reserve. This limit keeps an owner's stream of small requests from taking
+// the memory that a large request is waiting for.
 func (p *Pool) next() (turn, at int) {
 	overtaking := false
 	for turn, a := range p.turns {

@@ -50,7 +50,8 @@ func (d *Deduplication) keyOf(values []string) (string, error) {
 }
 
 var (
-	// quotedString matches a string of RFC 9651. Its parameters, if any, are ignored.
+	// quotedString matches a quoted string of RFC 9651, such as "abc". Parameters after the string, as in
+	// "abc";x=1, are ignored.
 	quotedString = regexp.MustCompile(`^"((?:[ !#-\[\]-~]|\\["\\])*)"(?:;.*)?$`)
 	escaper      = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 	unescaper    = strings.NewReplacer(`\\`, `\`, `\"`, `"`)

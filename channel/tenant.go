@@ -47,7 +47,7 @@ func (c *Config) TenantHeaders() (names []string) {
 // worth losing a message for.
 func (l *load) tenantFor(to *EnqueueStep) (tenant string) {
 	switch {
-	case l.group != "": // The message already has a group, so it cannot have a tenant too. The group's ordering matters more.
+	case l.group != "": // A message cannot have both a group and a tenant. Keep the group, because ordering matters more than fair scheduling.
 	case to.TenantMember != "":
 		tenant, _ = to.TenantMember.keyIn(l.delivery.Body)
 	case len(l.delivery.Header[to.TenantHeader]) == 1:

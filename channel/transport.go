@@ -26,11 +26,11 @@ var ErrAccessDenied = errors.New("access was denied")
 type OpenStore func(ctx context.Context, url string) (RemoteStore, error)
 
 // Intake holds the settings and functions through which an [Ingress] delivers records to a loaded channel.
-// The channel applies the same guards to records as to HTTP requests.
+// The channel's limits, such as its rate limit, apply to records as they do to HTTP requests.
 type Intake struct {
 	Channel   string
 	Node      string
-	KeyHeader string // the canonical name of the key header; "" if no header holds a key
+	KeyHeader string // the canonical name of the header that holds the deduplication key; "" if there is no such header
 	Logger    *slog.Logger
 	HTTP      *http.Client // obeys this node's egress rules
 	// ForwardHeaders are the canonical names of the record headers to put in [Delivery.Header].
@@ -46,9 +46,9 @@ type Intake struct {
 	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
-	// Mark is like Read, but also works for a channel without exactly-once reading. The ingress uses the
-	// returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil, the ingress uses
-	// Read instead.
+	// Mark is like Read, but is also set for a channel without exactly-once reading. The ingress of such a
+	// channel uses the returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil,
+	// the ingress calls Read instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// ClusterID and Rules return the cluster's ID and its current log version. They are optional.
 	ClusterID func() string
@@ -79,7 +79,7 @@ type Ingress interface {
 // Replayed is the result of a replay of dead letters.
 type Replayed struct {
 	Processed int
-	Repeats   int   // letters whose keys had been processed in the meantime
+	Repeats   int   // dead letters that were skipped as duplicates, because a delivery with the same key has succeeded
 	Failed    int   // letters that became dead letters again
 	Remaining int64 // letters from before the replay that are still left; -1 if unknown
 	Stopped   error // why the replay stopped early; nil if it finished, or ran out of time while making progress

@@ -79,8 +79,8 @@ func TestMixedCallThroughEveryNode(t *testing.T) {
 	c.settled()
 }
 
-// The test submits a call whose commands are too large for one log entry or frame. The last command
-// repeats the deduplication key of the first.
+// The test submits a call whose commands are too large for one log entry, or for one frame that a follower
+// forwards to the leader. The last command repeats the deduplication key of the first.
 func TestCallOfManyEntries(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -31,8 +31,8 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 }
 
 // DoAll proposes several commands and waits for all of them. Each has its own outcome, as with [Node.Do].
-// They are applied in order, but not atomically. If two commands have the same deduplication key, the
-// second is reported as a duplicate of the first, instead of being rejected because the key is in flight.
+// They are applied in order, but not atomically. Two of the commands may have the same deduplication key.
+// The second is then reported as a duplicate of the first.
 func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	if publish.Concerns(cs) {
 		return n.route(ctx, cs)
@@ -61,7 +61,7 @@ func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 		n.admission.Accept(items...)
 	case leader == "" || leader == n.self:
 		propose.RefuseAll(items, fsm.ErrNoLeader)
-	default: // A follower also checks that every member supports the commands, because the leader may be too old to recognize them.
+	default: // The leader checks that every member supports the commands, but an older leader may not recognize them. A follower therefore checks too.
 		if items = n.versions.Filter(items); len(items) > 0 {
 			items[0].Trace(ctx, n.cfg.Tracer, "forward", trace.SpanKindClient)
 			n.forwarder.Submit(items...)

@@ -60,8 +60,8 @@ func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(Conne
 // AddAPIKey adds an API key. Keys must be added in ascending order of name.
 func (b *Builder) AddAPIKey(r DocumentRecord) error { return b.addPlain(APIKeyDocument, r) }
 
-// AddKeyStores adds the list of the stores that hold a channel's deduplication keys. Lists must be added
-// in ascending order of name.
+// AddKeyStores adds the list of the stores that hold a channel's deduplication keys. Each list is named
+// after its channel. Lists must be added in ascending order of name.
 func (b *Builder) AddKeyStores(r DocumentRecord) error { return b.addPlain(KeyStoresDocument, r) }
 
 func (b *Builder) addPlain(kind DocumentKind, r DocumentRecord) error {

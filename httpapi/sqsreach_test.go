@@ -84,9 +84,10 @@ func (r *sqsRig) lead() {
 
 func (r *sqsRig) upgrade() { r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false)) }
 
-// TestSQSReachesEveryMessage runs random SQS actions, many of them before the cluster upgrades from log
-// version [fsm.DeliveryOptions]. The queue attributes must always count every message, and each message
-// must keep its MessageId. At the end, SQS requests alone must be able to empty the queues.
+// TestSQSReachesEveryMessage runs random SQS actions. The cluster starts at the older log version
+// [fsm.DeliveryOptions], and upgrades to the latest at a random step. The queue attributes must always
+// count every message, and each message must keep its MessageId. At the end, SQS requests alone must be
+// able to empty the queues.
 func TestSQSReachesEveryMessage(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -211,8 +212,8 @@ func TestSQSReceivesWhatAnEarlierVersionStranded(t *testing.T) {
 	if got := r.receive("q.fifo", 5); len(got) != 2 || got[0].Body != "first" || got[0].Attributes["ApproximateReceiveCount"] != "2" {
 		t.Errorf("received %v", got)
 	}
-	// After their leases expire, the messages must become visible again instead of failing. A receive would
-	// retry failed messages, but a waiting long poll is woken only for a visible message.
+	// After their leases expire, the messages must become visible again instead of failing. A new SQS receive
+	// would still find them if they had failed, but a long poll that is already waiting would not be woken.
 	r.broker.advance(5 * time.Second)
 	if r.lead(); r.broker.machine.Receivable(fsm.DefaultSpool, "q:fifo", 0).Code != fsm.CodeOK {
 		t.Error("the messages failed again")

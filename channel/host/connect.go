@@ -25,10 +25,10 @@ type connection struct {
 	close     func() error          // nil for a store that is never closed
 	lastError atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
 
-	evictions atomic.Pointer[evictions] // the store's latest report of keys that it dropped early; nil if there is none
+	evictions atomic.Pointer[evictions] // the store's latest report of keys that it dropped before their deduplication window ended; nil if there is none
 
-	// gate counts the deliveries that use the connection, so that the store is closed only after the last one.
-	// It rejects a delivery only after the connection has been replaced.
+	// gate keeps the store open while deliveries use the connection. When the connection is replaced, the gate
+	// is shut, and admits no new deliveries.
 	gate
 }
 
@@ -55,9 +55,9 @@ type link struct {
 	h       *Host
 	probe   func(context.Context, channel.Store) error // tests the store
 	tried   chan struct{}                              // closed when the first attempt to connect has ended
-	// connector is set only for a store that channels have stopped writing to, but still search for earlier
-	// keys. It holds the name of a connector that still points to that store, or "" if there is no such
-	// connector.
+	// connector is set only on a link to a [previousStore]: a store that a channel has switched away from, but
+	// still checks for keys that have not expired. It holds the name of a connector that still points to that
+	// store, or "" if there is no such connector.
 	connector atomic.Value
 
 	mu   sync.Mutex
@@ -205,8 +205,8 @@ func (l *link) monitor(ctx context.Context, c *connection) {
 	}
 }
 
-// problem describes why a channel cannot use its connector. The reason is public, and the
-// detail is only for operators.
+// problem describes why a channel cannot use its connector. The reason is safe to show to anyone. The
+// detail is only for operators, because it can contain addresses.
 type problem struct{ reason, detail string }
 
 // storeOf returns the connection to a channel's key store. If it returns neither a connection

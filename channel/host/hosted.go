@@ -65,9 +65,9 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	case config.Deduplication != nil:
 		p.conn, p.problem = h.storeOf(config.Deduplication)
 		p.loading = p.conn == nil && p.problem == problem{}
-		// If the configured store is unusable, the only node of a cluster falls back to a store in memory. That
-		// store has none of the earlier keys, so it would let duplicates through. A channel with Deny set rejects
-		// deliveries instead.
+		// If the configured store is unusable, a single-node cluster falls back to a store in memory. That store
+		// has none of the earlier keys, so it can let duplicates through. A channel with Deny set must not let
+		// them through, so it gets no fallback and rejects deliveries.
 		if p.problem.reason != "" && h.config.Node.Alone() && !config.Deduplication.Deny {
 			p.conn = h.inMemory
 		}
@@ -137,7 +137,8 @@ func (x *hosted) quarantined() (reason, detail string) {
 	}
 }
 
-// logChange logs a quarantine, a fallback or a recovery of a channel.
+// logChange logs when a channel is quarantined, falls back to keeping its keys in memory, or recovers from
+// either state.
 func (h *Host) logChange(was, now *hosted) {
 	log := h.config.Logger.With("channel", now.name)
 	reason, detail := now.quarantined()

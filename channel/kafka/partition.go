@@ -21,7 +21,7 @@ const (
 type partition struct {
 	at place
 
-	// The session's mutex guards these fields. Only the partition's current [run] writes the position field.
+	// The session's mutex guards these fields. Only the partition's current [run] changes p.position.
 	position   position // where reading continues; [nowhere] until the partition is located, that is, until its starting position is chosen
 	committed  position
 	run        *run // nil while the partition waits for records
@@ -31,15 +31,15 @@ type partition struct {
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
 	fetchFailed bool  // no records have arrived since a fetch failed
-	rechecked   int64 // the last offset at which the leader epoch went backward and the position was chosen again
+	rechecked   int64 // the last offset at which a decrease of the leader epoch caused a relocation; keeps the same record from causing another
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
 	unlocated  atomic.Bool // the last attempt to choose the partition's position failed
 
 	// Only the current run uses these fields.
-	mark         *mark // the position as stored in the Raft log; nil if the spoolraft cluster or Kafka does not support storing it there
-	reportedUpTo int64 // deleted records below this offset have been counted
+	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs, or the spoolraft cluster is too old to store positions
+	reportedUpTo int64 // countDeleted has already reported the unread records that Kafka deleted below this offset
 }
 
 func (p *partition) moved() bool { return p.position != p.committed }
@@ -113,8 +113,9 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// Store the position in the Raft log. An exactly-once enqueue does that as part of the delivery. For all
-		// other records, including dead letters and transaction markers, only this write stores it.
+		// Store the position in the Raft log. An exactly-once enqueue has already stored it together with the
+		// message. Every other record, including a dead letter or a transaction marker, depends on the moveTo call
+		// below.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false

@@ -63,8 +63,8 @@ type rig struct {
 	server  *redistest.Server
 	store   *store
 	channel *channel.Channel
-	lost    string // the expected error kind if another delivery claims a delivery's key while the first one still runs
-	repeat  string // the expected error kind if that first delivery is then repeated
+	lost    string // the error kind to expect of a delivery that loses its key to another delivery while its step runs
+	repeat  string // the error kind to expect when the delivery that lost its key is repeated
 	step    func()
 	runs    int
 	env     *channel.Env
@@ -153,8 +153,9 @@ func TestASuccessIsSettledAfterARestartOfRedis(t *testing.T) {
 	})
 }
 
-// After Redis is flushed, repeats of known keys are processed again. A delivery that was running during
-// the flush must not overwrite a claim that another owner has made since.
+// After Redis is flushed, repeats of known keys are processed again. A delivery that is running during the
+// flush loses its claim on its key. If another delivery then claims that key, the first delivery must not
+// overwrite the new claim.
 func TestAFlushedServerForgets(t *testing.T) {
 	bothPolicies(t, func(r *rig, _ string, _ int) {
 		r.deliver("a", "", 1)
@@ -209,7 +210,8 @@ func TestErrorsDoNotRevealThePassword(t *testing.T) {
 	}
 }
 
-// All of these servers respond to PING, so a connection test alone would accept them.
+// channel.Try must explain why a Redis server that is full, or is a replica, cannot store keys. Both
+// servers respond to PING, so a connection test alone would accept them.
 func TestAServerThatCannotStoreKeysIsExplained(t *testing.T) {
 	owner := byte(0)
 	try := func(s *store) error {
@@ -286,9 +288,9 @@ func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	}
 }
 
-// With the options that this test sets, the channel packs the body's digest and the step's final HTTP
-// status into the [fsm.Owner] value that is stored with a key. The Redis scripts must therefore store and
-// return that value unchanged.
+// Redis stores an [fsm.Owner] with each key, to identify the delivery that claimed it. With compare_body
+// and final_statuses, the channel also packs the body's digest and the step's HTTP status into that value.
+// The Redis scripts must therefore store and return the value unchanged.
 func TestKeyOptionsWorkInRedis(t *testing.T) {
 	r := newRig(t, "deny")
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Key", "compare_body": true}, "steps": [{"http": {"url": "http://server/", "answer": {"final_statuses": [402]}}}]}`))

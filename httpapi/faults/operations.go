@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// operation is an API operation that a rule can name.
+// operation is an API operation that a fault rule can name.
 type operation struct {
 	name   string
 	method string

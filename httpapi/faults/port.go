@@ -10,7 +10,7 @@ import (
 // reopenPause is the time between attempts to reopen a port that another program has taken.
 const reopenPause = 100 * time.Millisecond
 
-// Port is a listener of a node that a rule can close for a while.
+// Port is a node's listener. A fault rule can close it for a while.
 type Port struct {
 	addr net.Addr
 

@@ -13,7 +13,7 @@ import (
 type workload string
 
 const (
-	send     workload = "send"    // a closed loop, with clients spread over the nodes
+	send     workload = "send"    // sends in a closed loop, with clients spread over the nodes
 	cycle    workload = "cycle"   // like send, with a receive and an ack after each send
 	atLeader workload = "leader"  // like send, with all clients at the leader
 	halfLoad workload = "latency" // an open loop at half of the rate measured with send

@@ -34,7 +34,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// binary returns the server, and builds it on first use. The tests run one at a time.
+// binary returns the path of the server binary, and builds it on first use. It needs no lock, because the
+// tests run one at a time.
 func binary(t *testing.T) string {
 	t.Helper()
 	if _, err := os.Stat(sharedBinary); err != nil {

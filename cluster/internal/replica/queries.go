@@ -75,8 +75,9 @@ func (r *Replica) KnowsReceiveKey(spool, queue string, key fsm.Fingerprint) bool
 	return r.m.KnowsReceiveKey(spool, queue, key, r.NowMs())
 }
 
-// Due reports whether the state has a deadline that passed at least the given duration ago and has not
-// taken effect. That happens when no log entry advances log time.
+// Due reports whether the state has a deadline, such as a lease expiry, that passed at least the given
+// duration ago and has not taken effect. Deadlines take effect only when a log entry is applied, so they
+// become overdue in an idle cluster.
 func (r *Replica) Due(since time.Duration) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -152,10 +153,12 @@ func (r *Replica) Upgraded() bool {
 }
 
 // Ration returns two limits that apply while memory is critically low. count is how many messages the
-// command c may handle, and moves is how many messages a dead-letter move in c's queue may handle.
+// command c may act on, and moves is how many messages of c's queue may be moved to its dead-letter queue
+// at once.
 //
-// If exhausted is true, count also limits the creation of receipts, which are the records by which the
-// state machine recognizes a repeated request. See [fsm.Machine.RationExceptReceipts].
+// The caller sets exhausted if memory is low even without counting [fsm.Machine.Reserve] as used. Only
+// then does count also limit the creation of receipts, which are the records by which the state machine
+// recognizes a repeated request. See [fsm.Machine.RationExceptReceipts].
 func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -167,8 +170,8 @@ func (r *Replica) Ration(c *fsm.Command, exhausted bool) (count, moves uint32) {
 }
 
 // WithReserve calls f with the result of [fsm.Machine.Reserve]: the extra bytes that the stored messages
-// may come to need when they are leased, retried or failed. It holds the replica's lock during the call,
-// so the value is still current when f stores it, and cannot overwrite a newer value.
+// may come to need when they are leased, retried or failed. The state cannot change while f runs. If
+// concurrent callers record the value in f, an older value therefore never overwrites a newer one.
 func (r *Replica) WithReserve(f func(bytes int64)) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -37,9 +37,10 @@ type trigger struct {
 	fired    chan *machine
 }
 
-// emit reports an event. If the test's schedule is waiting for that event, emit pauses its caller until
-// the schedule has run its next steps. Any fault that those steps inject therefore occurs exactly at the
-// event.
+// emit reports an event. If the test's schedule is waiting for that event, emit wakes the schedule and
+// sleeps for a nanosecond. Virtual time advances only when all goroutines are blocked, so the schedule
+// runs its next steps before emit returns. Any fault that those steps inject therefore occurs exactly at
+// the event.
 func (p *process) emit(e event) {
 	r := p.machine.run
 	t := r.trigger.Load()

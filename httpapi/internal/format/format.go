@@ -33,7 +33,7 @@ func OptionalTime(ms int64) string {
 	return Time(ms)
 }
 
-// ID formats a message id as QUEUE-MESSAGE.
+// ID formats a message id as the queue's number and the message's number, such as "3-17".
 func ID(id fsm.MessageID) string {
 	var buf [41]byte
 	return string(AppendID(buf[:0], id))

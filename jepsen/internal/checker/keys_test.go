@@ -7,10 +7,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// hitAfterOutages returns a function that builds a test history in which a keyed send is in flight when
-// the power fails, and its retry at hitMs is reported as a duplicate. The power returns after a second,
-// but the cluster stores nothing until the next time in recoveredMs. Each later outage begins right after
-// the previous recovery.
+// hitAfterOutages returns a function that builds a test history with one power failure for each time in
+// recoveredMs. A keyed send is in flight during the first failure, and the client's retry at hitMs is
+// reported as a duplicate. The power returns a second after failure i begins, but the cluster stores
+// nothing until recoveredMs[i]. The next failure begins right after that.
 func hitAfterOutages(hitMs int64, recoveredMs ...int64) func(*story) {
 	return func(s *story) {
 		s.send(10, 40, "k", "p1", 0, "").Queue = "short"

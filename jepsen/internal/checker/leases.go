@@ -46,15 +46,15 @@ func (m *message) deliveredBefore(j int) *lease {
 func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	until, by := never, (*history.Op)(nil)
 	expires := l.expires
-	// The variable final holds the first removal, such as an ack, whose outcome is unknown. After such a
-	// removal, the message is either gone or still leased.
+	// The variable final holds the first removal, such as an ack, whose outcome is unknown. That removal does
+	// not shorten the result: if it succeeded, the message is gone, and if it failed, the lease continues.
 	var final *history.Op
 	for _, o := range l.settles {
 		switch {
 		case o.Kind == history.Renew && o.Outcome == history.OK:
 			expires = max(expires, x.logTime(o.LeaseExpiresAt))
 		case o.ErrorKind == "stale_token" && final != nil && until == never && o.End < expires-x.tolerance:
-			return never, final // The server rejected the lease before its expiry, so the earlier removal must have succeeded.
+			return never, final // The lease was gone before its expiry, so the earlier removal with an unknown outcome must have succeeded.
 		case !ends(o.Kind) || !o.Applied():
 		case o.Outcome == history.OK && isFinal(o.Kind):
 			return never, o // The message was removed, so it must never be leased again.
@@ -162,8 +162,8 @@ func (m *message) mayBeRecovered(after, before int64) bool {
 	return false
 }
 
-// recvGrace is how long the cluster may still grant a lease to a receive after the client has given up on
-// it.
+// recvGrace is how long after a client has given up on a receive request the cluster may still execute
+// that request and lease a message.
 const recvGrace = int64(20 * time.Second)
 
 // checkRetries verifies the retry counts of two consecutive deliveries, a and b. The increase must match

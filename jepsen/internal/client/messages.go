@@ -172,8 +172,8 @@ func (c *Client) Settle(ctx context.Context, at Target, client int, r SettleRequ
 	return o
 }
 
-// AckAndSend acks one message and appends another. The operation's queue is
-// the target of the new message.
+// AckAndSend acks one message and appends another. The Queue field of the returned Op names the queue of
+// the new message, not that of the acked one.
 func (c *Client) AckAndSend(ctx context.Context, at Target, client int, lease Token, r SendRequest) *history.Op {
 	o := lease.op(client, history.AckAndSend)
 	o.Queue, o.Key, o.Payload, o.DelaySeconds, o.Envelope = r.Queue, r.Key, r.Payload, r.DelaySeconds, r.Envelope

@@ -75,7 +75,7 @@ func (c *Client) DeleteQueue(ctx context.Context, at Target, client int, queue, 
 	return o
 }
 
-// OpenJob starts a job, which body describes in JSON.
+// OpenJob starts a job, which is a bulk action on a queue's messages. The body describes the job in JSON.
 func (c *Client) OpenJob(ctx context.Context, at Target, client int, queue, id, body string) *history.Op {
 	o := &history.Op{Client: client, Kind: history.OpenJob, Queue: queue, Key: id}
 	c.call(ctx, at, o, request{method: http.MethodPut, path: "/queues/" + queue + "/jobs/" + id, body: []byte(body)}, nil)

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Restoring a copy discards later changes, and a clone runs on the copy alongside the original
-// node.
+// Restoring a saved copy of a node's data directory discards later changes. A clone, which is a second
+// instance of the node, runs on that copy alongside the original.
 func TestOlderCopiesAndClones(t *testing.T) {
 	for name, disks := range map[string]bool{"directory": false, "disk": true} {
 		t.Run(name, func(t *testing.T) {

@@ -151,8 +151,8 @@ func (p *Process) remove(ctx context.Context, node string) error {
 }
 
 // instanceOf asks the node at the URL api for the instance id of the member named node. It returns "" if
-// the cluster is unhealthy or the member is still joining. It also returns "" if two members have that
-// name, because one of them is about to replace the other.
+// the cluster is unhealthy, if the member is still joining, or if two members have that name. Two members
+// share a name while one of them is about to replace the other.
 func instanceOf(ctx context.Context, api, node string) string {
 	status, body, err := request(ctx, operator, http.MethodGet, api+"/v1/cluster")
 	var o struct {

@@ -31,7 +31,8 @@ type Config struct {
 	Cluster  deploy.Cluster
 	Workload workload.Workload
 	Faults   []nemesis.Fault
-	// The caller sets Seed, Workload, Faults, Deploy, Concurrency, Rate, TimeMs and EveryMs.
+	// Header starts the history. The caller sets its fields Seed, Workload, Faults, Deploy, Concurrency, Rate,
+	// TimeMs and EveryMs.
 	Header   history.Header
 	Dir      string
 	Timeout  time.Duration                    // the timeout of one request
@@ -240,7 +241,8 @@ func sleepUntil(ctx context.Context, at time.Time) bool {
 	}
 }
 
-// settle lets the workload resolve its open requests, and returns false if ctx ends first.
+// settle lets the workload finish its pending work, such as sends whose outcome is still unknown. It
+// returns false if ctx ends first.
 func (r *run) settle(ctx context.Context) bool {
 	r.Workload.Finish(ctx, r.session(1))
 	return ctx.Err() == nil

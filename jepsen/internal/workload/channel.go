@@ -12,9 +12,9 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout limits how long the channel's steps may take for one delivery. A node claims a delivery's
-	// deduplication key while it runs the steps. If the node dies, that claim expires ten seconds after this
-	// timeout.
+	// channelTimeout limits how long the channel may take to process one delivery. It also determines how long
+	// a retry is blocked if a node dies during a delivery: that node's claim on the deduplication key expires
+	// ten seconds after this timeout.
 	channelTimeout = time.Second
 )
 
@@ -26,7 +26,7 @@ type channel struct {
 	open  []*delivery
 }
 
-// delivery is a key and the state of its retries.
+// delivery is one deduplication key that the workload delivers, and the state of its retries.
 type delivery struct {
 	key      string
 	attempts int
@@ -80,8 +80,8 @@ func (w *channel) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// confirm repeats the delivery until a response reports that its key is completed. It returns
-// false if ctx ends first.
+// confirm repeats the delivery until the channel reports success, or reports a duplicate, which means that
+// an earlier attempt succeeded. It returns false if ctx ends first.
 func (d *delivery) confirm(ctx context.Context, s *Session) bool {
 	for ctx.Err() == nil {
 		target := s.Elsewhere(d.last)

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// The find command locates a message on a real node by any form of its deduplication key. The output shows
-// the message's trace context. After a move, it also shows the queue in which the message failed.
+// The find command locates a message on a real node by its deduplication key, or by the key's hash. The
+// peek and recv commands show the message's trace context. After the message fails and is moved to another
+// queue, the messages command shows the queue in which it failed.
 func TestFollowAMessage(t *testing.T) {
 	api := faultyNode(t, readyNode(t))
 	prints := func(pattern string, args ...string) []string {

@@ -23,7 +23,7 @@ var update = flag.Bool("update", false, "rewrite the reference pages")
 
 const regenerate = "go test ./cmd/spoolraft/internal/reference -update"
 
-// option is a flag as the pages show it.
+// option is a flag as the generated reference pages show it.
 type option struct{ Name, Value, Default, Usage string }
 
 func (o option) Variable() string { return server.EnvName(o.Name) }
@@ -36,7 +36,7 @@ type command struct {
 	Continued   *command // the earlier command whose description ends with the same paragraph
 	Options     []option
 	Shared      []sharedOptions
-	Common      []option // the common flags that the command takes; nil if it takes the usual set
+	Common      []option // the flags of cliPage.Common that the command takes; nil if it takes all of them, or all but --spool
 }
 
 // sharedOptions are flags that the section of an earlier command describes.

@@ -8,9 +8,11 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// otherVariables matches environment variables that start with envPrefix but are not settings. These are
-// channel secrets, test hooks, the marker that [relaxTimers] sets before it re-executes the program, and
-// the variables that Kubernetes sets for a service named spoolraft.
+// otherVariables matches environment variables that start with envPrefix but are not settings:
+//   - SECRET_*, which hold the secrets of channels
+//   - TEST_*, which are test hooks
+//   - TIMERS, which [relaxTimers] sets before it re-executes the program
+//   - the variables that Kubernetes sets for a service named spoolraft
 var otherVariables = regexp.MustCompile(`^` + envPrefix + `(SECRET_|TEST_|TIMERS$)|_(SERVICE|PORT)(_|$)`)
 
 // misspelt returns the environment variables that look like settings but match none.

@@ -101,7 +101,8 @@ func hasData(directory string) bool {
 
 // read parses a queue's file with the API's own parser. It runs the parser again after each setting, so
 // that an error can name the line of the offending setting. If the file has several YAML documents, the
-// settings of all of them apply.
+// settings of all of them apply. The result validDocuments is the number of documents before the first
+// error.
 func (q *declaration) read() (validDocuments int, err error) {
 	if !fsm.ValidName(q.name) {
 		return 0, fmt.Errorf("%s: invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", q.path, fsm.MaxNameBytes)

@@ -18,8 +18,8 @@ type forgotten struct{}
 
 func (forgotten) ReadAt([]byte, int64) (int, error) { return 0, errForgotten }
 
-// Forget drops a machine's payloads from memory once they total at least fileBytes, without storing them.
-// The machine keeps their lengths and checksums, so its results and its hash do not change.
+// Forget discards the payloads that m holds in memory, if they total at least fileBytes. It does not write
+// them to disk. The machine keeps their lengths and checksums, so its results and its hash do not change.
 func Forget(m *fsm.Machine) {
 	if m.PayloadSizes().InMemory < fileBytes {
 		return
@@ -29,7 +29,7 @@ func Forget(m *fsm.Machine) {
 	}
 }
 
-// PathOf returns the path of a payload file, or "" for any other place.
+// PathOf returns the path of the payload file that place represents, or "" if place is not a payload file.
 func PathOf(place fsm.Place) string {
 	if f, ok := place.(*file); ok {
 		return f.path
@@ -58,9 +58,10 @@ func (i *Importer) Relieve(m *fsm.Machine) error {
 	return to.finish()
 }
 
-// Adopt brings the machine's payload files from other directories into the importer's directory, so that a
-// snapshot there can refer to them. It creates hard links if the file system allows, because links take no
-// space. Otherwise it copies the live payloads. If the progress function returns an error, Adopt stops.
+// Adopt brings the payload files that m uses from other directories into the importer's directory, so that
+// a snapshot there can refer to them. It creates hard links if the file system allows, because links take
+// no space. Otherwise it copies only the payloads that m still refers to. If the progress function returns
+// an error, Adopt stops.
 func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error) error {
 	if m.PayloadSizes().Placed > 0 {
 		if err := durable.MakeDir(i.store.dir); err != nil {

@@ -15,7 +15,7 @@ const (
 	fullPercent     = 70
 	resumePercent   = 65 // a full process stops being full below this level
 	criticalPercent = 85
-	stepPercent     = 5 // Add forces a garbage collection only after at least this share has been added
+	stepPercent     = 5 // Add forces a garbage collection only once retained data has grown by at least this share of the limit
 )
 
 const (
@@ -73,8 +73,8 @@ func (m *Memory) Limit() int64 {
 	return m.limit
 }
 
-// Share returns the memory limit divided by part, capped at the second argument. If there is no limit, it
-// returns the second argument.
+// Share returns min(limit/part, most), where limit is the memory limit. If there is no limit, it returns
+// most.
 func (m *Memory) Share(part, most int64) int64 {
 	if m == nil {
 		return most

@@ -42,7 +42,7 @@ func (ch *Channel) HandOver(ctx context.Context) {
 				moved++
 			}
 		}
-		if moved == 0 { // The store is failing, or the remaining keys cannot be moved until their deliveries have finished.
+		if moved == 0 { // The store is failing, or the remaining keys are claimed by running deliveries. Only settled keys are moved.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// Receive keys, repeatable settlements and failure reasons are optional features: they improve a request
-// without changing what it does. A legacy cluster is a cluster with nodes that predate these features. It
-// rejects a request that uses them, without carrying the request out. The client then sends the request's
-// fallback, which is the same request without the features.
+// Three request features are optional, because they improve a request without changing what it does:
+// receive keys, repeatable settlements (see [Config.Repeatable]) and failure reasons. A legacy cluster is
+// one with nodes that predate these features. Such a cluster rejects a request that uses them, without
+// carrying the request out. The client then sends the request's fallback, which is the same request
+// without the features.
 
 const (
 	paramReceiveKey = "receiveKey"

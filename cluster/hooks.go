@@ -15,8 +15,8 @@ import (
 // This file holds the callbacks through which the storage, the transport and the replica call the node's
 // higher-level components.
 
-// storageHooks returns the callbacks that the data directory uses. The node opens the directory before it
-// builds its other parts, so some callbacks check that the part they call is not nil.
+// storageHooks returns the callbacks that the data directory uses. The directory is opened before the rest
+// of the node is built, so some callbacks must check for a nil component.
 func (n *Node) storageHooks() storage.Hooks {
 	return storage.Hooks{
 		Fsync: n.onLogWritten, Fatal: n.onStorageError, Stop: n.life.Tasks().Stopping(),
@@ -86,11 +86,11 @@ func dedupHits(c *fsm.Command, r *fsm.Result) uint32 {
 // lastNoticed returns the index of the last entry that a follower may have applied before this leader did,
 // or 0 if this node is not the leader. A follower can get ahead of the leader in two ways:
 //
-//   - It can receive a commit notice, which is an AppendEntries request whose commit index is ahead of the
-//     leader's own. The leader sends one if the entry will have a quorum as soon as that follower stores
-//     it.
-//   - It can receive the ordinary commit index. The leader sends that index as soon as it has fsynced a
-//     committed entry, possibly before it has applied the entry.
+//   - The follower receives a commit notice: an AppendEntries request whose commit index is ahead of the
+//     leader's own. The leader sends a notice if that follower's copy of an entry will complete the
+//     entry's quorum.
+//   - The follower receives the ordinary commit index. The leader sends that index as soon as it has
+//     fsynced a committed entry, possibly before it has applied the entry.
 func (n *Node) lastNoticed() uint64 {
 	if l := n.raft.Leadership(); l != nil {
 		return max(n.transport.Noticed(l.Term), n.store.Log.Late.Limit(n.raft.CommitIndex()))

@@ -24,9 +24,10 @@ func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxB
 	return n.ReceiveWith(ctx, fsm.Command{Op: fsm.OpReceiveMany, Spool: spool, Queue: queue, Count: count, MaxBytes: maxBytes})
 }
 
-// ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. The command
-// may have a receive key, which makes a retry with the same key return the same leases. In that case
-// ReceiveWith does not release the leases when ctx ends, because a retry may already have returned them.
+// ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
+// command has a receive key, a retry with the same key gets the same leases. ReceiveWith therefore does
+// not release such a command's leases when ctx ends: the client may already have retried, and be using
+// them.
 func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)

@@ -37,8 +37,8 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// The page must load no external files, and its scripts must not insert markup. In a browser, the
-// Content-Security-Policy would block either action.
+// The page must not load external files, and its scripts must not insert HTML, for example with innerHTML.
+// The Content-Security-Policy forbids both, so such code would fail in a browser.
 func TestNoExternalResourcesOrMarkup(t *testing.T) {
 	t.Parallel()
 	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {

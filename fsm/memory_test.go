@@ -232,8 +232,8 @@ func BenchmarkReceiveAmongGroups(b *testing.B) {
 	}
 }
 
-// BenchmarkDeliveryCycle compares cycles of 256-byte messages with and without 100 groups,
-// behind a backlog of 1,000.
+// BenchmarkDeliveryCycle measures a send, a receive and an ack of a 256-byte message in a queue with a
+// backlog of 1,000 messages. It runs once without message groups and once with 100 groups.
 func BenchmarkDeliveryCycle(b *testing.B) {
 	for _, groups := range []int{0, 100} {
 		b.Run(fmt.Sprint("groups=", groups), func(b *testing.B) {

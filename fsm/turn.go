@@ -50,9 +50,9 @@ func (q *queue) unnamedTurn() (turn, bool) {
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns yields one turn for each load (number of leases) that a named tenant has, in ascending order
-// of load. It yields the earliest turn with that load, and stops at the lease limit. With n leases in
-// total, there are at most √(2n) + 1 different loads.
+// namedTurns groups the named tenants by load (number of leases), and yields the earliest turn of each
+// group, in ascending order of load. It stops at the first load that has reached the lease limit. The loop
+// is short: with n leases in total, there are at most √(2n) + 1 different loads.
 func (q *queue) namedTurns(yield func(turn) bool) {
 	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
 		t, ok = q.tenants.firstTurn(t.load + 1)
@@ -117,8 +117,9 @@ func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 // succeed, firstMs is the earliest time at which one can.
 //
 // If the queue limits the leases per tenant, the count is a lower bound, because an exact count would have
-// to visit every tenant. Among the eligible tenants with the same load, it counts every lease that the
-// first tenant could get, but only one lease for each other tenant.
+// to visit every tenant. Instead, grantable groups the named tenants that could get a lease now by their
+// load. In each group, it counts all the leases that the tenant with the earliest turn could get, and one
+// lease for every other tenant.
 func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	firstMs = never
 	limit := uint64(q.settings.TenantConcurrency)
@@ -144,9 +145,9 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	return count, firstMs
 }
 
-// quietSinceMs considers the tenants that have a visible message but no lease, and returns the earliest
-// time since which one of them has been waiting for its [turn]. It returns 0 if there is no such tenant,
-// or if the queue has no named tenant.
+// quietSinceMs finds the longest-waiting tenant that has a visible message but no lease, and returns the
+// time at which that tenant began to wait for its [turn]. It returns 0 if there is no such tenant, or if
+// the queue has no named tenant.
 func (q *queue) quietSinceMs(nowMs int64) int64 {
 	if t, ok := q.nextTurn(nowMs); ok && t.load == 0 && q.tenants.len() > 0 {
 		return t.atMs

@@ -32,8 +32,9 @@ func TestSendSurvivesHalfClose(t *testing.T) {
 	}
 }
 
-// TestLineInPieces sends a request line that is longer than net/http's buffer, so that net/http reads
-// one byte of it separately. That read must not be mistaken for net/http's background read.
+// TestLineInPieces sends a long request line in two pieces. The first piece leaves one byte free in
+// net/http's buffer, so net/http next asks the connection for a single byte. The connection suppresses
+// net/http's background read, which also asks for one byte, and must not confuse the two.
 func TestLineInPieces(t *testing.T) {
 	text := "GET /" + strings.Repeat("x", 5000) + " HTTP/1.1\r\nHost: x\r\n\r\n"
 	const cut = 4095 // one byte less than the buffer of net/http

@@ -87,8 +87,8 @@ func TestFastPathMatchesNetHTTP(t *testing.T) {
 	}
 }
 
-// TestSwitchFromFastPath checks that a connection keeps working with any mix of requests,
-// however they are split.
+// TestSwitchFromFastPath checks that a connection keeps working when it carries both fast-path requests
+// and requests for net/http. It sends the bytes in two writes, and varies where the first write ends.
 func TestSwitchFromFastPath(t *testing.T) {
 	plain := head("Content-Length: 5") + "12345"
 	other := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -149,8 +149,8 @@ func TestBodiesArriveUnchanged(t *testing.T) {
 	}
 }
 
-// holding returns a broker that blocks any send with a payload, and two channels. The broker closes the
-// first channel when such a send arrives. The send continues when the test closes the second channel.
+// holding returns a broker that blocks any send with a payload. The broker closes proposed when such a
+// send arrives. The send continues when the test closes decided.
 func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	proposed, decided = make(chan struct{}), make(chan struct{})
 	return &fakeBroker{onDo: func(c fsm.Command) (fsm.Result, error) {

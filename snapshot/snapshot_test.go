@@ -140,8 +140,8 @@ func channelMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// adoptingMachine extends channelMachine with an upgrade to log version [fsm.WideSettings], and with that
-// version's features.
+// adoptingMachine returns the state of channelMachine after an upgrade to log version [fsm.WideSettings].
+// The state also uses features of that version, such as trace contexts and paused queues.
 func adoptingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: channelMachine(t), nowMs: startMs + 2_000}
 	f.index = f.m.AppliedIndex()
@@ -355,8 +355,7 @@ func TestTrailingBytesAreRefused(t *testing.T) {
 
 var errDisk = errors.New("disk gone")
 
-// brittleWriter is a writer that accepts a limited number of bytes and then fails. Its value is that
-// number.
+// brittleWriter is a writer that fails after a number of bytes: brittleWriter(n) accepts n bytes.
 type brittleWriter int
 
 func (w *brittleWriter) Write(b []byte) (int, error) {

@@ -15,7 +15,8 @@ const (
 	// recordTimeout bounds a write of a [storeHistory], which delays the loading of channels.
 	recordTimeout = 2 * time.Second
 	// settleMargin extends the time for which a channel still looks up deduplication keys in its previous
-	// store. A delivery that was running when the channel switched stores may record its key there later.
+	// store. The margin covers deliveries that were running during the switch, which may still record their
+	// keys in the previous store.
 	settleMargin = time.Minute
 )
 
@@ -87,8 +88,8 @@ func (h *Host) locationOf(config *channel.Config) (location, bool) {
 }
 
 // recorder keeps the replicated store histories up to date during one call of [Host.load]. Every node
-// tries to write the same changes. Each write names the document's expected version, so only one of them
-// succeeds.
+// tries to write the same changes. Each write names the document's expected version, so only the first
+// node's write succeeds.
 type recorder struct {
 	h      *Host
 	stored map[string]fsm.DocumentInfo // the stored histories for which [recorder.update] has not been called yet

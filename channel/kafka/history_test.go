@@ -16,8 +16,8 @@ func withoutQuorum(in *channel.Intake) {
 	in.Quorum = func(context.Context) error { return fsm.ErrNotApplied }
 }
 
-// In each case, the channel reaches offset 4 without having read any record. Kafka then loses all records
-// except the first, and the channel must notice that truncation.
+// Each case makes the channel start at offset 4 in a different way, so that it has a position but has read
+// no record. Kafka then loses all records except the first, and the channel must notice that truncation.
 func TestATruncationIsNoticedBeforeAnyRecordWasRead(t *testing.T) {
 	t.Parallel()
 	locate := func(b *lossyBroker) {

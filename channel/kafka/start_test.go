@@ -149,9 +149,9 @@ func (q *queue) setMark(source string, value uint64) uint64 {
 	return taken.Max
 }
 
-// The previous release stored no start position for an empty partition, and stored no Kafka leader epochs.
-// This version must read from the start positions that the previous release stored, and must leave them
-// usable after a rollback.
+// The current build must read from the start positions that the previous release stored, although that
+// release stored none for an empty partition and stored no Kafka leader epochs. The topic must also stay
+// marked as begun, so that the previous release does not choose new start positions after a rollback.
 func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	for start, want := range []string{"a b c", "b c"} {

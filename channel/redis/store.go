@@ -143,12 +143,13 @@ func respondsWithoutTLS(o *redis.Options) bool {
 // Close implements [channel.RemoteStore].
 func (s *store) Close() error { return s.client.Close() }
 
-// A delivery claims its deduplication key before it runs, and settles the claim once the key has been
+// A delivery claims its deduplication key before it runs, and settles the claim once its message has been
 // processed. A claim that is not settled in time lapses, so that another owner can take the key.
 //
 // A claim is stored in a Redis key, which expires when the claim is no longer needed. The key's value is
 // the text "OWNER REST". For a settled claim, REST is "settled". Otherwise REST is a number of
-// milliseconds, and the claim lapses when the key's remaining lifetime falls to that number.
+// milliseconds, and the claim lapses when the key's TTL falls to that number. For example, a claim with a
+// TTL of 60,000 ms and a REST of 50,000 lapses in 10 seconds.
 
 // rejectTaken is the common first part of the Lua scripts "claim" and "lookup". Both scripts return two
 // values. The first value is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until

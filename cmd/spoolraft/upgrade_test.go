@@ -17,10 +17,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. Starting
-// from each earlier release, it tests a cluster with one upgraded node and a cluster with two. Starting
-// from the latest release, it tests every combination of old and new nodes. Once all nodes are upgraded,
-// the new features must work and a rollback must be refused.
+// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. It runs
+// once for each past release. Every run tests a cluster with one upgraded node and a cluster with two. The
+// run for the most recent release tests every combination of old and new nodes. Once all nodes are
+// upgraded, the new features must work and a rollback must be refused.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	withEachRelease(t, upgradeFrom)
@@ -65,7 +65,7 @@ func newRollout(t *testing.T, members []*member) *rollout {
 	for _, queue := range []string{"orders", "steps", "leased", "features", "dead"} {
 		lease := 3600
 		if queue == "steps" {
-			lease = 5 // If a receive's response is lost, the message is redelivered after this lease.
+			lease = 5 // The lease is short, so that a message is soon redelivered if a receive's response is lost.
 		}
 		if _, err := r.any.CreateQueue(t.Context(), queue, api.Settings{DedupWindowSeconds: new(3600), LeaseTimeoutSeconds: &lease}); err != nil {
 			t.Fatal(err)
@@ -97,7 +97,8 @@ func clientOf(t *testing.T, members ...*member) *api.Client {
 	return c
 }
 
-// load starts a producer for each node, which fails over to the other nodes.
+// load starts one producer per node. Each producer sends to its own node first, and fails over to the
+// others.
 func (r *rollout) load() {
 	done := make(chan struct{})
 	var producers sync.WaitGroup
@@ -184,7 +185,7 @@ func (r *rollout) ack(state string) {
 	r.t.Helper()
 	d := r.leases[0]
 	r.leases = r.leases[1:]
-	if err := r.any.Ack(r.t.Context(), d.Lease); err != nil && !errors.Is(err, api.StaleToken) { // A repeated ack gets StaleToken.
+	if err := r.any.Ack(r.t.Context(), d.Lease); err != nil && !errors.Is(err, api.StaleToken) { // The client retries an ack whose response was lost, and the retry may get StaleToken.
 		r.t.Errorf("%s: ack of a lease from the start: %v", state, err)
 	}
 	left, err := r.any.Messages(r.t.Context(), "leased", api.MessageList{})
@@ -380,8 +381,9 @@ func opens(j api.Job) func(*testing.T, *api.Client) error {
 	}
 }
 
-// keepsReceipts sends the same keyed receive and the same nack to every node of the upgraded cluster. Each
-// must take effect only once.
+// keepsReceipts checks that the upgraded cluster recognizes repeated requests. It sends a receive with the
+// same receive key to every node, and then the same nack to every node. The receive and the nack must each
+// take effect only once.
 func (r *rollout) keepsReceipts() {
 	r.t.Helper()
 	ctx := r.t.Context()

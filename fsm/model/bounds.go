@@ -79,8 +79,8 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 	if j := c.JobOrder; j != nil && (j.ToOrigin || j.PerSecond > 0 || j.AsOf.Changes > 0) {
 		return true
 	}
-	// These commands ignore Repeatable unless their token is a lease, because the cluster remembers the
-	// outcomes of settlements only for leases.
+	// The cluster remembers the outcomes of settlements only for leases. An ack, release or discard with any
+	// other token ignores Repeatable, so the flag does not count as a use of version 27 there.
 	ignored := c.Token.Sort != fsm.Lease && (c.Op == fsm.OpAck || c.Op == fsm.OpRelease || c.Op == fsm.OpDiscard)
 	return c.Op >= fsm.OpSendInOrder || c.Envelope.Len() > 0 || c.Reason != "" || c.ReceiveKey != fsm.Fingerprint{} ||
 		c.PerGroup > 1 || c.HasLease || c.HasDelay || c.Repeatable && !ignored || c.RestartRetention ||

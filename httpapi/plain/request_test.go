@@ -60,8 +60,8 @@ func TestPlainRequests(t *testing.T) {
 	}
 }
 
-// FuzzPlainRequest checks that net/http parses each plain request identically, and that nothing
-// remains of the previous request.
+// FuzzPlainRequest checks that read parses each plain request exactly as net/http does. It first reads
+// another request into the same value, to check that nothing of that request is left over.
 func FuzzPlainRequest(f *testing.F) {
 	f.Add(plainText)
 	f.Add(strings.Replace(plainText, "?handle=true", "", 1))

@@ -78,8 +78,9 @@ func outage(t *testing.T, k kind, on target) {
 	s.awaitLines("start ", 100)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
 	// Three seconds may not be enough on a slow machine, so extend the outage until the queue's counts show
-	// that messages are backing off or have failed. On a legacy cluster, a message keeps its lease while it
-	// backs off. The sign of a backoff is then that more messages are pending than the 8 that can be running.
+	// that messages are backing off or have failed. On a legacy cluster, a message that backs off keeps its
+	// lease and counts as pending. Only 8 handlers run at once, so more than 8 pending messages also show a
+	// backoff.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
@@ -179,8 +180,8 @@ func stopsUnderLoad(t *testing.T, k kind, on target) {
 	}
 }
 
-// drainDeadline checks that unfinished messages are released at the deadline without counting a
-// retry, even if their handler ignores the cancellation.
+// drainDeadline checks that a stopping worker releases its unfinished messages when --drain-timeout ends,
+// even if their handler ignores the cancellation. The release must not count as a retry.
 func drainDeadline(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
 	s.send("wait", "stuck")
@@ -236,7 +237,8 @@ func suspension(t *testing.T, k kind, on target) {
 	worker.stop()
 }
 
-// longJob is a handler that runs for longer than its lease. If the lease expires, its message fails.
+// longJob is a worker whose handler runs for longer than one lease. The queue allows no retries, so the
+// message fails if the worker lets the lease expire.
 type longJob struct {
 	*site
 	worker *process

@@ -58,8 +58,8 @@ func (c *Monitor) Compare() (offset time.Duration, err error) {
 		if !ok || v.RTT+time.Since(v.At) >= c.cfg.PeerTimeout {
 			continue
 		}
-		// Skip a reading that was taken before this node's wall clock jumped, because the reading does not show
-		// whether the peer's clock jumped too.
+		// Skip a reading that was taken before this node's wall clock jumped. The peer's clock may have made the
+		// same jump, and the old reading would then wrongly show that the two clocks disagree.
 		if step := v.Now().Sub(now) - v.Offset; step.Abs() <= c.cfg.Clock.limit {
 			readings = append(readings, clockReading{name: id.Node(), wall: v.Now(), logTime: v.LogTime()})
 		}
@@ -90,8 +90,8 @@ func (c *Monitor) Check() error {
 
 const clockCheckInterval = 2 * time.Second
 
-// Run compares the clocks periodically. If this node is the leader and its clock is far from the quorum's
-// clocks, it transfers leadership, because log time follows the leader's clock.
+// Run compares the clocks periodically. Log time follows the leader's clock, so Run transfers leadership
+// if this node is the leader and its clock is far from the quorum's clocks.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	disputed := false
 	for off := 0; ; {

@@ -31,8 +31,8 @@ func NotJSON(body string) error {
 	return Errorf("The body is not valid JSON")
 }
 
-// Body is like [Object], but it parses a request body, which need not be valid JSON. An empty body counts
-// as an object without fields.
+// Body is like [Object] for a request body, and first checks that the body is valid JSON. An empty body
+// counts as an object without fields.
 func Body(body string, names []string, read func(field int, value string) error) error {
 	body = TrimByteOrderMark(body)
 	if body == "" || strings.TrimSpace(body) == "null" { // Generated clients send null for an omitted body.

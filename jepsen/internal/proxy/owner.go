@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// ByOwner identifies a connection by the process that owns its other end. The callback names returns the
-// candidate processes, as a map from process id to name.
+// ByOwner identifies a connection by the process that owns its other end. The argument is a function that
+// returns the candidate processes, as a map from process id to name.
 func ByOwner(names func() map[int]string) Identify {
 	o := &owners{names: names}
 	return func(remote, local *net.TCPAddr) string {

@@ -11,8 +11,9 @@ import (
 const (
 	pipelineGroups = 100
 	pipelineBatch  = 4
-	// pipelineLeaseSeconds is longer than any fault lasts. A lease therefore expires only if the response that
-	// granted it never reached a client.
+	// pipelineLeaseSeconds is longer than any fault lasts, so a client that holds a lease has time to retry
+	// its ack after the fault. A lease therefore expires only if the response that granted it never reached a
+	// client.
 	pipelineLeaseSeconds = 110
 )
 

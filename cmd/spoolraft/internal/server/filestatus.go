@@ -68,8 +68,8 @@ func (f *fileStatus) collectors() []prometheus.Collector {
 // cluster.Config.Note.
 func (f *fileStatus) note() string { return *f.encoded.Load() }
 
-// update refreshes the note and the metrics, given the members' notes. It must not run during a
-// reload.
+// update refreshes this node's note and the metrics, given the members' notes. It must not run while the
+// key and certificate files are being reloaded.
 func (f *fileStatus) update(notes map[string]string) {
 	s := f.secrets
 	report := fileReport{Fingerprints: s.fingerprints}

@@ -13,7 +13,8 @@ import (
 
 const namespace = "http://queue.amazonaws.com/doc/2012-11-05/"
 
-// rootAttributes holds the end of the root element's opening tag for each XML protocol.
+// rootAttributes holds, for each XML protocol, the text that follows the action's name in the root
+// element's opening tag, as in <SendMessageResponse xmlns="...">.
 var rootAttributes = [...]string{
 	Query:    `Response xmlns="` + namespace + `"`,
 	SNSQuery: `Response xmlns="http://sns.amazonaws.com/doc/2010-03-31/"`,
@@ -37,8 +38,8 @@ type Name struct {
 	Key     string // the element that holds the key of a map item in the [Query] protocol
 }
 
-// Begin starts the response. Every protocol except [JSON] wraps the members in a result element, but only
-// if the last argument is true.
+// Begin starts the response to an action. If result is true, every protocol except [JSON] wraps the
+// response's fields in an element such as <SendMessageResult>.
 func (w *Response) Begin(p Protocol, action string, result bool) {
 	*w = Response{protocol: p, action: action, result: result}
 	if p == JSON {

@@ -18,8 +18,8 @@ const lapseGrace = 4 * lastEndRetry
 // Lookup returns the decision that a claim would get, without making the claim.
 type Lookup func(ctx context.Context, c Claim) (Decision, error)
 
-// OtherStores holds lookups in the stores that may contain a key, besides the channel's own store. Both
-// lookups are optional. If a lookup returns an error, the delivery is rejected.
+// OtherStores holds functions that look for a key in stores other than the channel's own. Both functions
+// are optional. If one returns an error, the delivery is rejected.
 type OtherStores struct {
 	// Cluster reads the replicated store, which holds the keys that the channel's own store failed to settle.
 	Cluster Lookup
@@ -50,8 +50,8 @@ func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 }
 
 // adoptKey copies a settled key from one of the channel's earlier stores to its current one. A [Reading]
-// needs this, because it checks keys only in the replicated store, and would otherwise store a duplicate
-// record.
+// calls it before it enqueues a record from its source. A Reading deduplicates only against the current
+// store, so it would otherwise enqueue a record whose key was already processed.
 func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
 	switch {

@@ -38,7 +38,8 @@ func TestFailingCallbacks(t *testing.T) {
 					c.Spool, c.OnRetry = s.name, func(*client.Error) { fail(t) }
 					c.Transport = transportFunc(func(r *http.Request) (*http.Response, error) {
 						res, err := http.DefaultTransport.RoundTrip(r)
-						// Drop the response to the first receive, after the server has leased the first message.
+						// Drop the response to the first receive, after the server has leased the first message. The transport is
+						// a callback too, so it also panics or exits its goroutine in those test cases.
 						if err == nil && strings.HasSuffix(r.URL.Path, "/recv") && receives.Add(1) == 1 {
 							res.Body.Close()
 							if how != "block" {

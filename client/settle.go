@@ -35,7 +35,8 @@ type Settle struct {
 	// Delay is how long the message stays invisible after an OpRelease or OpNack. Zero means no
 	// delay after a release, and the queue's retry backoff after a nack.
 	Delay time.Duration
-	// Backoff is like Delay, except that a zero duration also overrides the queue's retry backoff.
+	// Backoff is an alternative to Delay that can also request no delay after a nack. If it is not nil, it
+	// overrides the queue's retry backoff, even if it points to zero.
 	Backoff *time.Duration
 	// Reason says why an OpNack or OpFail was necessary. Its first 256 bytes are stored
 	// with the message, if the cluster supports failure reasons.

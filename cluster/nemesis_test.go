@@ -80,8 +80,9 @@ func TestNothingLostNothingTwice(t *testing.T) {
 	}
 }
 
-// sendUntilKnown retries a send until it is confirmed. It gives up only if the first attempt is rejected,
-// because then the send is certainly not in the log.
+// sendUntilKnown retries a send until it is confirmed. It gives up if the first attempt is rejected,
+// because then the send is certainly not in the log. A later rejection proves nothing, because an earlier
+// attempt with an unknown outcome may have stored the message.
 func sendUntilKnown(t *testing.T, n *Node, key string) (id fsm.MessageID, confirmed bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()

@@ -66,7 +66,7 @@ func level(o Overview) bool {
 	return true
 }
 
-// A joining node appears in the overview before it is a member, including in its own.
+// Before a joining node is a member, it appears both in the leader's overview and in its own overview.
 func TestOverviewShowsAJoiningNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = testTimeout / 10 })

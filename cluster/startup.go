@@ -105,8 +105,8 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.mesh.Run,              // dials and pings the peers
 		n.membership.Run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
-		n.trackProgress,         // samples the index that a healthy member must have applied
-		n.checker.Run,           // saves the peers' progress, by which a peer that restarts on an old copy of its data is recognized
+		n.trackProgress,         // samples the leader's applied index, to tell which members lag behind
+		n.checker.Run,           // saves the peers' progress, to detect a peer that restarts on an old copy of its data
 		n.clock.Run,             // compares the voters' clocks
 		n.versions.Run,          // raises the cluster's log version after the nodes were upgraded
 		n.capacity.Run,          // decides whether sends must be rejected
@@ -156,9 +156,9 @@ func (n *Node) watchLeader(stop <-chan struct{}) {
 	}
 }
 
-// newRaft starts Raft and waits for the result. The start runs in a separate goroutine, because after a
-// disk failure the storage layer does not return. It blocks the calling goroutine until the node stops,
-// and then ends that goroutine.
+// newRaft starts Raft and waits for the result. The start runs in a separate goroutine, because a storage
+// call never returns after a disk failure. Such a call blocks until the node stops, and then exits the
+// goroutine that made it.
 func (n *Node) newRaft(exists bool) (*raft.Raft, error) {
 	type started struct {
 		r   *raft.Raft

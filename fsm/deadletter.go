@@ -26,8 +26,8 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 // moveFailures moves at most count failed messages from q to the dead-letter queue, in the order in which
 // they failed. It reports whether it moved any.
 //
-// Messages are moved only by commands, and never by the background sweep that processes due expiries.
-// Otherwise the new ids of moved messages would depend on how far the sweep had progressed.
+// No result may depend on how far the sweep, which processes overdue expiries a few at a time, has
+// progressed. A moved message gets a new id, so only commands move messages, and the sweep never does.
 func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int) bool {
 	moved := uint32(0)
 	for ; moved < count && q.noticeFailures(m.nowMs, work); *work-- {
@@ -45,10 +45,9 @@ func (m *Machine) moveFailures(sp *spool, q, to *queue, count uint32, work *int)
 	return moved > 0
 }
 
-// noticeFailures applies the overdue lease and retention expiries that can make a message fail. Such a
-// message may have failed earlier than the messages that are already indexed as failed, so it must be
-// indexed before any are moved. Each expiry decrements *work. noticeFailures reports false if *work
-// reaches zero.
+// noticeFailures applies the overdue lease and retention expiries, which can make messages fail. It must
+// run before a failed message is moved, because an expiry that is not yet applied may be the earliest
+// failure. Each expiry decrements *work. noticeFailures reports false if *work reaches zero.
 func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
@@ -94,10 +93,11 @@ func (m *Machine) hasFailuresToClear(q *queue) bool {
 }
 
 // retriesForever reports whether a lease that c grants or renews has unlimited retries. That is the case
-// if c has [Command.NoFailedState] and q has no usable dead-letter queue. When such a lease ends, the
-// message becomes visible again, which wakes waiting consumers. With limited retries the message could
-// fail instead. The consumers' next receive would retry it (see [Machine.clearFailures]), but a failure
-// does not wake them, so they would keep waiting.
+// if c has [Command.NoFailedState] and q has no usable dead-letter queue.
+//
+// Letting the message fail, and retrying it in the next receive (see [Machine.clearFailures]), would not
+// be enough. A failure does not wake waiting consumers, so that receive might not come. With unlimited
+// retries the message becomes visible when its lease ends, which does wake them.
 func (m *Machine) retriesForever(q *queue, c *Command) bool {
 	return c.options()&optNoFailedState != 0 && !m.acceptsMoves(q.spool, q.settings.DeadLetterQueue)
 }

@@ -21,7 +21,9 @@ type RepairablePlace interface {
 	ReadFailed()
 }
 
-// Nowhere is the place of a payload that a snapshot left out. Every read of it fails.
+// Nowhere is the place of a payload for which a snapshot recorded only the length and checksum. A snapshot
+// for a peer can leave out payloads in this way, and the peer fetches them later. Every read of Nowhere
+// fails.
 var Nowhere Place = nowhere{}
 
 type nowhere struct{}
@@ -87,8 +89,8 @@ func (p *Placed) text(b []byte, err error) (string, error) {
 	return string(b[:p.Bytes]), nil
 }
 
-// load reads a payload from its place, and splits it into the trace context, the envelope and the payload
-// itself. If that succeeds, it sets *from to nil.
+// load reads the bytes that *from points to, and splits them into the trace context, the envelope and the
+// payload. If that succeeds, it sets *from to nil, which marks the payload as loaded.
 func load(trace *TraceContext, envelope *Envelope, payload *string, from **Placed) error {
 	p := *from
 	if p == nil {
@@ -219,8 +221,8 @@ func (r *Result) Withhold() (unread, behind []Token) {
 		unread = append(unread, lease(r.ID, r.Moves))
 	}
 	// The messages of a group are consecutive in a result. The group of an unread message is unknown, because
-	// the group's name is in the envelope, which is stored with the unreadable payload. The loop therefore
-	// assumes that an unread message belongs to the same group as the next message.
+	// the group's name is in the envelope, which is stored with the unreadable payload. To be safe, the loop
+	// assumes that an unread message belongs to the group of the first readable message after it.
 	kept, afterUnread, blocked := r.Deliveries[:0], false, ""
 	for _, d := range r.Deliveries {
 		if d.placed != nil {

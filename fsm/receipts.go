@@ -13,13 +13,13 @@ const repeatWindowMs = RepeatWindowSeconds * 1000
 // deletes a draining queue and the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
-	sent    tree[sentReceipt] // the messages that ack-and-sends appended
+	sent    tree[sentReceipt] // for each receipt of an OpAckAndSend, the id of the message that it appended
 	content uint64            // sum of the digests of the entries in the sent tree
 
-	// unpaid counts the receipts whose memory is not yet balanced by memory that was freed. It rises by one
-	// for each new receipt, and falls by one for each ack, discard or expired receipt. [Machine.Ration] uses
-	// it to limit new receipts while a node is almost out of memory. It is not replicated, and begins at 0
-	// after a restore.
+	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A new receipt
+	// adds one, unless it is for an ack or a discard, which frees a message. Each ack, discard or expired
+	// receipt subtracts one, down to 0. [Machine.Ration] uses unpaid to limit new receipts while a node is
+	// almost out of memory. It is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 
@@ -110,8 +110,7 @@ func (c *Command) receiptKey() Fingerprint {
 	return Fingerprint(sum[:])
 }
 
-// receiptKey returns the key under which the machine stores the receipt for one of this queue's receive
-// keys.
+// receiptKey returns the key of the receipt for a receive from q with the given [Command.ReceiveKey].
 func (q *queue) receiptKey(receiveKey Fingerprint) Fingerprint {
 	b := append(make([]byte, 0, 32), byte(OpReceive))
 	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(b, q.number), receiveKey[:]...))

@@ -4,8 +4,9 @@ package fsm
 const messageCredit = 1000
 
 // work handles the next few messages of a queue's current bulk [Job]. It sets ID.Queue in the result to
-// the number of the queue that now holds those messages. ID.Queue is zero for a redrive, which returns
-// each message to the queue that it failed in and so has no single target.
+// the number of the target queue for a move, and of the job's own queue for other actions. ID.Queue is
+// zero for a redrive, which returns each message to the queue that it failed in and so has no single
+// target.
 func (m *Machine) work(sp *spool, c *Command) Result {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {

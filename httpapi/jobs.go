@@ -172,7 +172,7 @@ func parsePoint(s string) (p fsm.Point, ok bool) {
 	if len(at) > 1 && at[0] == '0' {
 		digits := queue + message
 		take := func(n uint64) (taken string) {
-			n = min(n, uint64(len(digits))) // If the token is too short, no digits remain for Changes.
+			n = min(n, uint64(len(digits))) // If the token is too short, no digits remain for Changes, and parsing that field rejects the token.
 			taken, digits = digits[:n], digits[n:]
 			return taken
 		}

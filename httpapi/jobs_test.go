@@ -151,7 +151,7 @@ func TestJobForARange(t *testing.T) {
 		`"firstId":"` + ids[1] + `"`, `"lastId":"` + ids[1] + `"`, `"firstId":"` + ids[2] + `","lastId":"` + ids[1] + `"`,
 		`"firstId":"99-1","lastId":"99-2"`, `"firstId":"","lastId":""`, `"firstId":null,"lastId":null`,
 	} {
-		wantStatus(t, open(fields), 400) // If the server ignored any of these fields, the job would discard the whole queue.
+		wantStatus(t, open(fields), 400) // The server must reject an invalid id range. If it ignored the range, the job would discard the whole queue.
 	}
 	w := open(`"firstId":"` + ids[1] + `","lastId":"` + ids[2] + `"`)
 	if wantStatus(t, w, 201); decode[jobJSON](t, w).Expected != 2 {

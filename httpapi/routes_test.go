@@ -98,7 +98,7 @@ func TestMethods(t *testing.T) {
 	}
 }
 
-// TestKeyComesFirst checks that every path under /v1 requires an API key, even an unknown one,
+// TestKeyComesFirst checks that every path under /v1 requires an API key, even a path that has no route,
 // and that other paths require none.
 func TestKeyComesFirst(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})

@@ -50,7 +50,7 @@ type Config struct {
 	Cluster  Cluster  // nil disables the cluster endpoints
 	Channels Channels // nil disables channels
 	Keys     *Keys    // may be nil only with AnyKey
-	AnyKey   bool     // gives every bearer key every scope
+	AnyKey   bool     // accepts any bearer token as an API key with all scopes
 
 	SQS     *SQSConfig // nil disables the Amazon SQS API
 	SQSKeys *SQSKeys   // nil if API keys have no AWS credentials

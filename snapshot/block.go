@@ -23,7 +23,7 @@ const Version = 5
 //   - Version 3 added the log version that the cluster has upgraded to.
 //   - Version 4 added the fields of log version [fsm.DeliveryOptions], and the gaps in message ids that a
 //     restore leaves.
-//   - Version 5 added the fields of log version 28.
+//   - Version 5 added the fields of log version [fsm.PayloadIdentity].
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
 	case h.Rules >= fsm.PayloadIdentity:

@@ -123,8 +123,9 @@ func (tr *traffic) flow(t *testing.T, n int) {
 }
 
 // TestAReplicaIsPromotedUnderLoad checks what docs/guides/channels.md says about a Redis failover. A
-// repeated delivery runs a second time if Redis had confirmed its key but not yet replicated it. This
-// happens whether the channel allows or denies deliveries while Redis is down.
+// deduplication key is lost if the primary had stored it but not yet replicated it, so the channel
+// processes a repeat of that delivery again. This happens whether the channel allows or denies deliveries
+// while Redis is down.
 func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	for _, policy := range []string{"allow", "deny"} {
 		t.Run(policy, func(t *testing.T) {
@@ -197,9 +198,10 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	}
 }
 
-// repeatAll repeats every delivery, and checks which keys run a second time. A key may do so only if its
-// first delivery was in progress at some point between the replica's last synchronization and the
-// primary's death.
+// repeatAll repeats every delivery, and checks which ones the channel processes a second time. That is
+// allowed only for a delivery whose key the failover may have lost. Such a delivery is not in replicated,
+// which holds those that finished before the replica last caught up. Its index is also below killed, the
+// number of deliveries that began before the primary died.
 func (tr *traffic) repeatAll(r *rig, replicated map[string]string, killed int) {
 	var rejected, twice int
 	for i, key := range tr.keys {

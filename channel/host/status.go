@@ -18,7 +18,7 @@ const (
 // Status describes a channel on this node.
 type Status struct {
 	State  string
-	Reason string               // why the channel has fallen back or is quarantined, or why [Host.Degraded] lists it
+	Reason string               // why the channel is in StateFallback or StateQuarantined, or is degraded (see [Host.Degraded])
 	Detail string               // only for operators, because it can contain addresses
 	Since  time.Time            // when the channel entered its state
 	Store  string               // the backend that keeps the keys, or "" without deduplication

@@ -65,8 +65,8 @@ func TestPermissions(t *testing.T) {
 	}
 	encrypted := &channel.KafkaTLS{CA: "${" + ca + "}"}
 	user := &channel.KafkaSASL{Mechanism: channel.SASLPlain, Username: kafkatest.LimitedUser, Password: "${" + password + "}"}
-	// The limited function returns a queue that reads two topics as the limited user, and the second of those
-	// topics.
+	// limited returns a test queue whose Kafka consumer logs in as kafkatest.LimitedUser and reads two topics:
+	// the queue's own and another one. The second result gives access to the other topic.
 	limited := func(t *testing.T) (*queue, *world) {
 		t.Parallel()
 		q := newQueue(newTopic(t, 1, []string{b.Plain})).adopt()

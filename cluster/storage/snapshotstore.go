@@ -28,11 +28,11 @@ func StatePath(snapshots, id string) string { return filepath.Join(snapshots, id
 
 // snapshotStore wraps Raft's file snapshot store and corrects these weaknesses of that store:
 //
-//   - It fsyncs a snapshot's files and the name of their directory, but not the names of the files. A
-//     power failure could leave the directory empty.
-//   - A snapshot's metadata has no checksum. Unreadable metadata is silently skipped, even if the previous
-//     snapshot is no longer usable.
-//   - Every user of the machine can read the snapshots.
+//   - It fsyncs a snapshot's files and the parent of the snapshot's directory, but not the directory
+//     itself. A power failure could leave the directory empty.
+//   - A snapshot's metadata has no checksum. If the metadata is unreadable, the store silently falls back
+//     to the previous snapshot, which may no longer be usable.
+//   - Every user account on the host can read the snapshots.
 //   - A leader that cannot read its newest snapshot retries forever (hashicorp/raft#522). The wrapper
 //     requests a new snapshot instead.
 type snapshotStore struct {
@@ -43,7 +43,7 @@ type snapshotStore struct {
 
 	Backlog *backlog.Store // owns the payload files that snapshots refer to; nil if there are none
 
-	keeping sync.Mutex // serializes the keep method, so that an older snapshot's files never replace a newer snapshot's
+	keeping sync.Mutex // serializes the keep method, so that Backlog ends up with the newest snapshot's list of payload files
 
 	verified atomic.Pointer[string] // the id of the snapshot that was verified at startup; cleared when a snapshot is first opened
 
@@ -64,8 +64,8 @@ func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) 
 	return &snapshotStore{FileSnapshotStore: s, Dir: dir, log: log, Needed: make(chan struct{}, 1)}, durable.SyncDir(dataDir)
 }
 
-// Create implements raft.SnapshotStore. When it returns, the names of both snapshot files are
-// durable.
+// Create implements raft.SnapshotStore. It also fsyncs the new snapshot's directory, so that the entries
+// for the metadata file and the state file survive a power failure.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, t)
 	if err != nil {
@@ -115,8 +115,8 @@ func (s *SnapshotSink) Close() error {
 	return nil
 }
 
-// keep retains the payload files that the snapshot with the given id refers to. It does nothing unless
-// that snapshot is the newest.
+// keep tells the backlog store which payload files the snapshot with the given id refers to, so that the
+// store does not delete them. It does nothing unless that snapshot is the newest.
 func (s *snapshotStore) keep(id string, files *backlog.Files) {
 	s.keeping.Lock()
 	defer s.keeping.Unlock()

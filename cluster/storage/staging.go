@@ -20,7 +20,7 @@ type stagingWAL struct {
 	*wal.WAL
 	staged *stagedEntries
 	list   *segmentList
-	gapEnd uint64 // the last index of the segments that could not be opened at startup, or 0; see [lostSegments]
+	gapEnd uint64 // the index of the last entry in a segment that could not be opened at startup, or 0 if all were opened; see [lostSegments]
 }
 
 // stagedEntries holds the encoded entries of the write in progress.

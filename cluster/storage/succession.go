@@ -31,8 +31,8 @@ type succession struct {
 // accumulate in memory.
 type Loader func(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 
-// loadInto builds a state whose payloads are in the files of a new data directory, except for a
-// few that stay in memory.
+// loadInto builds a state machine with load, and stores its payloads in files in the new data directory.
+// The last payloads stay in memory if they are too few to fill a file.
 func loadInto(ctx context.Context, dir string, load Loader, progress Progress) (*fsm.Machine, error) {
 	lock, err := lockDir(dir)
 	if err != nil {
@@ -80,13 +80,13 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 		return "", err
 	}
 	store.ID.ClusterID, store.ID.Bootstrapped, store.ID.Unstarted = clusterID, true, true
-	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion // earlier versions may not be able to read the state
+	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion // Record the newest versions, because an earlier release may not be able to read the state.
 	return clusterID, store.ID.Save(dir)
 }
 
 func (s *succession) writeSnapshot(to *snapshotStore, self member.ID) error {
 	servers := []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(self), Address: raft.ServerAddress(self)}}
-	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // Create needs a transport only to encode the Raft addresses, which are member ids.
+	_, names := raft.NewInmemTransport(raft.ServerAddress(self)) // The Create call below needs a transport only to encode the Raft addresses, which are member ids.
 	sink, err := to.Create(1, s.lastIndex, s.lastTerm, raft.Configuration{Servers: servers}, s.lastIndex, names)
 	if err != nil {
 		return err

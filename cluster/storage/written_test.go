@@ -7,15 +7,15 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// unflushed is a file whose fsync always fails. If the code under test runs an fsync immediately instead
-// of deferring it, the test sees the error.
+// unflushed is a file that reveals an fsync that was not deferred. Its Sync always fails, so a wrapper's
+// Sync succeeds only if it puts off the call.
 type unflushed struct{ types.WritableFile }
 
 func (unflushed) Sync() error { return errors.New("flushed at once") }
 
 // An update of the WAL's list of segments waits for the pending fsync, so that no segment is listed as
-// sealed before it is durable. The update must not wait if the current write has no data yet, because that
-// write may itself be waiting for the update.
+// sealed before it is durable. The update must not wait for a write that has begun but has not yet written
+// to a file. That write may itself be waiting for the update, so the two would deadlock.
 func TestTheSegmentListWaitsForTheFsync(t *testing.T) {
 	late := &lateFlush{fault: newDiskFault(nil, nil)}
 	file := &lateFile{unflushed{}, late}

@@ -25,8 +25,8 @@ type ConfirmerConfig struct {
 // read has arrived, no later leader can have committed anything before the read.
 //
 // A follower may apply an entry and respond to its client before the leader has applied it (see
-// [Noticed]). The check therefore also waits until this node has applied such entries, so that its state
-// is current.
+// [Noticed]). A later read on the leader must see that entry, so the check also waits until this node has
+// applied every entry that a follower may already have applied.
 //
 // One round of checks serves all requests that arrived before the round began.
 type Confirmer struct {

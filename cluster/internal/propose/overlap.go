@@ -81,9 +81,10 @@ func (b *Batcher) next() *proposal {
 //
 //   - No fsync is in progress. The new entry would otherwise block Raft's main goroutine, which also
 //     commits entries.
-//   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. An older entry suggests an outage. The
-//     clients of all entries in flight may have to retry after the outage, so [fsm.OpResume] restarts
-//     their deduplication windows. It does so only for entries within MaxOverlapMs of the last entry.
+//   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. After an outage, the clients of all
+//     entries in flight may retry, so [fsm.OpResume] restarts their deduplication windows. It does so only
+//     for entries within MaxOverlapMs of the last entry. A new entry would put an older one out of that
+//     range, and the retries of that one's commands could then be stored as duplicates.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }

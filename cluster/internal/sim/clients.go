@@ -22,8 +22,8 @@ const (
 	retryPause   = 100 * time.Millisecond
 )
 
-// ensureQueues creates the queues. If they already exist, the commands still add log entries, which all
-// nodes must apply.
+// ensureQueues creates the queues. Its commands add log entries even if the queues already exist, so
+// callers also use it to check that the cluster can commit a write.
 func (r *run) ensureQueues() error {
 	c := &client{run: r}
 	for _, queue := range queues {
@@ -73,8 +73,9 @@ func startClients(r *run) *clients {
 }
 
 // flood sends messages until a node that is currently down would need a snapshot to catch up, or until ten
-// seconds have passed. The leader's log retains at least 128 entries, and all entries since its
-// second-newest snapshot. So flood waits for more than 128 sends and for two compactions of that log.
+// seconds have passed. The leader must have dropped the entries that the node needs. It drops an entry
+// only if the entry is not among its last 128 and is older than its second-newest snapshot. So flood waits
+// for more than 128 sends and for two compactions of the leader's log.
 func (r *run) flood() {
 	var sends atomic.Int64
 	var done atomic.Bool

@@ -18,7 +18,7 @@ import (
 const maxTimeError = 10 * time.Second
 
 // ledger records the results that the clients have received, and checks each result against all earlier
-// ones. The only thing that it tracks about the nodes is which nodes have a copy of a message (copies.go).
+// ones. It also tracks which nodes have a copy of each message (see copies.go).
 type ledger struct {
 	violate func(broken rule, format string, args ...any)
 
@@ -111,7 +111,7 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	case errors.Is(out.Err, fsm.ErrUnknown) && m.acknowledged:
 		m.uncertain = true
 	case errors.Is(out.Err, fsm.ErrUnknown):
-		m.uncertain, m.good, m.logged = true, nil, nil // Stop tracking the message's copies, because a log entry that contains it may be a retry that stores nothing.
+		m.uncertain, m.good, m.logged = true, nil, nil // Stop tracking the message's copies. The client may retry, and a retry's log entry is no proof of a copy, because the state machine may drop it as a duplicate.
 	case out.Err == nil && code == fsm.CodeOK:
 		if m.acknowledged {
 			l.violate(ruleKeys, "%s was acknowledged as %v, and its repeat was stored as %v", m.name, m.ids[0], out.Result.ID)

@@ -81,7 +81,7 @@ var bugs = []bug{
 	{"first-receive-overwritten", likeModel, "FirstReceivedAtMs", "receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"},
 	{"gap-reported-as-gone", "TestIDsInAGapAreNotReportedAsGone", "found", "succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"},
 
-	// These follow the rules of TENANTS.md.
+	// These bugs break the rules of TENANTS.md.
 	{"busier-tenant-served-first", tenants, "tenant rule 1:", "turn.go", "!ok || named.key().less(unnamed.key())", "BUG || OLD"},
 	{"group-run-exceeds-the-limit", tenants, "tenant rule 2:", "receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"},
 	{"late-renewal-exceeds-the-limit", "TestALateRenewalNeedsAFreeSlot", "code 0, want 20", "settle.go", "m.hasFreeSlot(sp, q, x.tenant)", "BUG || OLD"},
@@ -96,7 +96,7 @@ var bugs = []bug{
 	{"limited-tenants-wake-consumers", tenants, "invariant 10:", "turn.go", "limit == 0 {", "BUG || OLD"},
 	{"expiry-frees-a-slot-unnoticed", "TestAFreeSlotWakesConsumers", "sleep through the free slot", "machine.go", "q.settings.TenantConcurrency > 0", disabled},
 
-	// These follow the invariants of topics in DESIGN.md.
+	// These bugs break the invariants of topics in DESIGN.md.
 	{"copy-for-an-excluded-queue", topics, "Targets", "publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", "!BUG && OLD"},
 	{"rejected-publish-claims-its-key", topics, "want", "send.go", "copies, r = m.checkCopies(q, c); r.Code != CodeOK {", "OLD if BUG && c.Keyed { q.remember(c.Key, 1, m.nowMs) }"},
 	{"unsubscribing-forgets-the-keys", topics, "want", "subscription.go", "t.subscriptions = slices.Delete(t.subscriptions, i, i+1)", "OLD; if BUG { q.clearKeys() }"},

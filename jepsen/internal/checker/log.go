@@ -138,7 +138,7 @@ func (x *index) file(l *logs, p place) {
 
 func splitID(id string) (queue string, number int) {
 	queue, n, _ := strings.Cut(id, "-")
-	number, _ = strconv.Atoi(n) // An invalid id matches no log entry.
+	number, _ = strconv.Atoi(n) // Ignore the error, because an invalid id matches no log entry anyway.
 	return queue, number
 }
 

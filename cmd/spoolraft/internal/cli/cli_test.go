@@ -118,8 +118,8 @@ func jobJSON(action, status string, done int) string {
 const faultJSON = `{"id":"1","fault":"delay","when":"after","operation":"send","spool":"default","queue":"jobs","delayMs":250,` +
 	`"probability":0.3,"count":5,"seed":7,"matched":9,"injected":2,"hiddenSuccesses":1}`
 
-// waitedOut returns a response that lists one fault rule. The rule reports that a client has waited
-// through an injected delay of ms milliseconds.
+// waitedOut returns a response that lists one fault injection rule. The rule reports that it delayed a
+// request by ms milliseconds, and that the sender waited that long without disconnecting or retrying.
 func waitedOut(ms int) reply {
 	return reply{status: 200, body: fmt.Sprintf(`{"items":[%s,"longestWaitMs":%d}]}`, strings.TrimSuffix(faultJSON, "}"), ms)}
 }

@@ -41,7 +41,7 @@ type Operation int
 
 const (
 	Send   Operation = iota
-	Resend           // a send that may repeat the key of a failed one
+	Resend           // like Send, but the client repeats a failed send with the same key, so a duplicate counts as a success
 	Cycle            // a send, a receive and an ack
 	Fill             // sends the payload as a batch of equal parts, each with a key of its own
 	Drain            // receives and acks as many messages as Fill sends
@@ -74,7 +74,7 @@ type Cluster interface {
 	// Connect returns a client of one node, which works until ctx ends.
 	Connect(ctx context.Context, q Queue, node int) (load.Client, error)
 	Delete(ctx context.Context, q Queue) error
-	// Usage returns what all nodes have used since they started.
+	// Usage returns the resources, such as CPU time, that all nodes have used since they started.
 	Usage() (Usage, error)
 }
 

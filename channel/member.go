@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// member is the path of a field in a JSON body, such as $.data.object.id. The field holds a delivery's key
-// or tenant.
+// member is the path of a field in a JSON body, such as $.data.object.id. The field holds a delivery's
+// deduplication key or its tenant.
 type member string
 
 const memberPrefix = "$."

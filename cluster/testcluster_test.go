@@ -30,7 +30,7 @@ type testCluster struct {
 	names  []string
 	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
-	slow   sync.Map                     // the nodes that behave as if the network were slow, as *overlapping values by name; see [testCluster.overlapAt]
+	slow   sync.Map                     // node name to *overlapping, for each node whose batcher is given a fake, very long round-trip time; see [testCluster.overlapAt]
 	change func(name string, c *Config) // adjusts each node's configuration
 }
 
@@ -154,7 +154,8 @@ func (c *testCluster) stop(name string) {
 	}
 }
 
-// stopAll stops all nodes concurrently, so that no node waits for a new leader.
+// stopAll stops all nodes concurrently. If they stopped one at a time, each stopping leader would transfer
+// leadership and wait for its successor.
 func (c *testCluster) stopAll() {
 	done := make(chan string)
 	nodes := c.nodes

@@ -28,7 +28,8 @@ import (
 // wire builds the node's components, from the lowest layer to the highest. It starts none of them.
 //
 // A component gets direct references to the components below it. It can reach a higher component, or the
-// transport, only through a callback. No such callback may be called before the node is open.
+// transport, only through a callback. A callback's target may not exist yet during wire, so no such
+// callback may be called until [Node.open] starts the node.
 func (n *Node) wire(payloads *backlog.Store) {
 	n.wireState(payloads)
 	n.wirePeers()

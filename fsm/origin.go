@@ -6,8 +6,9 @@ import (
 )
 
 // Origin records where and why a message failed before it was moved to its current queue. If the message
-// fails and is moved again, it gets a new origin. From log version [FirstOrigins] on, a message that was
-// dead-lettered keeps its first origin instead. An Origin is never modified.
+// fails there too and is moved again, it normally gets a new origin. From log version [FirstOrigins] on
+// there is one exception: a message that reached its current queue by an [OpDeadLetter] keeps the record
+// of its earlier failure. An Origin is never modified.
 type Origin struct {
 	Queue      string // the queue's name
 	FailedAtMs int64  // 0 if unknown
@@ -20,8 +21,8 @@ type Origin struct {
 	CreatedAtMs int64     `json:",omitempty"` // the creation time in that queue
 
 	// DeadLettered says that the message's last move was an [OpDeadLetter]. Receives and FirstReceivedAtMs are
-	// set only in that case. If the message passes through several dead-letter queues, both fields cover all
-	// of its earlier queues.
+	// set only in that case. If the message is dead-lettered several times in a row, Receives adds up its
+	// deliveries in all of the queues that it left, and FirstReceivedAtMs is the time of the earliest one.
 	DeadLettered      bool   `json:",omitempty"`
 	Receives          uint32 `json:",omitempty"` // the number of deliveries before the move
 	FirstReceivedAtMs int64  `json:",omitempty"` // 0 if unknown
@@ -74,7 +75,7 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 	return o
 }
 
-// origins holds the origins of a queue's messages, by number.
+// origins holds the origins of a queue's messages, keyed by message number.
 type origins = table[[8]uint64, *originText]
 
 // originText is the part of an origin that consecutive messages share.

@@ -3,8 +3,9 @@ package fsm
 // Publication identifies the publish to a topic that created a message. The message keeps its Publication
 // when it is moved.
 //
-// The Publication is stored beside the message and not in its [Envelope]. The message's stored envelope
-// and payload therefore equal those in the log entry, so a node can repair a damaged copy from its log.
+// The Publication is stored beside the message and not in its [Envelope]. A node repairs a damaged
+// envelope and payload by copying them from its log, so they must stay identical to those in the log
+// entry. The entry does not contain the publish id, which is assigned only when the entry is applied.
 type Publication struct {
 	Topic       string
 	ID          MessageID // the publish id: the topic's number and the number of the publish
@@ -12,7 +13,7 @@ type Publication struct {
 
 	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].
 	AtMs     int64    // the time of the publish
-	StableID StableID // the publish id in a form that differs between clusters
+	StableID StableID // ID plus the cluster's offset, which makes it unique across clusters (see [StableID])
 }
 
 // copies holds the publications of a queue's messages. The columns of a row are the message's number, the two

@@ -46,8 +46,8 @@ func listings(page fsm.Query) []fsm.Query {
 	return slices.Concat(queries, documentListings(), topicListings(), tenantListings())
 }
 
-// lightQueries returns queries that can run on the live machine. They read every queue, and inspect each
-// queue's first messages with both valid and invalid handles.
+// lightQueries returns queries that can run directly on the machine, without an [fsm.Image] of it. They
+// read every queue, and inspect each queue's first messages with both valid and invalid handles.
 func lightQueries(m *model.Model) []fsm.Query {
 	queries := []fsm.Query{
 		{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: "missing"},
@@ -91,7 +91,7 @@ func readsDiffer(want *model.Model, queries []fsm.Query, read func(fsm.Query) fs
 	return ""
 }
 
-// page draws a listing with filters.
+// page generates a random query for one page of a listing, with random filters.
 func page(t *rapid.T) fsm.Query {
 	q := fsm.Query{
 		Kind:  oneOf(t, "listing", fsm.QueryQueues, fsm.QueryStats, fsm.QueryMessages),

@@ -1,11 +1,12 @@
 package fsm
 
 // Retention counts from the time at which a message first becomes visible, so that no message expires
-// during its delay. A release or a recovery with a delay restarts retention at the end of that delay.
+// during its delay. If a leased message is released with a delay, or a failed message is recovered with
+// one, its retention restarts at the end of that delay.
 //
-// Before log version [VisibleFirst], retention counted from creation, so messages expired in number order.
-// Nearly all messages are never delayed, and those messages still expire in number order. Separate indexes
-// track the expiry of messages that were delayed.
+// Before log version [VisibleFirst], retention counted from creation, so messages expired in the order of
+// their message numbers. Nearly all messages are never delayed, and those messages still expire in that
+// order. Separate indexes track the expiry of messages that were delayed.
 
 // firstVisible returns when the message first became visible, or will become visible. For a message that
 // was stored before the cluster upgraded to log version [VisibleFirst], it returns the best available
@@ -20,9 +21,10 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept returns x, the new state of a message, in the form in which it is stored. If x has no start of
-// retention, kept copies it from was, the previous state. Before log version [FailureCauses], it also
-// clears the time and cause of a failure, because earlier versions did not record them.
+// kept returns x, the new state of a message, in the form in which it is stored. If x.firstVisibleMs is
+// not set, kept derives it from the previous state, was. Before log version [FailureCauses], failures had
+// no recorded time or cause, so kept clears the fields that hold them in a failed message: dueMs and
+// leaseMaxRetries.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -44,9 +46,10 @@ func (q *queue) restarted(x message, restart bool) message {
 }
 
 // restartSuccessors restarts the retention of the messages that follow the given message in its group, so
-// that their retention counts from fromMs at the earliest. j is the bulk job that is recovering the
+// that their retention counts from fromMs at the earliest. j is the bulk job that is recovering the given
 // message, or nil. With a job, restartSuccessors stops after the next message that the job will recover.
-// The job restarts the later messages when it gets there, and so visits each message only once.
+// The job calls restartSuccessors again for that message, so each message of the group is visited only
+// once.
 func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
 	if group == nil || q.rules < ExpiryOptions {
 		return
@@ -81,8 +84,8 @@ func (q *queue) expiresAtMs(x message) int64 {
 // gone reports whether retention has ended for x, even if the machine has not processed that expiry yet.
 func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= nowMs }
 
-// current returns x as it is at nowMs, whether or not the machine has applied its due expiries. It reports
-// false if the end of retention deletes the message by then.
+// current returns x as it is at nowMs, even if the machine has not yet processed the end of x's lease or
+// retention. It reports false if x counts as deleted at nowMs because its retention has ended.
 func (q *queue) current(x message, nowMs int64) (message, bool) {
 	if x.leaseOver(min(nowMs, q.expiresAtMs(x)-1)) {
 		x = q.afterLease(x)
@@ -94,8 +97,8 @@ func (q *queue) current(x message, nowMs int64) (message, bool) {
 }
 
 // afterRetention returns x after its retention has ended in a queue with [Settings.DeadLetterExpired]. The
-// returned message is failed. Its retention is extended by whole periods, so that the current period
-// contains nowMs.
+// returned message is failed. It must stay stored until it can be moved to the dead-letter queue, so its
+// retention is extended by whole periods until the current period contains nowMs.
 func (q *queue) afterRetention(x message, nowMs int64) message {
 	endMs := q.expiresAtMs(x)
 	if x.state != StateFailed {
@@ -131,10 +134,10 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 // they cover every message whose retention starts after its creation.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
 
-// firstKeptFromCreation returns the first message whose retention starts at its creation. This is true of
-// every "untouched" message, which was sent without a delay and has not changed since. Among the other
-// messages, the search resumes at q.soonest, so it skips each delayed message only once. Resuming is safe
-// because the start of a message's retention never moves back.
+// firstKeptFromCreation returns the lowest-numbered message whose retention starts at its creation. Every
+// "untouched" message qualifies, because it was sent without a delay and has not changed since. Among the
+// other messages, the search resumes at q.soonest, where the previous search stopped. A message that was
+// skipped once can never qualify later, because the start of its retention never moves to an earlier time.
 func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
 	number, x, ok = q.messages.minUntouched()
 	q.messages.others.ascend(q.soonest, func(n uint64, y message) bool {

@@ -72,9 +72,9 @@ func TestSpoolsAreBounded(t *testing.T) {
 	}
 }
 
-// A queue is marked for deletion once it is empty, and its last message then expires. A token for that
-// message is used in a different spool. The result must be CodeStaleToken, and the queue must no longer be
-// listed.
+// A queue is draining, so it will be deleted as soon as it is empty. Its only message expires, and a token
+// for that message is then used in a different spool. The result must be CodeStaleToken, and the queue
+// must no longer be listed.
 func TestTokenOfAnotherSpool(t *testing.T) {
 	m := started(t)
 	apply := func(nowMs int64, c fsm.Command) fsm.Result {

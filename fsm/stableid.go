@@ -28,7 +28,7 @@ func EarlierID(id MessageID, o *Origin) StableID {
 // version [StableIDs], and never changes once it is set.
 type IDSpace struct {
 	Offset StableID
-	From   uint64 // the lowest message number whose stable id includes the offset
+	From   uint64 // messages with a lower number were sent before log version [StableIDs], and get no offset
 }
 
 // Of returns a message's stable id. The parameter id is the id that the message got when it was sent.

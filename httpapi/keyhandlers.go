@@ -136,7 +136,7 @@ func showSQSCredential(c *request) *problem {
 	}
 	text, _ := bearer(c.r.Header["Authorization"])
 	id, secret, ok := c.s.keys.IssueCredential(apikey.DigestOf(text))
-	if !ok && !c.s.anyKey { // AWS credentials are derived from a master key, and there is none. With Config.AnyKey that is harmless, because the server accepts any id and secret.
+	if !ok && !c.s.anyKey { // !ok means that the server has no master key to derive AWS credentials from. With Config.AnyKey that is harmless, because the server accepts any id and secret.
 		return problemNoSQSKeys
 	}
 	c.respondJSON(http.StatusOK, sqsCredentialJSON{id, secret})

@@ -16,9 +16,9 @@ const hiddenName = "(hidden)"
 
 var (
 	nameLabels = []string{"spool", "channel", "queue", "topic"}
-	// Series that have one of the partialLabels are omitted instead of merged. Only some queues and topics
-	// have series of their own, so a sum over those series would be misleading. The alertMetrics are the
-	// exception: their series are merged although they have such a label.
+	// Series that have one of the partialLabels are omitted instead of merged. The number of queues and topics
+	// that get their own series is limited, so a sum over those series could be incomplete. The alertMetrics
+	// are merged despite having such a label, so that the alerts on them still fire.
 	partialLabels = []string{"queue", "topic"}
 	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
 )

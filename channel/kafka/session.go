@@ -37,8 +37,8 @@ const (
 )
 
 // session is one membership in the consumer group. It ends when the [ingress] stops or the node loses
-// contact with the Raft quorum. It also ends when a topic is recreated, because its Kafka client would
-// never read the new topic.
+// contact with the Raft quorum. It also ends when a topic is recreated, because the session's Kafka client
+// would never read the new topic.
 type session struct {
 	*ingress
 	cluster string // Kafka's cluster ID
@@ -53,7 +53,7 @@ type session struct {
 	mu         sync.Mutex
 	partitions map[place]*partition // the partitions that are assigned to this node
 	topicIDs   map[string]kadm.TopicID
-	dropped    map[place]bool     // the partitions whose fetch failed before the Kafka client passed them to [session.assigned]
+	dropped    map[place]bool     // partitions whose fetch failed before [session.assigned] saw them; the Kafka client will never read them
 	wake       context.CancelFunc // interrupts a poll
 }
 
@@ -76,7 +76,7 @@ func (i *ingress) groupOptions(group string, topics []string) []kgo.Opt {
 		kgo.SessionTimeout(sessionTimeout),
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMaxBytes(fetchBytes),
-		kgo.KeepControlRecords(), // deliver transaction markers too, so that a commit can move past the end of a transaction
+		kgo.KeepControlRecords(), // deliver transaction markers too, so that the group's committed offset can move past the end of a transaction
 		kgo.BlockRebalanceOnPoll(),
 		kgo.DisableAutoCommit(),
 	)
@@ -137,7 +137,7 @@ func (s *session) poll() {
 		fetches := s.member.PollFetches(ctx)
 		cancel()
 		s.dispatch(fetches)
-		if now := s.in.Rules(); now != rules { // the cluster has upgraded its log version, which may store more about each position, so choose the positions again
+		if now := s.in.Rules(); now != rules { // the Raft log version has changed; a newer one can store each partition's leader epoch too, so store the positions again
 			rules = now
 			s.relocateAll()
 		}
@@ -195,7 +195,7 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.relocate(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
-			p.rechecked = records[0].Offset // the leader epoch has decreased, which happens only if Kafka was rolled back
+			p.rechecked = records[0].Offset // the record's leader epoch is below the position's, so Kafka was rolled back, for example to a disk snapshot
 			s.relocate(p)
 		default:
 			p.outOfRange.Store(false)
@@ -272,8 +272,9 @@ func (s *session) seek() {
 	}
 }
 
-// assigned pauses each new partition until [session.locate] has chosen its position. The client
-// would otherwise start at the group's commit, which may not be valid.
+// assigned pauses each new partition until [session.locate] has chosen its position. The client would
+// otherwise start at the group's committed offset. That offset can be wrong, for example if Kafka has
+// since truncated the partition.
 func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -300,7 +301,7 @@ func (s *session) revoked(ctx context.Context, _ *kgo.Client, partitions map[str
 	graceCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	s.stopRuns(graceCtx, among(partitions))
-	if err := s.commit(ctx, (*partition).moved); err != nil && !errors.Is(err, kerr.UnknownTopicID) { // a deleted topic is reported elsewhere
+	if err := s.commit(ctx, (*partition).moved); err != nil && !errors.Is(err, kerr.UnknownTopicID) { // [session.topicDeleted] logs a deleted topic
 		s.warn(err, "cannot commit Kafka offsets before a rebalance; the latest records may be read again")
 	}
 	s.forget(among(partitions))

@@ -37,7 +37,7 @@ type LogEntry struct {
 	Members []string     // for EntryConfiguration: "<node>/<instance> <suffrage>"
 	Results []fsm.Result // the results of the batch's commands, if Replayed
 	Hash    uint64       // the hash of the state after the entry, if Replayed
-	Damage  string       // for EntryDamaged and EntryLater: why this entry is unreadable, along with any entries before the next one that is yielded
+	Damage  string       // for EntryDamaged and EntryLater: why the entry is unreadable; if a range of entries is missing, one LogEntry stands for the whole range
 
 	Replayed bool
 }
@@ -236,7 +236,7 @@ func (s *state) apply(i *Inspection, e *LogEntry) {
 	i.Progress.tell("replaying the log", int64(e.Index-first), int64(last-first))
 	for _, taken := range i.Snapshots {
 		if taken.Index == e.Index && i.matches(taken, e.Hash) {
-			s.load(i, taken) // Continue from the snapshot, because only the snapshot records which payloads are in which file.
+			s.load(i, taken) // Continue from the snapshot. Checking the payload files needs each payload's location, which a snapshot records and the log does not.
 		}
 	}
 }

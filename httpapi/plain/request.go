@@ -11,9 +11,10 @@ import (
 	"strings"
 )
 
-// request parses "plain" requests, which this package serves on a fast path that bypasses net/http's
-// server. These are POST requests to a spool or to the SQS API, in the form that common HTTP libraries
-// send. It reuses one [http.Request] and its parts for all requests of a connection.
+// request is a parser for "plain" requests, which this package serves on a fast path that bypasses
+// net/http's server. A plain request is a POST to a path under spoolPath or to the SQS API, in the form
+// that common HTTP libraries send. The parser reuses one [http.Request] and its parts for all requests of
+// a connection.
 type request struct {
 	*http.Request
 	url         url.URL

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Clients keep idle connections for 90 seconds, so the server must keep them open at least that
-// long after any request.
+// After any request, the server must keep the connection open for at least Times.Idle, even though it does
+// not renew the read deadline for every request. Otherwise it could close an idle connection that a client
+// still expects to reuse.
 func TestIdleTime(t *testing.T) {
 	clients := &Clients{Times: Times{Idle: 2 * time.Minute}}
 	p := &plainConn{Conn: &Conn{from: &listener{clients: clients}}}

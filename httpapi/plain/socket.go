@@ -20,8 +20,8 @@ type socket struct {
 	clients   *Clients
 	responded atomic.Bool // whether something was written after the last read
 	closing   atomic.Bool
-	claimed   atomic.Bool  // whether an API key owns the connection
-	usedAt    atomic.Int64 // when the connection was opened or last passed to [Clients.Claim], as the time since the variable epoch
+	claimed   atomic.Bool  // whether [Clients.Claim] has assigned the connection to an API key
+	usedAt    atomic.Int64 // time.Since(epoch) when the connection was opened or last passed to [Clients.Claim]
 
 	// These fields record where the connection is registered in an [owners] set, which groups connections by
 	// API key or address. They are guarded by clients.mu.

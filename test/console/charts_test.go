@@ -80,5 +80,5 @@ func TestChartsShowEarlierBacklogs(t *testing.T) {
 	b.await("no line where the node took no samples", `document.querySelector('.chart .stroke').getAttribute('d').match(/M/g).length === 2`)
 	b.screenshot("past-day")
 	b.click(".plot")
-	b.shows(".chart", `:\d\d\s+Total –`) // The pointer is over the gap in the data.
+	b.shows(".chart", `:\d\d\s+Total –`) // The click leaves the pointer over the period without samples, so the chart shows a dash.
 }

@@ -69,7 +69,7 @@ func runPage(t *testing.T, binary, page string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goEnv, err := exec.Command("go", "env", "GOENV").Output() // Pin GOENV, because the new XDG_CONFIG_HOME would change its default.
+	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The shell below gets its own XDG_CONFIG_HOME, so it needs GOENV to find the user's Go settings.
 	if err != nil {
 		t.Fatal(err)
 	}

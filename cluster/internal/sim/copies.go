@@ -11,7 +11,7 @@ import (
 // copies records which machines have a message.
 type copies struct {
 	fsynced []string // the machines that have fsynced the message in their logs
-	good    []string // the machines that must have a good copy if the message is acknowledged
+	good    []string // the machines that the simulator expects to hold an undamaged copy once the message is acknowledged
 	damaged []string // the machines whose copy was damaged, and may or may not be repaired
 
 	sent, repeated bool

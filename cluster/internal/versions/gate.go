@@ -71,10 +71,10 @@ func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// dropUnsupportedTrace removes a command's trace context if the cluster's version cannot store it yet,
-// because tracing must not cause a message to be rejected. A follower knows the cluster's version only
-// once it has a conclusive status from the leader (see [isConclusive]). Until then, the function returns
-// [fsm.ErrNoLeader], so that the command is retried.
+// dropUnsupportedTrace removes a command's trace context if the cluster has not adopted log version
+// [fsm.TraceContexts], because tracing must not cause a message to be rejected. A follower learns from the
+// leader's status whether that version is adopted (see [isConclusive]). While the follower cannot tell, it
+// returns [fsm.ErrNoLeader], so that the command is retried.
 func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 	if c.Trace == (fsm.TraceContext{}) {
 		return nil
@@ -103,8 +103,9 @@ func isConclusive(v *mesh.View) bool {
 }
 
 // Check returns an [fsm.BehindError] if a command may not enter the log yet. If a member has reported a
-// version that is too old for the command, the error is final, so that a client can fall back without
-// delay. Otherwise the error is wrapped in [propose.VersionUndecided], and the command is retried.
+// version that is too old for the command, the error is final, so the client learns at once that it cannot
+// use the feature. Otherwise the error is wrapped in [propose.VersionUndecided], and the command is
+// retried.
 func (g *Gate) Check(c *fsm.Command) error {
 	v := c.Needs()
 	if v <= fsm.BaseVersion && v <= g.LogVersion() || v <= g.adopted() {
@@ -180,8 +181,8 @@ func (g *Gate) shared() (v, recorded fsm.Version) {
 	return v, recorded
 }
 
-// Follow processes a member's status. If that member has recorded a later log version, Follow records the
-// same version in this node's data directory, in the background.
+// Follow processes a member's status. If that member has recorded a later log version than this node has,
+// Follow records the same version in this node's data directory, in the background.
 func (g *Gate) Follow(s *mesh.Status) {
 	if seen := g.reported.Load(); uint32(s.Adopted) > seen {
 		g.reported.CompareAndSwap(seen, uint32(s.Adopted))
@@ -198,7 +199,8 @@ func (g *Gate) persistMinVersion(v fsm.Version) {
 	}
 }
 
-// OnEntry records the version of an entry that is already in the log, before it is applied.
+// OnEntry records in the data directory that the log contains an entry that needs version v. It is called
+// before that entry is applied.
 func (g *Gate) OnEntry(v fsm.Version) {
 	if err := g.record(v); err != nil {
 		g.cfg.Log.Warn("cannot record the log's version in the data directory: do not start an older binary on it", "error", err)
@@ -213,10 +215,11 @@ func (g *Gate) record(v fsm.Version) error {
 	return g.cfg.Identity.Update(func(id *storage.Identity) { id.Format, id.LogVersion = storage.LastFormat, max(v, id.LogVersion) })
 }
 
-// PreambleVersion returns the version that this node sends when it opens a connection. That is normally
-// the protocol version. A Raft connection carries log entries, so its preamble states the log version
-// instead if that is later than [mesh.FirstVersion]. A peer that does not support the log version rejects
-// the connection. Such a peer therefore gets no entries and can never become the leader.
+// PreambleVersion returns the version that this node states in the [peer.Preamble], the first message on a
+// connection that it opens. That is normally the protocol version. A Raft connection carries log entries,
+// so its preamble states the log version once the log version is above [mesh.FirstVersion]. A peer that
+// does not support the log version rejects the connection. Such a peer therefore gets no entries and can
+// never become the leader.
 func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	if v := g.LogVersion(); kind == peer.KindRaft && v > mesh.FirstVersion {
 		return uint8(v)
@@ -224,8 +227,9 @@ func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	return peer.ProtocolVersion
 }
 
-// AcceptsPreamble reports whether this node can accept a connection of the preamble's version. If the
-// preamble states a later log version, the node records that version, but only if the sender is a member.
+// AcceptsPreamble reports whether this node can accept a connection of the preamble's version. If a member
+// states a log version that this binary supports but has not recorded yet, the node records that version
+// in its data directory.
 func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
 	own := g.PreambleVersion(p.Kind)
 	if p.Version == own {

@@ -59,8 +59,9 @@ func (l *ledger) checkReplay(r *report, first, replay *history.Op) {
 	}
 }
 
-// checkReceipts verifies that all attempts of a repeatable settlement report the same outcome, and that a
-// lease is settled in only one way. Whether the reported outcome really happened is left to checkTotals.
+// checkReceipts checks settlements, such as acks, that the client may retry with repeatable=true. All
+// attempts of one settlement must report the same outcome, and a lease must be settled in only one way.
+// Whether the reported outcome really happened is left to checkTotals.
 func (l *ledger) checkReceipts(r *report) {
 	for _, g := range inOrder(l.grants) {
 		for _, o := range g.attempts {

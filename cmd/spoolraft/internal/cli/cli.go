@@ -44,8 +44,8 @@ func usagef(format string, args ...any) error {
 // errNothing means that no message was available.
 var errNothing = errors.New("nothing received")
 
-// Tree returns the root command. Its arguments are the commands that run servers, which another package
-// implements.
+// Tree returns the root command. The caller passes in the subcommands that run servers, because another
+// package implements them.
 func Tree(further ...*cobra.Command) *cobra.Command {
 	root := newRoot()
 	// Call rejectEmpty before adding the server commands, so that it does not apply to them. For those

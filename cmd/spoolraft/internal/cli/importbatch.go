@@ -118,7 +118,7 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 		before := offset()
 		start := len(text.Data) - len(bytes.TrimLeft(text.Data[before:], ", \t\n"))
 		err := d.Decode(&item)
-		if offset() <= start { // The decoder made no progress, which means a syntax error. Decode again to find its position.
+		if offset() <= start { // The decoder made no progress, which means a syntax error. Decode again to locate the error.
 			if closing != "" {
 				before = 0
 			}

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A [transfer] is stalled if its [Reservation] takes memory in steps and has not grown for stalledAfter.
-	// Any transfer is slow once its total duration reaches slowAfter.
+	// A [transfer] is stalled if its [Reservation] grew during the transfer, but has not grown again for
+	// stalledAfter. Any transfer is slow once its total duration reaches slowAfter.
 	stalledAfter = time.Second
 	slowAfter    = 3 * time.Second
 	// reclaimInterval is how often the pool looks for stalled or slow transfers while requests wait.

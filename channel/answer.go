@@ -12,8 +12,8 @@ import (
 
 const maxPassedHeaders = 32
 
-// PassedAnswer configures an http step to return the status and selected headers of its server's response
-// to the channel's client.
+// PassedAnswer configures an http step to pass its response on. The client that called the channel then
+// gets the status and selected headers of the response that the step received.
 type PassedAnswer struct {
 	Headers []string // canonical header names
 	// FinalStatuses are the 3xx and 4xx statuses that complete a delivery instead of failing it.

@@ -8,13 +8,14 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Claim identifies an owner's claim on one of a channel's deduplication keys. The owner is the delivery
-// that holds the key while it is being processed.
+// Claim identifies an owner's claim on one of a channel's deduplication keys. The owner is a delivery,
+// which holds the key while the channel processes that delivery.
 type Claim struct {
 	Channel string
 	Key     fsm.Fingerprint
 	Owner   fsm.Owner
-	// SettledAs, if it is not zero, replaces Owner in the store when the claim is settled.
+	// SettledAs, if it is not zero, replaces Owner in the store when the claim is settled. The channel uses it
+	// to store a delivery's final 4xx status with the key, so that a duplicate gets the same status.
 	SettledAs fsm.Owner
 
 	recurs bool // a retry of the delivery uses the same Owner, as it does for a Kafka record
@@ -42,7 +43,7 @@ type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
 	Holder     fsm.Owner // the owner of a Duplicate or InFlight key; zero if the store does not report it
-	Lapsed     bool      // whether a lookup found a lapsed claim of another owner; not every store reports this
+	Lapsed     bool      // whether [ReadableStore.Lookup] found another owner's lapsed claim on the key; not every store reports this
 }
 
 // ErrClaimLost means that a settlement or release changed nothing, because the owner does not

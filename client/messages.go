@@ -17,7 +17,7 @@ type MessageInfo struct {
 	LeaseExpiresAt time.Time `json:"leaseExpiresAt"`
 	ExpiresAt      time.Time `json:"expiresAt"`
 	FailedAt       time.Time `json:"failedAt"`
-	FailedBy       string    `json:"failedBy"` // fail, nack, lease or expiry; empty if the message has not failed or the cause was not recorded
+	FailedBy       string    `json:"failedBy"` // "fail", "nack", "lease" (the lease expired) or "expiry" (retention ended); empty if the message has not failed or the cause was not recorded
 	Handle         string    `json:"handle"`   // set only if handles were requested
 	MovedFrom      Origin    `json:"movedFrom,omitzero"`
 	Reason         string    `json:"reason,omitempty"` // the latest failure reason

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Only new content grows the state. Repeats and rejected commands do not.
+// Grows reports true only for a command that would store more data. A duplicate or a command that will be
+// rejected stores nothing.
 func TestGrows(t *testing.T) {
 	r := newRig(t)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))

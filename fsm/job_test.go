@@ -107,8 +107,8 @@ func TestJobsSelectMessagesByRange(t *testing.T) {
 	r.wantStates("q", "1:failed/0 2:pending/0 4:delayed/0 5:visible/0 ")
 }
 
-// A job handles the messages that were in the selected state at the moment given by its AsOf point. It
-// does not matter how much later the job is opened, or when the job reaches a message.
+// A job's AsOf names a moment in the queue's history. The job handles the messages that were in the
+// selected state at that moment, no matter how much later the job is created or reaches a message.
 func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r := newJobRig(t)
 	r.oneOfEach()

@@ -17,7 +17,7 @@ type members struct {
 
 // segment holds the numbers of consecutive messages of one group. An [Image] shares the offsets array with
 // the machine, so the machine never overwrites an element. The machine may append in place, because an
-// Image never appends.
+// Image neither reads nor writes past the length of its own slice.
 type segment struct {
 	prefix  uint64       // the first bytes of the group's fingerprint, so that most comparisons need no pointer dereference
 	group   *Fingerprint // all segments and messages of a group share this pointer

@@ -15,7 +15,7 @@ func (c *Command) valid() bool {
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
 		has&hasPayload != 0 && c.DataBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
-		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // A log version can change the defaults only of the queue settings that the first release had.
+		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // An upgrade command can set new defaults for queue settings, but only for the settings of the first release.
 		has&hasTime != 0 && c.AtMs < 0,
 		has&hasCount != 0 && (c.Count < 1 || c.Count > MaxReceiveCount),
 		has&hasMaxBytes != 0 && c.MaxBytes > MaxPayloadBytes,
@@ -49,9 +49,10 @@ func (c *Command) valid() bool {
 }
 
 // validMark reports whether the fields that update a mark are valid. A mark is a channel's stored read
-// position in a source such as a Kafka partition. The offset must not overflow when it is advanced.
-// Generation 0 means that a new reader takes the mark over. After and Offset must then be 0, because that
-// reader does not know the position yet.
+// position in a source such as a Kafka partition. Offset must not overflow when it is advanced.
+//
+// An OpMoveMark with Generation 0 only assigns the mark to a new reader. That reader does not know the
+// position yet, so After (the expected position) and Offset (the new position) must be 0.
 func (c *Command) validMark() bool {
 	return c.Offset <= maxOffset && (c.Generation > 0 || c.Op == OpMoveMark && c.After == 0 && c.Offset == 0)
 }

@@ -25,8 +25,9 @@ var resolutions = [...]struct{ length, step time.Duration }{
 // Step returns the time between two samples.
 func (p Period) Step() time.Duration { return resolutions[p].step }
 
-// These constants limit how many changed queues and spools are recorded in each sample. With these limits,
-// the histories of the hour and the day together use at most about 8 MB.
+// A sample records only the queues and spools whose counts have changed. These constants limit how many it
+// records, and the others wait for a later sample. With these limits, the histories of the hour and the
+// day together use at most about 8 MB.
 const (
 	maxQueueChanges = 200
 	maxSpoolChanges = 50
@@ -64,8 +65,8 @@ type Query struct {
 	Queues []string `json:",omitempty"`
 }
 
-// Answer is the response to a [Query]. Each list has one [Level], which holds the message counts, for each
-// time in TimesMs. TimesMs omits the steps in which no sample was taken.
+// Answer is the response to a [Query]. Spool and the Levels of each queue are parallel to TimesMs: element
+// i holds the message counts at TimesMs[i]. If a sample was missed, TimesMs omits its time.
 type Answer struct {
 	TimesMs []int64
 	Spool   []Level
@@ -92,7 +93,8 @@ type Queue struct {
 	Level
 }
 
-// due reports whether a new step has begun since the last sample.
+// due reports whether period p needs a new sample. Time is divided into intervals of length p.Step(), and
+// each interval gets one sample.
 func (past *past) due(p Period, nowMs int64) bool {
 	n, step := len(past.timesMs), p.Step().Milliseconds()
 	return n == 0 || nowMs/step > past.timesMs[n-1]/step
@@ -138,8 +140,7 @@ func (m *Memory) Note(nowMs int64, queues []Queue) {
 	}
 }
 
-// Past returns the history of a spool from sinceMs on, and of the queues with the given
-// numbers.
+// Past returns the samples from sinceMs on, for a spool and for the queues whose numbers are given.
 func (m *Memory) Past(p Period, spool string, sinceMs int64, queues []uint64) Answer {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -16,9 +16,9 @@ import (
 const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
-	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send request. The limit is higher because
-	// the header is the only way to pass attributes there, whereas a sender can put large attributes in the
-	// body of a send-batch request.
+	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send request. The limit is higher so that
+	// a consumer can pass on large attributes. A sender can put those in the body of a send-batch request, but
+	// an ack-and-send has only the header.
 	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the total size of the values of all metadata headers. It leaves enough space
 	// for the status line and the other headers to fit into 4 KiB, which is all that nginx buffers by default.
@@ -118,15 +118,15 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 	if publication != nil {
 		set(headerTopic, publication.Topic)
 		set(headerPublishID, format.ID(publication.ID))
-		// The margin that maxMetadataHeaders leaves for header names does not cover these two headers, so their
-		// names are subtracted here.
+		// maxMetadataHeaders counts only values, and leaves a fixed margin for the names of the headers. That
+		// margin does not include these two names, so count them here.
 		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n")
 	}
 	attributes := e.Attributes()
 	if attributes == nil {
 		return
 	}
-	if e.Len() <= maxMetadataHeaders { // An envelope holds the attributes, group and tenant. A larger one cannot fit, so skip the encoding.
+	if e.Len() <= maxMetadataHeaders { // Do not encode the attributes if the envelope (attributes, group and tenant) already exceeds the limit.
 		if text := asciiJSON(format.AppendAttributes(nil, attributes)); len(text) <= min(room, maxAttributesHeader) {
 			c.set(headerAttributes, text)
 			return

@@ -36,8 +36,9 @@ func (c *request) store(command *fsm.Command) *problem {
 	command.Spool, command.Queue, command.Topic = c.spool, c.queue, c.topic
 	c.send.Fill(command)
 	result, p := c.do(command)
-	// Count the requests whose deduplication key had already been used. CodeDuplicate indicates this only for
-	// a plain send. For an ack-and-send, CodeDuplicate means that the whole request was a retry.
+	// Count the requests whose deduplication key had already been used. A plain send reports that as
+	// CodeDuplicate, and an ack-and-send as CodeDedupClaimed. For an ack-and-send, CodeDuplicate means only
+	// that the request itself was already applied.
 	if result.Code == fsm.CodeDuplicate && command.Op == fsm.OpSend || result.Code == fsm.CodeDedupClaimed {
 		c.s.metrics.dedupHits.Inc()
 	}
@@ -75,8 +76,8 @@ func (c *request) checkSize(s *input.Send) *problem {
 }
 
 // noteIgnoredKey counts and logs a send that has an Idempotency-Key header but no deduplication key. The
-// server ignores that header. Honoring it could drop messages from existing programs, and rejecting it
-// would break those programs.
+// server ignores that header, because existing programs may already send it. Using it as a key could drop
+// their messages as duplicates, and rejecting it would break those programs.
 func (c *request) noteIgnoredKey(keyed bool) {
 	if keyed || c.r.Header["Idempotency-Key"] == nil {
 		return

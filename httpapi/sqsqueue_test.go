@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestNativeViewOfAnSQSQueue checks that the native API shows what SQS clients have set, and
-// explains the name of a FIFO queue.
+// TestNativeViewOfAnSQSQueue checks that the native API shows what SQS clients have set. A native request
+// for "q.fifo" must get an error that gives the queue's native name, "q:fifo".
 func TestNativeViewOfAnSQSQueue(t *testing.T) {
 	r := newSQSRig(t)
 	r.ok("CreateQueue", `"QueueName":"tagged","Attributes":{"DelaySeconds":"30"},"tags":{"team":"billing"}`)

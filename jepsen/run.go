@@ -133,7 +133,8 @@ func (o *options) canPlant() bool {
 	return err == nil && o.deploy == "process" && o.binary == ""
 }
 
-// faultNames returns the faults that the workload implies, and those that the user requested.
+// faultNames returns the faults that always run with the workload, followed by those that the user
+// requested.
 func (o *options) faultNames() []string {
 	names := strings.FieldsFunc(o.faults, func(r rune) bool { return r == ',' || r == ' ' })
 	var implied []string
@@ -163,8 +164,8 @@ func (o *options) backlogBytes() int64 {
 	return o.backlogMiB << 20
 }
 
-// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. Apart from the
-// space that the server keeps free, the disk is too small to store the backlog twice.
+// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. The usable space is
+// exactly twice the backlog. A node stores other data too, so a second copy of the backlog does not fit.
 func (o *options) diskBytes() int64 {
 	if o.workload != workload.Backlog {
 		return 0

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// errRecreated means that a topic was recreated. The session must end, because its client would
-// never read the new topic.
+// errRecreated means that a topic was deleted and created again. The session must then end, because a
+// Kafka client that has read the old topic never reads the new one.
 var errRecreated = errors.New("the topic no longer has the ID that this node was reading")
 
 const unverifiedCommit = "continuing at a Kafka offset that an earlier release committed beyond the last stored record; " +
@@ -59,7 +59,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch the commits after takeMark, which stops other nodes from storing this partition's records.
+	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch after takeMark. Until then, another node could still store this partition's records and commit a later offset.
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	}
 	s.advance(p, to)
 	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
-	if err := s.commit(ctx, only); err != nil { // replaces an operator's commit, so that a reset takes effect only once
+	if err := s.commit(ctx, only); err != nil { // An operator's commit overrides the mark. Replace it, or the next locate would repeat the operator's reset.
 		return err
 	}
 	return p.mark.adopt(ctx)
@@ -101,12 +101,14 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 			"topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset)
 	default:
 		if c.by == someCluster && marked != nowhere && m.owner() == 0 && c.Offset > marked.Offset {
-			// Neither the commit nor the mark identifies its cluster, so the commit may belong to another cluster. Log
-			// the mark's offset, because it is about to be overwritten and an operator may need it to reset the group.
+			// Neither the commit nor the mark says which spoolraft cluster wrote it, so the commit may come from
+			// another cluster. The commit's offset is about to replace the mark's offset. Log the mark's offset, so
+			// that an operator can reset the group to it.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
-		// Check whether Kafka has truncated its log below the commit. Do so even if the mark is further ahead,
-		// because the check needs a leader epoch, and a mark that an earlier release stored has none.
+		// Check whether Kafka has truncated its log below the commit, even if the mark is further ahead. The check
+		// needs a leader epoch, and a mark that an earlier release stored has none. For such a mark, only the
+		// commit can reveal the truncation.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
 		if err != nil || c.by == outsider || to != c.position || !markIsBetter {

@@ -25,9 +25,9 @@ type queue struct {
 	mu    sync.Mutex
 	m     *fsm.Machine
 	calls int
-	flaky bool // every fifth request is applied in part, and its outcome is unknown
+	flaky bool // every fifth DoAll applies only about half of its commands, and reports every outcome as unknown
 
-	steps    bool          // records are delivered one by one, as for a channel that is not exactly-once
+	steps    bool          // simulates a channel that is not exactly-once, which gets its records one by one
 	cluster  string        // the cluster's ID
 	commands []fsm.Command // every command that was applied
 	capacity int           // the number of messages after which deliveries block

@@ -112,7 +112,8 @@ func newSpan(node string, s *otlp.Span) *span {
 
 func ms(ns uint64) float64 { return float64(ns/1000) / 1000 }
 
-// tree returns the spans below the given parent as a tree, earliest first.
+// tree returns the spans below the given parent as a tree, earliest first. It sets their times relative to
+// since. If since is 0, it uses the start of the first span that it finds.
 func (r *receiver) tree(parent string, since uint64) (spans []*span) {
 	for _, s := range r.spans {
 		if s.parent != parent {

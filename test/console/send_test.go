@@ -110,7 +110,7 @@ func TestSendOnce(t *testing.T) {
 	b.click("form button.main")
 	b.write("", kb.Enter)
 	b.press("Allow another copy")
-	b.write("", kb.Enter) // The Send button has the focus.
+	b.write("", kb.Enter) // "Allow another copy" has moved the focus to the Send button, so Enter sends.
 	answers("2")
 	stored("orders", 2)
 

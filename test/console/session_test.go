@@ -22,14 +22,14 @@ func TestSignOutClearsUserData(t *testing.T) {
 
 	b.open("#/spools/payments/send", "Sign in to spoolraft")
 	b.write("", "anne"+kb.Enter)
-	b.see("This node does not recognize the API key") // The linked page opens once the user enters a valid key.
+	b.see("This node does not recognize the API key") // The key is mistyped. The send form in the URL must still open after the next attempt.
 	b.write("", "anna"+kb.Enter)
 	b.see("Send a message")
 	b.write("queue", "orders")
 	b.write("key", "order-1042")
 	b.write("payload", "two lamps")
 	b.click("form button.main")
-	b.see("Not stored") // The queue has no deduplication window.
+	b.see("Not stored") // The queue has no deduplication window, so it rejects a send with a key.
 	b.write("key", "\b\b\b\b\b\b\b\b\b\b")
 	b.click("form button.main")
 	b.see("201 Stored.")

@@ -29,8 +29,8 @@ type installation struct {
 	kill []func()
 }
 
-// spoolraft returns a CLI command as an operator would run it. The command uses the CLI context that is
-// stored in in.dir.
+// spoolraft returns a CLI command as an operator would run it. The CLI reads its saved context from the
+// installation's directory.
 func (in *installation) spoolraft(args ...string) *exec.Cmd {
 	cmd := exec.Command(binary(in.t), args...)
 	cmd.Dir, cmd.Env = in.dir, []string{"XDG_CONFIG_HOME=" + in.dir}

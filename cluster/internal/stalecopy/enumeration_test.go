@@ -35,9 +35,10 @@ var conditions = []condition{
 
 var maxStarts = flag.Int("starts", 0, "enumerate every scenario that starts at most this many processes, instead of the quick selection")
 
-// selected reports whether the test explores a scenario. If maxStarts is set, it selects the scenarios
-// with at most that many starts. Otherwise it skips most scenarios that start both an original process and
-// its clone, because those have far more states.
+// selected reports whether the test explores a scenario, which starts the given number of processes. If
+// maxStarts is set, it selects the scenarios that start at most that many. Otherwise it skips most
+// scenarios that start a member on both its original directory and a copy, because those have far more
+// states.
 func selected(cs [3]condition, starts int) bool {
 	if *maxStarts > 0 {
 		return starts <= *maxStarts
@@ -147,8 +148,8 @@ func (e *explorer) visit(w world) (orders float64) {
 
 // safe fails the test if a state violates an invariant. It returns false, without failing the test, in the
 // two cases that the design documents as limits:
-//   - A quorum lacks acknowledged entries, and no node that has those entries was able to reject the
-//     quorum's stale copies.
+//   - Members that lack acknowledged entries form a quorum. No process with those entries can prevent it:
+//     each one is down, or started after a stale process and also competes with a copy of itself.
 //   - Copies formed a quorum of their own while the originals were down.
 func (e *explorer) safe(w world) bool {
 	for i := range w.procs {
@@ -207,8 +208,8 @@ func (e *explorer) checkEnd(w world) {
 		e.fail(w, "a quorum was started on intact directories, and there is no leader")
 	}
 
-	// A process retires, or stops permanently, when its peers reject it. A careless operator undoes every
-	// retirement, and starts those processes again.
+	// A process that its peers reject retires, which means that it stops permanently. A careless operator
+	// undoes every retirement, and starts those processes again.
 	careless := w
 	for i, p := range w.procs {
 		if p.phase == retired {

@@ -34,16 +34,16 @@ type Encoding interface {
 	DecodeSends(body string) ([]Send, error)
 	DecodeSettlements(body string) ([]Settlement, error)
 	EncodeResults(results []Result) []byte
-	// EncodeDeliveries encodes the response to a batch receive. If the response can be much larger than the
-	// messages, it first asks for the memory by calling reserve(size). It returns nil if that call returns
-	// false.
+	// EncodeDeliveries encodes the response to a batch receive. An encoding whose output can be much larger
+	// than the messages first calls reserve to ask for that memory. If reserve returns false, EncodeDeliveries
+	// returns nil.
 	EncodeDeliveries(deliveries []Delivery, reserve func(bytes int) bool) []byte
 }
 
 // Send is one item of a send-batch. If Err is set, only Group has a meaning.
 type Send struct {
 	input.Send
-	Group string // also set for an invalid item, so that the later items of its group can be rejected
+	Group string // also set for an invalid item, because the group's later items must then be rejected to keep the group in order
 	Err   error
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// protocolData is what the adapter keeps with a message beyond its native group and attributes.
-// It is stored as a sequence of fields, each a tag, a varint length and a value.
+// protocolData holds the SQS and SNS fields of a message that do not fit into spoolraft's own group and
+// attributes. It is stored as a sequence of fields, each a tag, a varint length and a value.
 type protocolData struct {
 	sender      string
 	traceHeader string
@@ -62,9 +62,9 @@ func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Er
 	for i := range e.MessageAttributes {
 		a := &e.MessageAttributes[i]
 		native[a.Name] = cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString([]byte(a.BinaryValue)))
-		// The type String is the default, so it is normally not stored. The exception is a value that is published
-		// to a topic and looks like a number, because filters would treat an untyped "5" as both a string and a
-		// number.
+		// An attribute without a stored type is a String, so that type is normally omitted. However, subscription
+		// filters treat a "5" without a stored type as both a string and a number. For a topic, therefore store
+		// the type of a String that looks like a number.
 		if a.DataType != typeString || c.Topic != "" && strings.IndexAny(a.StringValue, "-0123456789") == 0 {
 			data = appendTagged(data, tagType, a.Name+" "+a.DataType)
 		}
@@ -113,7 +113,8 @@ func parseProtocolData(text string) (d protocolData) {
 	return d
 }
 
-// attributeOf converts a native attribute. It reports false if SQS cannot carry it.
+// attributeOf converts an attribute of a stored message to its SQS form. It reports false if SQS does not
+// allow the name or the value.
 func (d *protocolData) attributeOf(name, value string) (wire.Attribute, bool) {
 	a := wire.Attribute{Name: name, DataType: cmp.Or(d.types[name], typeString), StringValue: value}
 	if baseType(a.DataType) == typeBinary {

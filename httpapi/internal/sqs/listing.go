@@ -80,9 +80,9 @@ func (c *Call) pageStart(valid func(name string) bool) (after string, err *wire.
 	return after, nil
 }
 
-// findQueues returns the native names of the queues in the call's spool that the function match accepts.
-// The parameter enough is the number of names after which it stops reading further pages, so the result
-// can be longer than that.
+// findQueues lists the queues in the call's spool, and returns the names of those for which match returns
+// true. The names are those of spoolraft's own API. It reads whole pages until it has at least enough
+// names, so it can return more than that.
 func (c *Call) findQueues(query fsm.Query, enough int, match func(*fsm.QueueStats) bool) (names []string, err *wire.Error) {
 	query.Kind, query.Limit = fsm.QueryQueues, maxPage
 	for {

@@ -22,8 +22,9 @@ func escapeNoncharacters(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\uFFFE", `\ufffe`), "\uFFFF", `\uffff`)
 }
 
-// notificationLen returns a generous estimate of the size of d's notification. It also estimates how many
-// quotation marks and backslashes the notification contains.
+// notificationLen returns a generous estimate of the size of d's notification. The result escapes
+// estimates its number of quotation marks and backslashes, which must be escaped again when the
+// notification is embedded in a JSON response.
 func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	for i := range len(d.Payload) {
 		switch c := d.Payload[i]; {
@@ -42,9 +43,9 @@ func notificationLen(d *fsm.Delivery) (size, escapes int) {
 }
 
 // notificationOf returns the SNS notification that an SQS consumer gets as the body of d. The notification
-// is built at receive time, so that the queue stores the payload only once and native consumers get the
-// payload unchanged. The notification has no signature fields, because clients accept only a certificate
-// from Amazon.
+// is built at receive time, so that the queue stores the payload only once and consumers of spoolraft's
+// own API get the payload unchanged. The notification is not signed, because clients would accept only a
+// signature that was made with Amazon's certificate.
 func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
 	p, message, attributes := d.Publication, d.Payload, make(map[string]string)
 	maps.Copy(attributes, d.Envelope.Attributes()) // Binary values are stored in base64.

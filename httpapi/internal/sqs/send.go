@@ -130,8 +130,9 @@ func (c *Call) proposeSends(sends []fsm.Command) []fsm.Outcome {
 }
 
 // identify sets the [fsm.StableID] of each message that was sent, which SQS clients see as its MessageId.
-// The parameter q is the queue as it was read before the sends. If q has no [fsm.IDSpace], identify reads
-// the queue again, because the cluster may have upgraded to log version [fsm.StableIDs] in the meantime.
+// The id is computed from the queue's [fsm.IDSpace], which is zero until the cluster upgrades to log
+// version [fsm.StableIDs]. The parameter q was read before the sends, and the upgrade may have happened
+// since. If q's IDSpace is zero, identify therefore reads the queue again.
 func (c *Call) identify(items []item, q queue) {
 	var err *wire.Error
 	if q.ids == (fsm.IDSpace{}) && slices.ContainsFunc(items, func(it item) bool { return it.err == nil }) {
@@ -151,7 +152,7 @@ func (c *Call) identify(items []item, q queue) {
 // stableID returns the stable id of a message that was just sent. The parameters ids and number describe
 // the queue or topic as it was read before the send.
 func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
-	if id.Queue != number { // Another request has replaced the queue or topic since it was read.
+	if id.Queue != number { // The queue or topic was replaced after it was read. Offset is the same for the whole cluster, but From applied only to the old one.
 		ids = fsm.IDSpace{Offset: ids.Offset}
 	}
 	return ids.Of(id)

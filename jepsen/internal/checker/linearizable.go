@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// searchOps is the maximum number of operations in a history. The search skips a longer history.
+	// searchOps is the size of the largest history, in operations, that [checkLinearizable] searches.
 	searchOps = 20_000
 	// searchTime is the timeout of the search.
 	searchTime = 20 * time.Second

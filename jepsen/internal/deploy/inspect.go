@@ -22,8 +22,8 @@ type Digested interface {
 
 // Logged is a cluster that can dump the replicated logs of its nodes.
 type Logged interface {
-	// DumpLogs kills all nodes simultaneously, replays the log of each, and writes the result
-	// to the path that file returns for that node.
+	// DumpLogs kills all nodes simultaneously. It then replays each node's log, and writes a dump of that log
+	// to the path file(node).
 	DumpLogs(ctx context.Context, file func(node string) string) error
 }
 

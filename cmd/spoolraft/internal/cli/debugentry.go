@@ -16,7 +16,7 @@ type logLine struct {
 	Term       uint64        `json:"term,omitempty"`
 	Kind       string        `json:"kind"`
 	AppendedAt *time.Time    `json:"appendedAt,omitempty"` // when the leader appended the entry, by the leader's clock
-	LogTime    *time.Time    `json:"logTime,omitempty"`    // the timestamp that the batch carries
+	LogTime    *time.Time    `json:"logTime,omitempty"`    // the timestamp stored with the entry's commands
 	Commands   []commandLine `json:"commands,omitempty"`
 	Members    []string      `json:"members,omitempty"`
 	Hash       string        `json:"hash,omitempty"`
@@ -75,7 +75,8 @@ const (
 	outcomeRefused   = "refused"
 )
 
-// opNames maps commands to the names that metrics use for the API's operations.
+// opNames holds the printed name of each op. If the API has a matching operation, the name is the one that
+// metrics use for that operation.
 var opNames = map[fsm.Op]string{
 	fsm.OpInit: "init", fsm.OpSetCaps: "set_caps",
 	fsm.OpCreateQueue: "queue_create", fsm.OpUpdateQueue: "queue_update", fsm.OpDeleteQueue: "queue_delete",

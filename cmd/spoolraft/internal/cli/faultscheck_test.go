@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
 
-// attemptTime is the request timeout of the test producers. When the CLI is the producer, its timeout is
-// longer, because its flag accepts only whole seconds.
+// attemptTime is the request timeout of the test producers. The producer that runs the CLI uses 1s
+// instead, because the --timeout flag accepts only whole seconds.
 const attemptTime = 200 * time.Millisecond
 
 // everyFault has a rule for each way in which a send can fail. Each rule affects at least one

@@ -56,7 +56,7 @@ type Env struct {
 // Delivery is a request to a channel, over any transport. The transport supplies the check functions
 // Authenticate, CheckOrigin, Read and Admit. A nil check function accepts every delivery.
 type Delivery struct {
-	Header       http.Header // holds the content type, the trace context and, unless Record is set, the key
+	Header       http.Header // holds the content type, the trace context and, unless Record is set, the deduplication key
 	Record       *Record     // nil for an HTTP delivery
 	Body         []byte
 	Answer       Answer // the response's status and headers, which [Channel.Deliver] sets
@@ -210,8 +210,9 @@ func (ch *Channel) Unchecked() bool {
 }
 
 // appendAtOnce claims the key, appends the message and settles the key in one log entry. It ignores the
-// on_backend_error setting, which can let a delivery proceed while the store is unavailable. This store
-// and the queue are in the same replicated state, so the queue would be unavailable too.
+// on_backend_error setting, which can let a delivery proceed while the store is unavailable. Proceeding
+// would be pointless here: the store and the queue are in the same replicated state, so the queue would be
+// unavailable too.
 func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()

@@ -151,7 +151,7 @@ func TestRule2ASuccessIsSettledAfterARepeatHasReleasedItsKey(t *testing.T) {
 		}
 		return 200, ""
 	}
-	r.refused(keyed("k"), 500, "operation_unconfirmed") // the deny policy reports success only if the store has recorded the key as done (settled)
+	r.refused(keyed("k"), 500, "operation_unconfirmed") // with on_backend_error "deny", a delivery reports success only if the store has recorded its key as done (settled)
 	if err := r.store.Release(t.Context(), repeat); err != nil {
 		t.Errorf("the repeat lost its claim: %v", err)
 	}
@@ -195,8 +195,8 @@ func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 }
 
 // Two deliveries succeed while the store is failing, so their keys must be settled later, in the
-// background. One of the deliveries is then repeated, and its key cannot be settled until the repeat has
-// ended. That must not delay the settlement of the other key.
+// background. One of the deliveries is then repeated. The repeat claims its key, so that key cannot be
+// settled until the repeat has ended. The other key must be settled without waiting for the repeat.
 func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)

@@ -24,8 +24,8 @@ const (
 	contentEncoding = "Content-Encoding"
 )
 
-// bodyOmitted is a response header. It is set if a delivery succeeded, but the body of the last server's
-// response could not be read.
+// bodyOmitted is a response header. It is set if a delivery succeeded, but the last http step that ran
+// could not read the body of its server's response.
 const bodyOmitted = "Spoolraft-Body-Omitted"
 
 var (
@@ -150,9 +150,10 @@ func (ch *Channel) send(r *http.Request) (response *http.Response, connected boo
 	return response, has.Load(), err
 }
 
-// noResponse classifies the failure of a request that a server may have received. The error is temporary
-// by default. The channel cannot distinguish an outage from a Kafka record that hangs or crashes the
-// server, so a Kafka channel can be configured to treat the error as an ordinary failure instead.
+// noResponse classifies the failure of a request that a server may have received. By default the error is
+// temporary, so a Kafka record is retried without using up an attempt. That suits an outage, but a record
+// that itself hangs or crashes the server would be retried forever. The channel cannot tell the two cases
+// apart, so the operator can set fail_on_no_response to make the error count as a failed attempt.
 func (l *load) noResponse(err error) error {
 	if l.failOnNoResponse {
 		return err
@@ -188,7 +189,7 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 func (l *load) readBody(r *http.Response) ([]byte, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, MaxBodyBytes+1))
 	switch {
-	case err != nil: // the original error is omitted because it can contain addresses
+	case err != nil: // err is omitted because it can contain the server's address, which the channel's clients must not see
 		return nil, l.noResponse(fmt.Errorf("the server responded with status %d, but the body of its response was cut off", r.StatusCode))
 	case len(body) > MaxBodyBytes:
 		return nil, fmt.Errorf("the server responded with status %d, but the body of its response is larger than %d bytes", r.StatusCode, MaxBodyBytes)
@@ -208,13 +209,13 @@ func withURL(err error, text string) error {
 
 // keyForCall returns the idempotency key that a channel_call step passes to the called channel's steps.
 //
-// A server would treat two requests with the same key as duplicates, so only one recipient gets the
-// delivery's original key. That recipient is this channel's own http steps if they send the key, and
-// otherwise the first channel_call step. Every other channel_call step gets a key that is derived from the
-// original key and the step's position.
+// A server would treat two requests with the same key as duplicates, so the delivery's original key is not
+// shared. If this channel's own http steps send the key, they keep it. Otherwise the first channel_call
+// step gets it. Every other channel_call step gets a key that is derived from the original key and the
+// step's position.
 //
-// All nodes must compute the same key, so keys are derived only once the cluster has upgraded to log
-// version [fsm.ChannelOptions], which all nodes then support.
+// All nodes must compute the same key, and older versions do not derive keys. Every step therefore gets
+// the original key until the cluster has upgraded to log version [fsm.ChannelOptions].
 func (ch *Channel) keyForCall(step int, l *load) string {
 	steps, key := ch.config.Steps, l.key
 	taken := slices.ContainsFunc(steps[:step], func(s Step) bool { return s.Call != nil }) ||

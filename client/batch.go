@@ -219,7 +219,7 @@ func (b *batch) part(items []int) []int {
 func (c *Client) attemptBatch(ctx context.Context, p *pace, b batch, items []int) (outcomes []itemOutcome, whole *Error) {
 	k := b.call(items)
 	if !slices.ContainsFunc(items, func(i int) bool { return b.effect(i) == everyTime }) {
-		k.effect = once // Every item is safe to retry, so the request is too. The client may then use a short timeout, and fail over if the leader hangs.
+		k.effect = once // Every item is idempotent, so the request is too. If the leader hangs, the client can then safely abandon the request early and retry it at another node.
 	}
 	k.read = func(a *response) (ok bool) {
 		outcomes, ok = readBatch(a.body, batchOutcomes, readOutcome)

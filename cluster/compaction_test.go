@@ -82,8 +82,9 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	}
 }
 
-// A restarted follower compacts its files in an idle cluster, although its snapshot covers the
-// whole log.
+// Compacting files ends with a snapshot, and after a restart Raft takes no snapshot until it has applied a
+// new entry. A restarted follower must be able to compact even if the cluster is idle and writes no
+// entries.
 func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

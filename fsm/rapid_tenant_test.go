@@ -163,8 +163,9 @@ func (v view) grantable(x seenMessage) bool {
 	return x.State == fsm.StateVisible && len(v.predecessors(x)) == 0 && (limit == 0 || v.loads(x.queue)[x.content.envelope.Tenant()] < limit)
 }
 
-// auditTurns checks, one delivery at a time, that a receive obeyed the tenants' lease limit and served the
-// tenants in the right order.
+// auditTurns checks, one delivery at a time, that a receive obeyed the tenants' lease limit. It also
+// checks that the receive served a tenant with the fewest leases first, and each named tenant's messages
+// in the order in which they became visible.
 func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 	settings := v.queues[c.Queue].Settings
 	v.messages = maps.Clone(v.messages)

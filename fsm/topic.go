@@ -52,7 +52,7 @@ type topic struct {
 	name           *string // all messages that were published to the topic share this pointer
 	requireMatch   bool
 	unrouted       uint64
-	lastRevision   uint64         // the latest revision that a subscription was given
+	lastRevision   uint64         // incremented whenever a subscription is written or removed; a written subscription takes it as its Revision
 	filterRevision uint64         // changes whenever a filter is added, changed or removed; 0 while no subscription has a filter
 	subscriptions  []subscription // sorted by queue name
 }

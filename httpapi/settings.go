@@ -29,8 +29,9 @@ func queueSettingError(name string) error {
 	return input.Errorf("The setting %s must be the name of another queue in the spool, or null for none", name)
 }
 
-// ParseSettings parses the body of a request that creates a queue. The error states only what
-// is wrong, without the advice that a response adds.
+// ParseSettings parses the body of a request that creates a queue. The error states only what is wrong. It
+// lacks the sentence "Nothing was changed; correct the request and send it again", which [badRequest]
+// appends for HTTP clients.
 func ParseSettings(body string) (fsm.Patch, error) {
 	patch, err := parseSettings(body)
 	if err == nil && patch.To.DeadLetterExpired && patch.To.DeadLetterQueue == "" {

@@ -11,12 +11,13 @@
 //     dead-letter topic, or was deleted by Kafka. Deleted records are reported. An operator's reset and
 //     the setting "start": "newest" are the only exceptions.
 //   - A stored position is trusted only if it belongs to this topic ID and this spoolraft cluster, and if
-//     Kafka has not truncated the partition below it. To detect truncation, a position includes Kafka's
-//     leader epoch from the moment the partition is located.
+//     Kafka has not truncated the partition below it. Detecting truncation needs Kafka's leader epoch, so
+//     locating a partition always yields a position that includes one.
 //   - A partition's records are processed in order. Several are processed together only if one Raft log
 //     entry stores them all. No partition waits for another.
-//   - Every delivery of a record, on any node, identifies itself in the same way when it claims the
-//     record's deduplication key. A retry therefore does not conflict with the claim of an earlier attempt.
+//   - Every delivery of a record, on any node, claims the record's deduplication key with the same owner id,
+//     which is derived from the record's location in Kafka. A retry therefore does not conflict with the
+//     claim of an earlier attempt.
 //   - A node gives up a partition only when it is no longer processing any of its records.
 //   - A node that cannot reach a quorum soon leaves its partitions to the other nodes.
 package kafka

@@ -19,8 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// traffic produces a stream of keys and records how they were processed. A fifth of the keys
-// are repeated in another partition.
+// traffic produces Kafka records with consecutive deduplication keys, and tracks how they were processed.
+// Every fifth record is also produced to a second partition, as a duplicate.
 type traffic struct {
 	*world
 	keys int

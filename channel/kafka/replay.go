@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// replaySuffix is appended to the name of the channel's Kafka consumer group to name the group for
-	// replays. A replay delivers the records of the dead-letter topics ("letters") to the channel again. Its
-	// group records which letters were replayed, and divides the partitions among concurrent replays.
+	// replaySuffix is appended to the name of the channel's Kafka consumer group to name the consumer group
+	// for replays. A replay reads the dead letters ("letters" for short) from the dead-letter topics and
+	// delivers them to the channel again. The replay group records which letters were replayed, and divides
+	// the partitions among concurrent replays.
 	replaySuffix = ".replay"
 	// replayWait is how long a replay waits for the next dead letter before it recounts the remaining letters.
 	// The recount is needed because a concurrent replay may have taken the last letter.
@@ -70,7 +71,7 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.result.Remaining = r.left
-		} else { // report unreadable topics last, so that the caller keeps replaying until the other topics are done
+		} else { // an error would stop the caller from replaying the rest, so report unreadable topics only when no other letters are left
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -162,7 +163,7 @@ func (r *replay) countLeft(ctx context.Context) error {
 		}
 		start, err := starts.of(at)
 		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
-		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition, unread letters may lie below the committed offset.
+		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition below the committed offset, new letters reuse the lost offsets. Count from the point of truncation then.
 			var log *partitionLog
 			if log, err = r.logOf(ctx, at); err == nil {
 				next, err = r.keepInHistory(ctx, log, next)

@@ -19,7 +19,7 @@ import (
 // be damaged: an Inspection records the damage and reads the rest.
 type Inspection struct {
 	NodeID, InstanceID, ClusterID string
-	Progress                      Progress // the caller may set it before a replay, to receive progress reports
+	Progress                      Progress // optional; the caller sets it to receive progress reports while snapshots, the log and payloads are read
 
 	dir       string
 	lock      *os.File // nil if the directory has no lock file

@@ -100,7 +100,8 @@ func socketOf(r *http.Request) *socket {
 }
 
 // IsSpare reports whether a request arrived on one of the [SpareConnections]. That is the case if the node
-// has more connections than its limit, and this connection has not been assigned to an API key.
+// has more connections than its limit, and no authenticated request has claimed this connection yet (see
+// [Clients.Claim]).
 func IsSpare(r *http.Request) bool {
 	s := socketOf(r)
 	return s != nil && !s.claimed.Load() && s.clients.limit > 0 && s.clients.Connected() > int64(s.clients.limit)

@@ -13,6 +13,7 @@
 //     filters use that name.
 //   - A [Filter] never changes, so goroutines may share it.
 //
-// The state machine stores filters as text and does not import this package. A correction here
-// therefore needs no new log version.
+// The state machine stores filters as text and does not import this package. The node that accepts a
+// publish evaluates the filters and puts the result in the log. A change to the matching rules therefore
+// cannot make nodes diverge, and needs no new log version.
 package filter

@@ -15,9 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// startInvocations makes the first attempt of each test case in the variable invocations. Each case is one
-// SDK call with its retries. The returned function makes the remaining attempts at the given node, and
-// checks which messages were stored.
+// startInvocations makes the first attempt of each test case in [invocations]. Each case is one SDK call
+// with its retries. The returned function makes the remaining attempts at the given node, and checks which
+// messages were stored.
 func (s *session) startInvocations() (finish func(*node)) {
 	otherKey := s.newKey("send")
 	calls := map[string]*invocation{}
@@ -72,9 +72,9 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	equal(t, "tags", q.tags(), pairs("a", "1"))
 }
 
-// The clients stay connected to a follower while the leader is killed, and must see no error. They
-// normally get extra attempts, because an overloaded machine can use up an SDK's default number. With
-// -all-clients, every SDK gets only its default number.
+// The clients stay connected to a follower while the leader is killed, and must see no error. By default,
+// the test raises each SDK's limit on attempts per call, because a call on an overloaded machine can need
+// more. With -all-clients, every SDK keeps its own default limit.
 func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	t.Parallel()
 	sdks := slices.DeleteFunc(chosenClients(), func(c client) bool { return !c.sdk })
@@ -95,8 +95,9 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 	}
 	const messages = 40
 	killed := make(chan struct{})
-	// The response to a receive can be lost when the leader dies. A standard queue then delivers the messages
-	// again after the visibility timeout. A FIFO queue returns them to the SDK's retry of the same receive.
+	// The response to a receive can be lost when the leader dies. A standard queue delivers those messages
+	// again only after its visibility timeout, so the test shortens that timeout. A FIFO queue returns the
+	// same messages when the SDK retries the receive.
 	flows := []*flow{{queue: s.standard("VisibilityTimeout", "3")}, {queue: s.fifo()}}
 	for _, f := range flows {
 		f.start(killed, messages)
@@ -141,8 +142,8 @@ type flow struct {
 	received      []string
 }
 
-// start runs the producer and the consumer. Once the channel signal is closed, the producer sends a final
-// series of messages and stops. The argument more is the length of that series.
+// start runs the producer and the consumer. After signal is closed, the producer sends as many further
+// messages as the last argument says, and then stops.
 func (f *flow) start(signal <-chan struct{}, more int) {
 	ctx, cancel := context.WithCancel(f.Context())
 	f.stopConsumer = cancel

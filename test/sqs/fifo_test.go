@@ -74,7 +74,8 @@ func (q *queue) sendKeyed(body, group, id string) *sqs.SendMessageOutput {
 func TestFIFODeduplication(t *testing.T) {
 	q := connect(t).fifo()
 	first := q.sendKeyed("first", "a", "id")
-	// The response to a duplicate must contain the MD5 of the duplicate's own body, or the SDK fails the call.
+	// The repeat has a different body, so this also tests the MD5 in the response. The SDK fails the call
+	// unless that MD5 matches the body that it has just sent.
 	equal(t, "ID of a repeat in another group", q.sendKeyed("second", "b", "id").MessageId, first.MessageId)
 	q.sendKeyed("first", "a", "another-id")
 	byContent := q.sendTo(new("a"), "content")
@@ -99,7 +100,7 @@ func TestFIFODeduplicationByGroup(t *testing.T) {
 	q.sendKeyed("3", "other", "bc")
 	q.sendKeyed("repeat", "a", "bc")
 	q.set("DeduplicationScope", "queue")
-	q.sendKeyed("4", "after", "bc") // The queue keeps the scope that it was created with.
+	q.sendKeyed("4", "after", "bc") // Not a duplicate: despite the change above, the queue still deduplicates per group, as it did when it was created.
 	q.receive(10, "1", "2", "3", "4")
 }
 

@@ -17,7 +17,7 @@ type memberView struct {
 	alive    bool // the node responded recently
 	behind   bool // the node has no known status, lags far behind the log, or is still fetching payloads
 	gone     bool // the node has been unreachable for [Config.GoneAfter]
-	caughtUp bool // the node has kept up with the log for [Config.PromoteAfter], and has recorded its membership
+	caughtUp bool // the node has kept up with the log for [Config.PromoteAfter], and has recorded in its data directory that it is a member
 
 	lacksPayloads bool // the node lacks payloads that only an unreachable member may have
 }

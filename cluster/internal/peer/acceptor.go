@@ -31,7 +31,7 @@ type Acceptor struct {
 	Cluster        func() string                            // returns this node's cluster id, or "" while the node accepts no connections
 	AcceptsVersion func(Preamble) bool                      // reports whether the preamble's version is acceptable
 	OnAdmitted     func(Preamble, net.Addr)                 // is called for every admitted connection
-	AcceptsRaft    func(from member.ID, started int64) bool // reports whether the peer's process, identified by its start time, may use Raft; it may block
+	AcceptsRaft    func(from member.ID, started int64) bool // reports whether to accept a Raft connection from the peer's process, which its start time identifies; it may block
 	ServeLink      func(*Session)                           // must not block
 
 	ln         net.Listener

@@ -26,9 +26,9 @@ type inbox struct {
 
 	lastHeartbeat atomic.Pointer[time.Time] // when the current leader's last heartbeat arrived
 
-	// turn is a lock that keeps this node's snapshot from changing while a request is being delivered. The
-	// inbox holds the lock from the call of [inbox.withoutCovered] until Raft has taken the request. The inbox
-	// also holds the lock while it installs a snapshot.
+	// turn is a lock that keeps the inbox from installing a snapshot while it delivers a request.
+	// [inbox.withoutCovered] trims a request to fit the current snapshot, so the inbox holds the lock from
+	// that call until Raft has taken the request. The inbox also holds the lock while it installs a snapshot.
 	turn     chan struct{}
 	snapshot atomic.Pointer[SnapshotState]
 }
@@ -132,14 +132,15 @@ func (i *inbox) heartbeat(rpc raft.RPC) {
 
 // admitUnknownCandidate lets this node vote for a candidate that became a voter while this node was down.
 //
-// The Raft library rejects candidates that are not voters in the local configuration. A quorum that needs
-// a node with an outdated configuration could then elect no leader. The Raft algorithm does not need that
-// check, because the candidate counts votes against its own configuration.
+// The Raft library rejects candidates that are not voters in the local configuration. If this node's
+// configuration is outdated and a quorum needs its vote, the cluster could then fail to elect a leader.
+// The Raft algorithm does not need that check, because the candidate counts votes against its own
+// configuration.
 //
 // To pass the check, this function replaces the request's ID with the id of a known voter. That is safe in
-// v1.8.0, which uses the ID only for the check and records the vote under Addr. The library still rejects
-// a candidate whose log is older, and rejects any candidate while there is a leader. These two rules keep
-// removed nodes from disturbing the cluster.
+// hashicorp/raft v1.8.0, which uses the ID only for the check and records the vote under Addr. The library
+// still rejects a candidate whose log is older, and rejects any candidate while there is a leader. These
+// two rules keep removed nodes from disturbing the cluster.
 func admitUnknownCandidate(rpc raft.RPC, r *raft.Raft) {
 	var header *raft.RPCHeader
 	switch request := rpc.Command.(type) {

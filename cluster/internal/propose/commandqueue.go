@@ -9,7 +9,7 @@ const smallCommandBytes = 8 << 10
 // that forwards them to the leader. Its owner must synchronize access.
 type commandQueue struct {
 	items     []*Item
-	commands  int // the number of commands, counting each send or ack in a bundle (a combined command; see [fsm.Bundled]) separately
+	commands  int // the number of commands; an item that bundles n sends or acks counts as n (see [fsm.Bundled])
 	bytes     int
 	copyBytes int // the part of the bytes field that [Item.Charge] added for copies of published messages
 	small     int // the number of small items
@@ -18,9 +18,9 @@ type commandQueue struct {
 // fits reports whether the queue can take an item. An empty queue takes any item.
 //
 // The size of a publish includes the extra copies that it stores in subscribed queues (see [Item.Charge]).
-// The bytes of such copies are counted against a separate limit of maxBytes, which the last accepted
-// publish may exceed. A publish with many copies therefore neither displaces other commands nor has to
-// wait until this queue is empty.
+// These copies have their own budget of maxBytes, so that they do not displace other commands. The queue
+// accepts a publish as long as some of that budget is left, even if the publish exceeds it. Otherwise a
+// publish with many copies would have to wait until the queue is empty.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
 		return false

@@ -16,7 +16,7 @@ import (
 type binaryEncoding struct {
 	traced   bool // If set, deliveries include trace contexts, which older clients cannot parse.
 	metadata bool // If set, deliveries include all metadata, including trace contexts.
-	routing  bool // If set, the metadata includes tenants and topics, which older clients would read as payload.
+	routing  bool // If set, the metadata includes each delivery's tenant and topic. Older clients would mistake these fields for the start of the payload.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }

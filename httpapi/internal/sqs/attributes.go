@@ -204,9 +204,9 @@ func (c *Call) attributesOf(q queue) map[string]string {
 	all["QueueArn"] = c.arn(q.Name)
 	all["CreatedTimestamp"] = strconv.FormatInt(q.CreatedAtMs/1000, 10)
 	all["LastModifiedTimestamp"] = strconv.FormatInt(max(q.CreatedAtMs, q.meta.ModifiedAtMs)/1000, 10)
-	// An exhausted message is a failed message whose last lease expired. It counts as visible, because the
-	// next receive dead-letters or delivers it. Other failed messages count as not visible, because they wait
-	// for an operator.
+	// An exhausted message has failed because the lease of its last allowed attempt expired. It counts as
+	// visible, because the next SQS receive dead-letters it or, without a usable dead-letter queue, makes it
+	// visible again. Other failed messages count as not visible, because they wait for an operator.
 	s := &q.Stats
 	for i, n := range [...]uint64{s.Visible + s.Exhausted, s.Pending + s.Failed - s.Exhausted, s.Delayed} {
 		all[counters[i]] = strconv.FormatUint(n, 10)

@@ -140,7 +140,7 @@ func (l *ledger) checkProgress(r *report) {
 func (l *ledger) pauses() map[string][]span {
 	all := map[string][]span{}
 	for name, q := range l.queues {
-		var resumedBy int64 // the latest time at which an abandoned resume request can take effect
+		var resumedBy int64 // the latest time at which a resume request with an unknown outcome can still take effect
 		for i, o := range q.updates {
 			switch pauses := o.Settings.Paused != nil && *o.Settings.Paused; {
 			case !pauses && isUnknown(o):

@@ -42,7 +42,7 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	if must(t, err); !byItself || !slices.Equal(p.Nodes(), []string{"n1", "n2", "n3"}) {
 		t.Errorf("n4 ended by itself: %v, %v are left", byItself, p.Nodes())
 	}
-	must(t, p.Start("n4")) // Another fault may try to start the removed node.
+	must(t, p.Start("n4")) // Another fault may try to start the removed node. That must do nothing, and return no error.
 	if p.Running("n4") {
 		t.Error("a node that has left for good was started")
 	}

@@ -125,8 +125,8 @@ func (b *recordingCluster) LeaveFree(node string, n int64) error {
 	return b.set(b.affected, "full "+node, n >= 0, "free %s %d", node, n)
 }
 
-// RotPayloads passes choose a file with payloads of many lengths, and records the length of each payload
-// that choose damages.
+// RotPayloads builds a file with payloads of many lengths, and calls the function choose to pick the bits
+// to flip. It records the length of each payload that a flip hits.
 func (b *recordingCluster) RotPayloads(node string, choose func([]byte) []fusefs.Flip) (int, error) {
 	var file []byte
 	var lengths []int // for each byte of the file, the length of the payload that the byte belongs to
@@ -267,7 +267,8 @@ func TestPowerHungRestartsTheHungMajorityFirst(t *testing.T) {
 }
 
 // The hung-idle fault must use the clock to measure how long the leader takes to step down. If it counted
-// its polls instead, slow responses could postpone the verdict until the run has ended.
+// its polls instead, slow responses would lengthen its timeout. The run could then end before the fault
+// reports a leader that never steps down.
 func TestHungIdleMeasuresElapsedTime(t *testing.T) {
 	b := newRecordingCluster(t)
 	b.response = time.Second

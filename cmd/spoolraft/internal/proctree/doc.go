@@ -5,6 +5,7 @@
 // terminal, so a command that prompts for input fails instead of being suspended. On Windows, a command
 // runs in a job object.
 //
-// A process that leaves the session is a daemon. A daemon keeps running if its command exits, but is
-// stopped if its command is canceled. The package logs every signal that it sends to a command.
+// The package treats a descendant that leaves the session as a daemon. It leaves a daemon running if the
+// command exits by itself, but stops the daemon if the command is canceled. The package logs every signal
+// that it sends to a command.
 package proctree

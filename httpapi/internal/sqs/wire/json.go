@@ -22,8 +22,8 @@ func (d *decoder) decodeJSON(r *Request, body []byte) {
 type jsonValue string
 
 // notText replaces a JSON string that is not valid Unicode, such as half of a surrogate pair. The
-// replacement is invalid UTF-8, so the later validation of the request member rejects it with an error
-// that is specific to that member.
+// replacement is invalid UTF-8, so the request field that holds it fails validation later. The client then
+// gets the error for that specific field.
 const notText = "\xff"
 
 func (v jsonValue) text() (string, bool) {

@@ -14,7 +14,8 @@ type Health struct {
 	// MissingBytes is the total size of the payloads that are absent from incomplete files and can probably be
 	// fetched from other members.
 	MissingBytes int64
-	// Partial is set while a file is incomplete, even if only an unreachable member has the missing payloads.
+	// Partial is set while an incomplete file lacks payloads that another member may still have. Unlike
+	// MissingBytes, it also covers payloads that only an unreachable member could supply.
 	Partial bool
 	// Unrepaired counts the unreadable payloads in complete files that the repairer will try to fetch again.
 	Unrepaired int
@@ -95,7 +96,7 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	image := m.Image()
 	for place, extent := range image.Extents() {
 		if f, ok := place.(*file); ok && f.bytes < extent.End {
-			f.bytes = extent.End // No lock is needed: only a file found at startup can be too short, and no other goroutine uses it yet.
+			f.bytes = extent.End // No lock is needed. Only a file that was found on disk at startup can be too short, and no other goroutine uses such a file yet.
 			f.suspect.Store(true)
 		}
 	}
@@ -105,8 +106,8 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.wake()
 }
 
-// survey updates the store's health. It returns the files that need repair, in the order of their
-// messages, and the number of extents ([fsm.Extent]) in the current state.
+// survey updates the store's health. It returns the files that need repair, ordered by the id of their
+// first message. It also returns the number of extents ([fsm.Extent]) in the current state.
 func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

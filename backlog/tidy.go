@@ -36,8 +36,8 @@ type Compactor struct {
 // NewCompactor returns a compactor for the files of a store.
 func NewCompactor(s *Store) *Compactor { return &Compactor{store: s} }
 
-// Borrowed returns the extra disk space that the last step uses: the bytes that it copied. The result is 0
-// once the original files are gone.
+// Borrowed returns how many bytes the most recent compaction step copied. Those bytes are on disk twice
+// until the original files are deleted. From then on, Borrowed returns 0.
 func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 
 // Survey returns how much disk space the next snapshot can free, and how much compaction with the limits

@@ -42,7 +42,7 @@ type call struct {
 	wait   time.Duration // how long the server may hold the request, as in a long poll
 	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // limits one attempt, in addition to the time in wait; 0 selects the default from [pace]
+	timeout  time.Duration   // One attempt may take timeout + wait. If timeout is 0, [pace] supplies it.
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 	fallback *call           // a simpler request to send if the cluster does not support this one
 
@@ -94,7 +94,8 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 }
 
 // receiptWindow is how long the client trusts the server to remember the result of a settlement, such as
-// an ack, that was sent as repeatable. The server remembers it for 120 seconds by its own clock.
+// an ack. The server remembers a result only if the request has paramRepeatable, and keeps it for 120
+// seconds by its own clock.
 const receiptWindow = 100 * time.Second
 
 // attemptLog tracks whether any failed attempt at one change may have taken effect.

@@ -60,7 +60,7 @@ func noteLeaseError(ctx context.Context, lease string, err error) {
 
 func (r *consumerRun) keep(d *Delivery) *keptLease {
 	attemptTimeout := failoverAfter
-	if d.left > 0 { // The first renewal starts with two thirds of the lease left, so this timeout allows four attempts.
+	if d.left > 0 { // The first renewal starts with two thirds of the lease left, so a timeout of one sixth allows four attempts.
 		attemptTimeout = min(max(d.left/6, minFailoverAfter), failoverAfter)
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
@@ -109,7 +109,7 @@ func (l *keptLease) renewBefore(ctx context.Context, end time.Time) time.Duratio
 			return renewed
 		}
 		if leaseGone(err) {
-			go l.loseAfterSettlements() // Use a new goroutine, because this waits for the handler's settlement, and keptLease.close must not wait for a handler that the consumer has abandoned.
+			go l.loseAfterSettlements() // Do not wait here. loseAfterSettlements blocks until the handler's settlements finish, and keptLease.close, which waits for this function, must not wait for a handler that the consumer has abandoned.
 			return 0
 		}
 		if ctx.Err() == nil {

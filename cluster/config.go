@@ -27,8 +27,9 @@ type Config struct {
 	PeerListen string // the host:port for Raft and forwarded requests
 	Advertise  string // the host or host:port that peers dial; derived from PeerListen if empty
 
-	// Private makes the node listen for peers only on loopback, ignoring the hosts in its listen addresses. It
-	// has no effect on a node that has ever listened on the network, because other nodes may have joined it.
+	// Private makes the node listen for peers only on loopback, ignoring the hosts in its listen addresses.
+	// Private is ignored if the node has ever listened on the network, because other nodes may have joined its
+	// cluster and must still be able to reach it.
 	Private bool
 
 	Gossip    discovery.GossipConfig // used if Discovery is nil
@@ -49,14 +50,14 @@ type Config struct {
 	Version string // the program's version
 	API     string // the host:port of the HTTP API; an empty host means the peer port's host
 
-	// Note, if set, returns a short text that the node shares with the other members. The node
-	// calls it for every ping, so it must be cheap. See [Node.Notes].
+	// Note, if set, returns a short text that the node shares with the other members. The function must be
+	// cheap, because the node calls it for every ping. See [Node.Notes].
 	Note func() string
 
 	Caps fsm.Caps // the default spool's quotas; used only at the first start
 
-	// SnapshotBytes is the minimum growth of the log between snapshots, or 0 for the default. A
-	// smaller value causes more disk writes and saves little space.
+	// SnapshotBytes is the minimum growth of the log between snapshots, or 0 for the default. A smaller value
+	// makes the node write snapshots more often, but saves little disk space.
 	SnapshotBytes int64
 
 	// Memory is the memory budget, which all nodes in a process share. If nil, there is no
@@ -87,10 +88,10 @@ type tuning struct {
 	pingInterval   time.Duration // how often a node pings each peer
 	peerTimeout    time.Duration // how long a connection may be silent before it is closed
 	confirmTimeout time.Duration // the timeout of one leadership check
-	turnTimeout    time.Duration // how long a woken long poll has to receive the available message before another long poll is woken for it
+	turnTimeout    time.Duration // how long an available message waits for the long poll that was woken for it, before the node wakes another
 
 	goneAfter    time.Duration // how long a member may be silent before it is reported and can be replaced
-	promoteAfter time.Duration // how long a new node has to keep up before it votes
+	promoteAfter time.Duration // how long a new node must keep up with the log before it becomes a voter
 
 	minFreeBytes  uint64        // the free disk space below which the leader rejects all writes
 	snapshotBytes int64         // the minimum growth of the log between snapshots

@@ -59,7 +59,7 @@ func suspectAll(n *Node) {
 }
 
 // If a payload is damaged in the payload files of all nodes, it is repaired from the log of any node that
-// still has its log entry. The node must not remove that entry before the repair, even though no node has
+// still has its log entry. A node that has the entry must keep it until the repair, even if no node has
 // noticed the damage yet.
 func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 	t.Parallel()
@@ -203,8 +203,8 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 				moveAll(t, c.leader(), "parked", "final")
 			}
 			cutAllLogs(t, c)
-			// Stop all nodes. Otherwise the leader would retry its last replication request, which would make the node
-			// with the last copy apply its log when it returns.
+			// Stop all nodes. Otherwise the leader would retry its last replication request when holder returns. That
+			// request would make holder apply its own log, but the test needs the snapshot to arrive first.
 			c.stopAll()
 			c.change = smallMemory
 			for _, other := range c.otherNames(name(holder)) {
@@ -219,9 +219,9 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 				awaitComplete(t, n)
 			}
 			// In the upgrade cases, the messages were moved under a log version that did not record their original
-			// ids. The returning node can then match its local copies only by length and checksum, so a copy may
-			// belong to another message. The node may use such a copy only for the payload that the other nodes lack,
-			// and must fetch the rest.
+			// ids. The returning node can then match its local copies only by length and checksum, which could pick
+			// another message's payload. It must therefore fetch every payload that the other nodes have, and use a
+			// local copy only for the one that they lack.
 			if back.replica.Restores() == 0 || (back.repair.Counters().FetchedBytes.Load() > 0) != test.upgraded {
 				t.Errorf("it restored %d snapshots and fetched %d bytes", back.replica.Restores(), back.repair.Counters().FetchedBytes.Load())
 			}
@@ -286,9 +286,9 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	awaitWrites(t, c.start("a"))
 }
 
-// A voter of an earlier release needs a snapshot with all payloads. The leader lacks a payload, so it
-// cannot bring that voter up to date. The status and the errors name the voter, and upgrading it ends the
-// outage.
+// Node "c" runs an earlier release, so it can install only a snapshot that contains all payloads. The
+// leader lacks a payload and cannot bring "c" up to date, so writes fail. The status and the errors must
+// name "c", and upgrading it ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
@@ -311,8 +311,9 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	awaitWrites(t, a)
 }
 
-// A voter of an earlier release needs a snapshot with all payloads. Until the cluster has upgraded to log
-// version [fsm.PayloadIdentity], a node must assume that an unreachable voter runs such a release.
+// A voter that runs a release before log version [fsm.PayloadIdentity] needs a snapshot with all payloads,
+// not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its release, so
+// it must assume an old one until the cluster has upgraded to that version.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
@@ -360,8 +361,8 @@ func (fullSnapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Confi
 	return nil, syscall.ENOSPC
 }
 
-// A node with a full disk cannot store the leader's snapshot. It must still delete its payloads of
-// messages that are gone from that snapshot, to free space.
+// A node with a full disk cannot store the leader's snapshot. It must still use the snapshot to free
+// space: if a message is no longer in the snapshot, the node deletes its own copy of the payload.
 func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 	t.Parallel()
 	if !storage.IsNoSpace(syscall.ENOSPC) {

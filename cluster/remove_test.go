@@ -92,8 +92,8 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// A node is removed while it is down. When it returns with its old directory, it changes
-// nothing and learns of its removal. It then joins as a new node.
+// A node is removed while it is down. When it returns with its old directory, it must learn of its removal
+// without causing an election. It then joins as a new node, with an empty directory.
 func TestRemoveDeadNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -256,7 +256,7 @@ func TestMembershipThatWasUndone(t *testing.T) {
 		t.Errorf("the change ended with %v", err)
 	}
 	c.leader(name(cut), "d")
-	if n.joiner.RecordMembership() || !n.identity.Joining() { // The joining node calls RecordMembership before each retry.
+	if n.joiner.RecordMembership() || !n.identity.Joining() { // A joining node calls RecordMembership before each retry. The call must fail while the entry is uncommitted.
 		t.Error("the new node takes itself for a member")
 	}
 	c.fabric.heal()
@@ -334,8 +334,8 @@ func load(t *testing.T, nodes []*Node) (stop func() (sent int64)) {
 	}
 }
 
-// The leader decides from the current members whether a change keeps a quorum. The change must
-// fail if the members have changed since.
+// The leader checks against the current members that a membership change keeps a quorum. If the members
+// change after that check, Apply must reject the change.
 func TestAChangeFailsIfTheMembersHaveChanged(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -26,8 +26,8 @@ type chunk struct {
 	tenants        []tenantID     // nil in a chunk of messages without a tenant
 }
 
-// noChunk is the empty chunk that all queues share. No machine has epoch 0, so a machine always copies
-// noChunk instead of changing it.
+// noChunk is the empty chunk that all queues share. Its epoch is 0, which no machine has, so a machine
+// always copies noChunk instead of changing it.
 var noChunk = new(chunk)
 
 func (k *chunk) len() int { return len(k.numbers) - k.gone }

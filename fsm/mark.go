@@ -1,7 +1,8 @@
 package fsm
 
-// maxMarks is the number of sources, such as Kafka partitions, for which a channel stores a position.
-// Deleted Kafka topics count toward this limit, because the machine never learns of their deletion.
+// maxMarks is the maximum number of sources, such as Kafka partitions, for which a channel stores a
+// position. Deleted Kafka topics count toward this limit, because the machine never learns of their
+// deletion.
 const maxMarks = 100_000
 
 const maxOffset = 1<<63 - 1
@@ -69,8 +70,8 @@ func (s *marks) forgetOldest() {
 }
 
 // check reports whether the command may move its source's mark. The command must come from the source's
-// current reader, and c.After must equal the mark's current position. For a record that was already
-// handled, check reports false, but its result has CodeOK.
+// current reader, and the position that it expects (c.After) must be the mark's current one. If ok is
+// false, r is the command's result. For a record that was already handled, that result is a success.
 func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	x, _ = s.bySource.Get(mark{source: c.Source})
 	switch {

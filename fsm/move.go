@@ -14,7 +14,7 @@ type Run struct {
 
 	queue uint64
 	first uint64
-	after []uint16 // the number of each message whose payload is in Texts, as an offset from the field "first"
+	after []uint16 // after[i] is the message number of Texts[i], minus first
 	ends  []uint32
 }
 
@@ -108,7 +108,8 @@ func newRun(queue uint64, r *run) Run {
 
 // Move records that the payloads of r are now stored consecutively in the given [Place], starting at the
 // given offset. It releases their old location. It does nothing if messages were added to the run after
-// the caller obtained r. Move needs the same lock as Apply, and affects neither results nor the hash.
+// the caller obtained r. Move needs the same lock as Apply. It changes neither the result of any command
+// nor [Machine.Hash].
 func (m *Machine) Move(r Run, to Place, at int64) {
 	q, ok := m.queues.Get(r.queue)
 	if !ok {
@@ -143,9 +144,9 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns the offset at which the text of each message in the "after" list ends. That list may be
-// shorter than r.after, because messages may have been removed since r was obtained. endsOf reports false
-// if the list has a message that was added since.
+// endsOf returns the offset at which each message's text ends. The argument lists the messages that the
+// run has now, in the same form as r.after. It may be shorter than r.after, because messages may have been
+// removed since r was obtained. endsOf reports false if the argument has a message that r lacks.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true

@@ -101,7 +101,8 @@ func (m *Machine) sweepChannel(name string, limit int) int {
 	return max(done, 1)
 }
 
-// sweepQueue sweeps one queue. It returns how many expiries it applied, or 1 if it applied none.
+// sweepQueue sweeps one queue and returns how many expiries it applied. It returns at least 1, so that the
+// loop in [Machine.sweep] always uses up some of its limit.
 func (m *Machine) sweepQueue(number uint64, limit int) int {
 	q, _ := m.queues.Get(number)
 	sp, _ := m.spools.Get(q.spool)
@@ -111,12 +112,12 @@ func (m *Machine) sweepQueue(number uint64, limit int) int {
 	return max(done, 1)
 }
 
-// sweepSpool applies a spool's due expiries, and stops as soon as enough() returns true. It applies all
-// due expiries if the callback is nil, or if the cluster has not upgraded to log version [SparingSweeps].
-// The usage that counts toward the spool's quotas then includes nothing that has expired.
+// sweepSpool applies a spool's due expiries, so that expired messages and keys no longer count toward the
+// spool's quotas. It stops as soon as enough() returns true. It applies all due expiries if enough is nil,
+// or if the cluster has not upgraded to log version [SparingSweeps].
 //
-// The total cost is low, because a send calls sweepSpool only if the spool seems full, and each expiry is
-// processed only once.
+// The amortized cost per send is low, because a send calls sweepSpool only if the spool seems full, and
+// each expiry is processed only once.
 func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	m.finishDone()
 	step := sweepBase

@@ -37,8 +37,8 @@ type Channels interface {
 	// Degraded returns the channels whose key store is failing, each with a description of how that affects
 	// its deliveries.
 	Degraded() map[string]string
-	// OwnCall reports whether a request comes from one of this cluster's own channels and must be rejected.
-	// The argument is the value of the header by which channels identify their requests.
+	// OwnCall reports whether to reject a request because one of this cluster's own channels sent it. mark is
+	// the value of the header by which channels identify their requests.
 	OwnCall(mark string) bool
 	// Check validates a configuration that is about to be stored. The error is a
 	// *channel.ConfigError.
@@ -71,7 +71,8 @@ type channelStatusJSON struct {
 	Kafka    *kafkaJSON  `json:"kafka,omitempty"`
 }
 
-// claimsJSON counts a channel's claims in the replicated key store.
+// claimsJSON counts the claims that a channel's deliveries have made on deduplication keys in the
+// replicated key store.
 type claimsJSON struct {
 	Open          uint64 `json:"open"`
 	Settled       uint64 `json:"settled"`
@@ -227,8 +228,8 @@ func deliver(c *request) *problem {
 		if origins.Check(c.r) != nil {
 			return problemCrossOrigin
 		}
-		// [request.authorize] normally rejects requests from the cluster's own channels, but it is not called for
-		// a delivery with a signature.
+		// [request.authorize] normally rejects requests from the cluster's own channels. Check here too, because a
+		// webhook delivery is authenticated by its signature and never reaches authorize.
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error {

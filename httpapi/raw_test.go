@@ -161,8 +161,8 @@ func TestExpectContinue(t *testing.T) {
 	}
 }
 
-// TestResets resets the connection at every stage of a send. The server may propose the send only if it
-// has received the complete body.
+// TestResets resets the connection at every stage of a send request. The server must not propose the
+// command unless it has received the complete body.
 func TestResets(t *testing.T) {
 	whole := head("Content-Length: 5") + "12345"
 	for cut := 0; cut <= len(whole); cut += 7 {

@@ -27,7 +27,7 @@ type operation struct {
 	path         string
 	public       bool             // needs no API key, and its headers, query and body are not validated
 	cluster      bool             // concerns the cluster instead of a spool
-	spools       bool             // concerns spools themselves, even suspended ones
+	spools       bool             // lists or manages spools rather than their contents, so it also works on a suspended spool
 	ownChecks    bool             // the handler itself checks the API key and validates the request
 	documentKind fsm.DocumentKind // set if it concerns a channel, a connector or an API key
 	scope        Scope

@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Model holds the spools with their queues, the configuration documents with the deduplication keys of
-// their channels, and log time, the clock that the timestamps of batches advance.
+// Model holds the spools with their queues, and the configuration documents with the deduplication keys of
+// their channels. It also holds log time, a clock that advances with the timestamp of each batch.
 type Model struct {
 	nowMs       int64
 	initialised bool
@@ -58,7 +58,7 @@ type message struct {
 	createdAtMs int64
 	state       fsm.MessageState // StateVisible also while delayed
 	visibleAtMs int64            // for StateVisible
-	keptFromMs  int64            // the start of retention
+	keptFromMs  int64            // the time from which the message's retention period counts
 	leaseEndMs  int64            // for StatePending; 0 if the lease never expires
 	leasedUnder fsm.Settings     // for StatePending: the queue's settings when the lease was granted or last renewed, which apply if it expires
 	moves       uint32
@@ -88,7 +88,7 @@ type claim struct {
 	message uint64
 	atMs    int64
 
-	attempts []uint8 // the attempt numbers that were applied; empty for an ordinary key
+	attempts []uint8 // the values of [fsm.Command.Attempt] that were applied with this key; empty if the send had no attempt number
 	collided bool    // the same attempt number arrived twice, so two different requests share the key
 }
 
@@ -113,7 +113,8 @@ func (m *Model) enter(name string) {
 // NowMs returns log time.
 func (m *Model) NowMs() int64 { return m.nowMs }
 
-// LearnUID tells the model the uid that the machine has given to a queue.
+// LearnUID tells the model the uid that the real [fsm.Machine] has given to a queue. The model does not
+// generate uids itself.
 func (m *Model) LearnUID(spoolName, queueName, uid string) {
 	m.enter(spoolName)
 	if q := m.queueNamed(queueName); q != nil {
@@ -272,7 +273,8 @@ func (m *Model) stored(t fsm.Token) (*queue, *message) {
 }
 
 // retry handles a delivery that ended without success at atMs. The message becomes visible again after
-// waitMs. It fails instead if it has no retry left, or if its retention would end during the wait.
+// waitMs. If it has no retry left, or if its retention would end during the wait, the message is marked as
+// failed instead.
 func (m *Model) retry(q *queue, msg *message, s fsm.Settings, waitMs, atMs int64, why fsm.Failure) {
 	if !s.UnlimitedRetries && msg.retries >= s.MaxRetries || atMs+waitMs >= m.expiresAtMs(q, msg) {
 		m.fail(q, msg, atMs, why)

@@ -67,8 +67,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// A rule with firstOfKey injects its fault into that many requests for each deduplication key, regardless
-// of other requests.
+// A rule with "firstOfKey":2 injects its fault into the first two requests with each deduplication key,
+// regardless of other requests.
 func TestFirstOfKey(t *testing.T) {
 	busy := newServer(t)
 	busy.broker.code = fsm.CodeDedupInFlight
@@ -244,8 +244,9 @@ func TestRulesByKeysNeedKeys(t *testing.T) {
 	}
 }
 
-// A rule with a seed fires for the same requests in every run. The CLI adds the spool to a rule, and the
-// rule must then still fire for the same requests. A rule stops firing when it reaches its count.
+// A rule with a seed fires for the same requests in every run. Restricting the rule to the spool of those
+// requests, as the CLI does, must not change which ones it fires for. A rule stops firing when it reaches
+// its count.
 func TestCountAndProbability(t *testing.T) {
 	fates := func(seed int, more string) string {
 		s := newServer(t)

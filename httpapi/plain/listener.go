@@ -9,11 +9,11 @@ import (
 
 // Listener wraps l for server, which must use this package's [ConnState] and [ConnContext]. The listener
 // counts connections. Before it closes a connection, it discards the data that the client is still
-// sending.
+// sending, because closing immediately would cause a TCP reset.
 //
 // Without TLS, the listener parses simple ("plain") requests itself and calls the server's Handler
-// directly, bypassing net/http. Accept returns only the connections on which some other request has
-// arrived, each as a [Conn]. The listener also takes over the connections of waiting long polls (see
+// directly, bypassing net/http. Accept returns a connection, as a [Conn], only once a request that is not
+// plain arrives on it. The listener also takes over the connections of waiting long polls (see
 // [Conn.Park]).
 //
 // Closing the listener shuts the server down. Accept then returns once the requests that the listener

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// JSONFields describes how encoding/json encodes the type of document. It returns one line for each field
-// at any depth, with the field's path, its kind and its tag options. Go type names do not appear, so types
-// can be renamed and moved. If a field shadows an embedded field, both yield a line with the same name,
-// and [Check] rejects the duplicate.
+// JSONFields describes how encoding/json encodes values of the same Go type as the document argument. It
+// returns one line for each field at any depth, with the field's path, its kind and its tag options. Go
+// type names do not appear, so types can be renamed and moved. If a field shadows an embedded field, both
+// yield a line with the same name, and [Check] rejects the duplicate.
 func JSONFields(name string, document any) []Line {
 	return describe(name, reflect.TypeOf(document), "")
 }

@@ -44,9 +44,9 @@ type Config struct {
 
 	PingInterval time.Duration
 	GoneAfter    time.Duration // how long a member must be silent before it can be replaced
-	PromoteAfter time.Duration // how long a new node has to keep up before it votes
+	PromoteAfter time.Duration // how long a new node must keep up with the log before it becomes a voter
 
-	Payloads func(member.ID) mesh.PayloadStatus // returns which payloads a member lacks
+	Payloads func(member.ID) mesh.PayloadStatus // reports whether a member lacks payloads
 }
 
 // Manager is the leader's side of the cluster's configuration. It admits, promotes and removes
@@ -191,7 +191,7 @@ func (m *Manager) Admit(a JoinRequest) JoinResponse {
 		if leader := m.cfg.Raft.RemoteLeader(); leader != "" {
 			return JoinResponse{Leader: leader, Why: "the leader is being asked"}
 		}
-		if isMember { // Accept a member of the bootstrap configuration that started late, because an election may need its vote.
+		if isMember { // The node may be an initial member that started late. Accept it even without a leader, because an election may need its vote.
 			return JoinResponse{Welcome: true, Why: "waiting for a leader"}
 		}
 		why := m.describeNoQuorum()

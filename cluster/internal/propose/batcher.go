@@ -16,7 +16,7 @@ import (
 )
 
 // MaxBatchBytes limits the total size of the commands in one log entry, or in one frame that a follower
-// forwards to the leader. Only a single command may exceed it.
+// forwards to the leader. A larger command gets an entry or a frame of its own.
 const MaxBatchBytes = 1 << 20
 
 const (
@@ -52,7 +52,7 @@ type BatcherConfig struct {
 // earlier entry.
 type Batcher struct {
 	cfg            BatcherConfig
-	maxQueuedBytes int // the queue's capacity in bytes, which only a single command may exceed
+	maxQueuedBytes int // the queue's capacity in bytes; an empty queue also accepts a command that is larger
 
 	mu        sync.Mutex
 	running   bool // whether the batcher proposes entries
@@ -120,11 +120,11 @@ func (b *Batcher) SetOpen(open bool) {
 
 // Submit queues commands. If it rejects a command, it delivers the rejection immediately.
 //
-// It normally rejects a send if another send with the same deduplication key is queued or in flight.
+// Submit normally rejects a send if another send with the same deduplication key is queued or in flight.
 // However, a follower can apply an entry and respond to its client before the leader has applied the entry
-// (see [Noticed]). That client may then send the key again, although its first send still seems to be in
-// flight here. While that is possible, Submit queues the send, and the state machine decides whether it is
-// a duplicate.
+// (see [Noticed]). If that client sends the key again, it must not be told that its first send is still in
+// flight. While any follower may have responded early, Submit therefore skips the check, and the state
+// machine decides whether a send is a duplicate.
 func (b *Batcher) Submit(items ...*Item) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
@@ -133,7 +133,7 @@ func (b *Batcher) Submit(items ...*Item) {
 		err    error
 	}
 	var refused []refusal
-	var overflowed callID // the last DoAll call that had a command rejected because the queue was full; its later commands are rejected too, to keep their order
+	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
 	for _, i := range items {
 		switch {
@@ -263,9 +263,9 @@ func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	return r.ApplyLog(entry, enqueueTimeout)
 }
 
-// AwaitFutures starts a goroutine for each entry in flight, to wait for the entry's Raft future. Only
-// failed or slow entries need this, because [Batcher.OnApplied] delivers the results of an entry that is
-// applied.
+// AwaitFutures starts a goroutine for each entry in flight, to wait for the entry's Raft future. Only the
+// future reports that an entry has failed, so the node calls AwaitFutures periodically. Most entries never
+// need the goroutine, because [Batcher.OnApplied] delivers their results before the next call.
 func (b *Batcher) AwaitFutures() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -298,8 +298,8 @@ func (b *Batcher) stamp() int64 {
 }
 
 // StampFrom sets a lower bound for the timestamps of later entries. This keeps the timestamps in order, so
-// that the log can be searched by time. The state machine's clock does not depend on the bound, because
-// that clock ignores any timestamp that would move it backward.
+// that the log can be searched by time. The state machine itself does not need ordered timestamps, because
+// it ignores any timestamp that would move its clock backward.
 func (b *Batcher) StampFrom(ms int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -119,9 +119,9 @@ func (v *View) where(match func(raft.Server) bool) (ids []member.ID) {
 	return ids
 }
 
-// HasLeft reports whether a node is in neither the committed nor the latest configuration. If this
-// node has confirmed that it is the leader, a true result means that a former member was removed
-// permanently.
+// HasLeft reports whether the node id is in neither the committed nor the latest configuration. This
+// node's configurations may be outdated. A true result therefore proves that a former member was removed
+// only if this node has confirmed that it is the leader.
 func (v *View) HasLeft(id member.ID) bool {
 	committed := v.committed.Load()
 	return committed.Index > 0 && !committed.Contains(id) && !slices.Contains(v.Members(), id)

@@ -2,9 +2,8 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// MinRewriteBytes is the threshold for postponing a snapshot that would mostly copy payloads from the log
-// (see [PayloadMark.RewrittenSince]). Postponing is worthwhile only if the snapshot would copy at least
-// this many bytes.
+// MinRewriteBytes is the smallest estimate that [PayloadMark.RewrittenSince] reports. If a snapshot would
+// write fewer bytes of payloads again, postponing it is not worthwhile.
 const MinRewriteBytes = 32 << 20
 
 // PayloadMark records a node's payload counters at one moment.

@@ -6,9 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// A small disk is a real file system that fills up, so every kind of write can fail. The node's free-space
-// thresholds assume a disk of realistic size, so the simulator reports sizes that are diskScale times the
-// real ones.
+// The "small-disk" step puts a node on a real file system that is small enough to fill up, so that any
+// write can fail. The node's free-space thresholds assume a disk of realistic size, so the simulator
+// reports sizes that are diskScale times the real ones.
 const (
 	smallDiskBytes = 2 << 20
 	largeDiskBytes = 1 << 30

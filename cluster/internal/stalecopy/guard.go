@@ -10,13 +10,13 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Probe requests a report from the process that listens at address, which may be any process of the
-// member. It may block. address is empty if the guard knows no address for the member.
+// Probe requests a report from whichever of a member's processes listens at address. address is empty if
+// the guard knows no address for the member. A Probe may block.
 type Probe func(address string) (r Report, reached bool)
 
-// Guard detects stale copies of members for one node. A stale copy is a process that runs on an old copy
-// of a member's data directory. The guard tracks which process the node accepts as each other member, and
-// whether those processes accept the node. It is safe for concurrent use.
+// Guard lets a node detect stale copies of the other members. A stale copy is a process that runs on an
+// old copy of a member's data directory. The guard tracks which process the node accepts as each other
+// member, and whether those processes accept the node. It is safe for concurrent use.
 type Guard struct {
 	grace time.Duration
 
@@ -35,7 +35,7 @@ type peer struct {
 	start   int64   // The start number that identifies the accepted process; see [Report].
 	address string  // The peer address of the accepted process, if known.
 	reply   Verdict // The accepted process's latest verdict on this node, or 0.
-	told    int64   // The start number of this member's last process that received the verdict Stale.
+	told    int64   // The start number of the process to which this node most recently sent the verdict Stale.
 	vouched bool    // Some process of this member has accepted this node.
 }
 
@@ -90,7 +90,7 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	}
 	g.choose(r, address)
 	p := g.peers[r.Member]
-	if reply == Accept && !p.vouched { // Each member extends the grace period only once. Otherwise a crash loop would extend it forever.
+	if reply == Accept && !p.vouched { // Each member extends the grace period only once. Otherwise a member that keeps restarting would extend it forever.
 		p.vouched, g.graceEnd = true, now.Add(g.grace) // Extend the grace period, because other members may be starting at the same moment.
 	}
 	p.reply = reply
@@ -147,10 +147,12 @@ func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	}
 }
 
-// caughtUp reports whether this node should stop rejecting a process that it had judged stale. That
-// requires the process to accept this node, to have a leader, to have caught up with its member's recorded
-// index, and to have received the verdict Stale. Such a process joined a working quorum while this node
-// was down, so by rejecting it this node would only exclude itself from the cluster.
+// caughtUp reports whether this node should stop rejecting a process that it had judged stale. The other
+// members may have admitted the process while this node was down. The process is then part of a working
+// quorum, and by rejecting it this node would only exclude itself from the cluster.
+//
+// The process must accept this node, have a leader, and have reached the index that this node recorded for
+// its member. It must also have received the verdict Stale from this node at least once.
 func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
@@ -218,8 +220,9 @@ func (g *Guard) Standing() Standing {
 // Configuration lists the other nodes in this node's Raft configuration.
 type Configuration struct{ Members, Voters []member.ID }
 
-// MayUseRaft reports whether this node may exchange Raft messages with a process.
-// A node outside the configuration is not checked, because the configuration may be outdated.
+// MayUseRaft reports whether this node may exchange Raft messages with the process of member id that has
+// the given start number. If id is not in c, the guard does not require the two to have accepted each
+// other, because c may be outdated.
 func (g *Guard) MayUseRaft(id member.ID, start int64, c Configuration, now time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

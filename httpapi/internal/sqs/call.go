@@ -20,7 +20,7 @@ type Broker interface {
 	ReadStale(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 }
 
-// Adapter runs actions. It is safe for concurrent use.
+// Adapter runs the actions of the AWS APIs, such as SendMessage. It is safe for concurrent use.
 type Adapter struct {
 	Broker          Broker
 	BaseURL         string // the prefix of queue URLs, or "" to use the scheme and host of each request
@@ -52,7 +52,7 @@ type Call struct {
 	Rules    fsm.Version // the cluster's log version, as far as this node knows
 
 	Response wire.Response
-	Receive  *PlannedReceive // set by ReceiveMessage, which only plans the receive and leaves it to the server to perform
+	Receive  *PlannedReceive // set by ReceiveMessage, which only validates the request; the caller of [Adapter.Run] performs the receive
 	Report
 
 	adapter *Adapter
@@ -69,10 +69,10 @@ type Report struct {
 	Job        *fsm.JobOrder
 	Items      []string // the outcome of each batch entry
 	Duplicates int      // the number of sends that repeated an earlier send
-	Collisions int      // the number of sends that reused the id that an SDK gave to a different call
+	Collisions int      // the number of sends that were stored although a different request had used their key; see [fsm.Result.Collision]
 }
 
-// The outcomes of entries that succeeded.
+// These are the values in Report.Items for the batch entries that succeeded.
 const (
 	outcomeOK        = "ok"
 	outcomeDuplicate = "duplicate"

@@ -42,8 +42,8 @@ func createQueue(c *Call) *wire.Error {
 }
 
 // create proposes the command that creates a queue. It also succeeds if the queue already exists with the
-// given attributes and tags. It tries to read the queue first, because a full cluster would reject the
-// command even if the queue exists.
+// given attributes and tags. It tries to read the queue first, because a cluster that is out of capacity
+// would reject the command even if the queue exists.
 func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) *wire.Error {
 	for c.hasTime() {
 		switch q, err := c.readQueue(c.Queue); {

@@ -43,7 +43,8 @@ func TestChannelOutput(t *testing.T) {
 	}
 }
 
-// A replay of a channel's dead letters ends even if each request dead-letters some records again.
+// The "channel replay" command must terminate, even if some records fail again in every request and so
+// return to the dead letters.
 func TestReplaysEnd(t *testing.T) {
 	first, next := reply{status: 200, body: `{"processed":3,"repeats":0,"failed":1,"remaining":2}`}, reply{status: 200, body: `{"processed":1,"repeats":0,"failed":1,"remaining":1}`}
 	got, requests := run(t, "", []string{"channel", "replay", "in", "--json"}, first, next, next)

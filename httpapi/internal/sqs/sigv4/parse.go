@@ -35,8 +35,9 @@ type Claim struct {
 // ErrUnsigned is returned for a request without a signature.
 var ErrUnsigned = errors.New("the request is not signed")
 
-// Parse reads the Authorization header, or else the parameters of a presigned URL. After an
-// error, the claim still holds the session token, which needs no signature.
+// Parse reads the Authorization header, or else the parameters of a presigned URL. Even after an error,
+// the claim holds the session token, because the caller may accept a request that has a token but no
+// signature.
 func Parse(r *http.Request) (Claim, error) {
 	c := Claim{SessionToken: r.Header.Get(headerToken)}
 	switch values := r.Header["Authorization"]; {

@@ -34,7 +34,7 @@ type KafkaIngress struct {
 	Topics     []string
 	Group      string
 	Newest     bool   // a new group starts after the last record instead of at the first
-	HeaderOnly bool   // never use the record's Kafka key for deduplication
+	HeaderOnly bool   // take the deduplication key only from a header, and never fall back to the record's Kafka key
 	Envelope   bool   // steps receive the whole record as JSON, instead of only the record's value
 	KeyAsGroup bool   // the record's Kafka key becomes the group of the messages that steps enqueue
 	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic
@@ -55,11 +55,11 @@ type KafkaTLS struct {
 // KafkaSASL configures how a node authenticates to brokers.
 type KafkaSASL struct {
 	Mechanism string
-	Username  string // the client ID for OAUTHBEARER
+	Username  string // the user name; with OAUTHBEARER, the client ID
 	Password  Secret
 	TokenURL  string      // the token endpoint for OAUTHBEARER
 	Scope     string      // the scope to request from the token endpoint
-	OAuth     *KafkaOAuth // nil if none of its settings is given
+	OAuth     *KafkaOAuth // further settings for OAUTHBEARER; nil if none is given
 }
 
 // KafkaOAuth holds further settings of OAUTHBEARER.
@@ -77,8 +77,8 @@ const (
 	SASLOAuthBearer = "OAUTHBEARER"
 )
 
-// Secret is a reference to an environment variable of each node, such as
-// ${SPOOLRAFT_SECRET_KAFKA}. It may be empty.
+// Secret is a reference to an environment variable, such as ${SPOOLRAFT_SECRET_KAFKA}. Each node reads the
+// value from its own environment. A Secret may be empty.
 type Secret string
 
 // Value returns the variable's value. The error names a missing variable.
@@ -108,7 +108,7 @@ type KafkaStatus struct {
 	DeadLetters        uint64 // dead letters since the channel was loaded; the counts below cover the same period
 	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
-	LostUpdates        uint64 // records that were skipped because their Kafka key was a duplicate, although their value differed
+	LostUpdates        uint64 // records skipped as duplicates of an earlier record that had the same Kafka key but a different value
 	DeletedRecords     uint64 // offsets that Kafka deleted before this node read them
 	LastError          string // "" if there has been none
 	LastErrorAt        time.Time

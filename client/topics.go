@@ -72,7 +72,7 @@ func (c *Client) subscriptionPath(topic, queue string) string {
 
 // Publish stores a copy of a message in every subscribed queue whose filter matches. It stores either all
 // of these copies or none. It is retried like [Client.Send]. The deduplication key is stored in the topic
-// instead of in each queue. A publish cannot return a handle, so the message must not request one.
+// instead of in each queue. Publish does not support [Message.Handle], which must be false.
 func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
 	return c.send(ctx, c.topicPath(topic)+"/publish", m)
 }

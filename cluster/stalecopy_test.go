@@ -108,8 +108,8 @@ func TestOlderCopyHasNoVote(t *testing.T) {
 }
 
 // A clone of a running node starts in an idle cluster, and must retire (stop permanently). The clone's
-// directory records the same process starts as the original's, so the clone does not look stale. It can be
-// detected only because the original is still running.
+// directory includes the record of the original's latest start, so the clone does not look stale. It can
+// be detected only because the original is still running.
 func TestACloneRetires(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -191,7 +191,7 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 		c.putBack(name, dir)
 		c.start(name)
 	}
-	for _, name := range []string{"b", "c", "b", "c"} { // These transfers advance to a term that node "a" has not seen.
+	for _, name := range []string{"b", "c", "b", "c"} { // Transfer leadership a few times, to reach a term that node "a" has not seen.
 		lead(t, c, name)
 	}
 	mustDo(t, c.leader(), keyed("q", "other", ""))
@@ -342,8 +342,8 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 		return liveA.checker.Flagged(copyB.self) || live.nodes["c"].checker.Flagged(copyB.self)
 	})
 
-	// Stop one node of each cluster, so that each cluster finds the other cluster's process in that member's
-	// place.
+	// Stop the live node "c", so that the live cluster finds the copy of "c" in its place. Likewise, stop the
+	// copy of "a", so that the copies find the live node "a".
 	live.stop("c")
 	copies.stop("a")
 	live.hub.Service().Confirm(copyC.announcement())
@@ -390,9 +390,10 @@ func TestReinstate(t *testing.T) {
 	mustDo(t, b, keyed("q", "k", ""))
 }
 
-// TestRolledBackNodeKeepsItsNewAddress lets a member return at a new address and run the first release.
-// That release does not report the start number by which peers tell a member's processes apart. The other
-// nodes must not go back to the member's previous address.
+// TestRolledBackNodeKeepsItsNewAddress simulates node b returning at a new address after a rollback to the
+// first release of spoolraft. That release does not report Started, the number by which peers tell a
+// node's newer process from an older one. Node a must still keep b's new address instead of going back to
+// the old one.
 func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -125,8 +125,8 @@ var damages = []damage{
 	{"snapshots missing", storage.WAL, remove("snapshots"), "log"},
 }
 
-// TestDamagedFilesAreRefused breaks the files of a stopped node, each in its own
-// copy of the directory.
+// TestDamagedFilesAreRefused applies each kind of damage to a fresh copy of a stopped node's directory.
+// The node must refuse to start on that copy.
 func TestDamagedFilesAreRefused(t *testing.T) {
 	t.Parallel()
 	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
@@ -446,7 +446,7 @@ func TestFullDiskLeader(t *testing.T) {
 	for i := range 2 {
 		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.Successor(mesh.HasDiskSpace) != "" })
 		fill()
-		for _, n := range c.others() { // The results must be the same even while the full node is still the leader.
+		for _, n := range c.others() { // Do not wait for the leadership transfer: these checks must pass even while the full node is still the leader.
 			if i == 0 {
 				retryUntilKnown(t, n, keyed("q", name(n)+key(i), ""))
 			} else if full := refusedFor(t, n); !filled[full.Name] || full.On != fsm.OnDisk {

@@ -17,7 +17,8 @@ type FullNode struct {
 }
 
 // Refusal returns the result for a command that was not proposed because the node f is full. The result
-// uses [CodeSpoolFull], so that nodes of every version can forward it.
+// reuses [CodeSpoolFull] instead of having a code of its own, which a node of an earlier version would not
+// know when it forwards the result.
 func (f *FullNode) Refusal() Result {
 	return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
 }
@@ -100,8 +101,9 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		// Do not predict a rejection just because c.After differs from the channel's stored position in the source
-		// (its mark). Commands for earlier records may still advance the mark to c.After before c is applied.
+		// x is the channel's current position in the source (its mark), and c.After is the position that c
+		// expects. Do not treat a mismatch as a certain rejection, because commands for earlier records may still
+		// advance the mark to c.After before c is applied.
 		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:

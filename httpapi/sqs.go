@@ -22,8 +22,9 @@ type SQSConfig struct {
 	URL          string // the scheme and host of queue URLs, or "" to use those of each request
 	NoRetryDedup bool   // if set, a send that an SDK retries is stored once per attempt instead of being deduplicated
 	// LocalHost, if set, reports whether a host name is local. If [Config.AnyKey] is also set, the server
-	// rejects a GET request for any other host name, because such a request may come from a browser. This
-	// protects a development server, which accepts any API key, from DNS rebinding.
+	// rejects a GET request whose Host header is not local. This prevents DNS rebinding: a website could
+	// otherwise point its own name at a development server, which accepts any API key, and send it requests
+	// through a visitor's browser.
 	LocalHost func(host string) bool
 }
 
@@ -43,7 +44,7 @@ var (
 	// the "all" field, or at least one scope in the "orAny" field.
 	sqsScopes = [...]struct{ all, orAny Scope }{
 		sqs.Send: {all: ScopeSend}, sqs.Receive: {all: ScopeReceive}, sqs.Move: {all: ScopeSend | ScopeReceive}, sqs.Admin: {all: ScopeAdmin},
-		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // Producers and workers look up their queues before they start.
+		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // The send or receive scope is enough, because producers and workers look up their queues before they start.
 		sqs.EnsureTopic:        {ScopeAdmin, ScopeSend | ScopeReceive},
 		sqs.EnsureSubscription: {ScopeAdmin, ScopeReceive},
 	}
@@ -233,7 +234,8 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	})
 }
 
-// setSQSMessageID adds the MessageId of an inspected message, if this node serves SQS.
+// setSQSMessageID puts the message's SQS MessageId in a header of the response to an inspect request. It
+// does nothing unless this node serves SQS.
 func (c *request) setSQSMessageID(a *fsm.Answer) {
 	if m := &a.Messages[0]; c.s.sqs != nil {
 		c.set(headerSQSMessageID, sqs.MessageID(cmp.Or(a.StableID, fsm.EarlierID(m.ID, m.Origin))))

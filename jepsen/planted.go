@@ -25,7 +25,7 @@ import (
 type planted struct {
 	bugs  []mutant.Mutant
 	tries int
-	seed  uint64 // the first try's seed, incremented for each later try; 0 for the bug's own seed
+	seed  uint64 // the first try's seed, incremented for each later try; 0 selects the seed in the bug's file
 	out   string
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A write of less than smallWriteBytes is followed by zeroAheadBytes of zeros, unless those
-	// have already been written.
+	// After a write of less than smallWriteBytes, the next zeroAheadBytes of the file are filled with zeros,
+	// unless the write ended within the range that was already zeroed.
 	smallWriteBytes = 32 << 10
 	zeroAheadBytes  = 256 << 10
 	// dropStepBytes is a multiple of the kernel's largest page size, because the kernel drops

@@ -11,8 +11,9 @@ import (
 )
 
 // site is the location of a new data directory. The data is built in a temporary directory and then moved
-// into place. If the data directory already exists and is empty, as a mounted volume does, the temporary
-// directory is inside it, because the parent may be read-only.
+// into place. Normally the temporary directory is beside the data directory. If an empty data directory
+// already exists (a mounted volume, for example), the temporary directory is inside it, because the parent
+// may be read-only.
 type site struct {
 	dir      string
 	building string // the temporary directory whose content finally becomes dir

@@ -28,8 +28,8 @@ type ruleJSON struct {
 }
 
 // stateJSON is the response to a list request. PendingSends lets a test program wait until no send is in
-// progress before it inspects a queue. Injector identifies the injector, so nodes that share their rules
-// report the same value.
+// progress before it inspects a queue. Injector is the id of the [Injector] that holds the rules. Two
+// nodes that report the same id share their rules.
 type stateJSON struct {
 	Items        []ruleJSON `json:"items"`
 	PendingSends int64      `json:"pendingSends"`

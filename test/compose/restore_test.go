@@ -21,8 +21,9 @@ var backupMiB = flag.Int("backup-mib", 160, "size of the backup that TestRestore
 // size of the backup.
 var inContainer = []string{"--network", "none", "--memory", "128m", "--memory-swap", "128m", "--env", "SPOOLER_KEY=any"}
 
-// TestRestoreInImage backs up a node, and verifies and restores the backup with the image's own
-// settings. The containers' memory limit is enforced.
+// TestRestoreInImage backs up a node, and then verifies and restores the backup. Each step runs in a
+// container of the Docker image, with the image's default user and environment, and with less memory than
+// the size of the backup.
 func TestRestoreInImage(t *testing.T) {
 	if os.Getenv("SPOOLRAFT_TEST_COMPOSE") == "" {
 		t.Skip("needs Docker: run it with make test-restore")
@@ -43,7 +44,7 @@ func TestRestoreInImage(t *testing.T) {
 	}
 	old := p.serveOn(source)
 	p.cli(old, nil, "queue", "create", "q")
-	for some := range slices.Chunk(lines, 256) { // Send in small chunks, because the command shares the node's memory limit.
+	for some := range slices.Chunk(lines, 256) { // Send in small chunks, because "spoolraft send" runs in the node's container and shares its memory limit.
 		p.cli(old, io.MultiReader(some...), "send", "q", "--lines")
 	}
 	p.log("%s", p.cli(old, nil, "backup", "/data/backup"))

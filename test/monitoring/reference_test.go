@@ -53,8 +53,8 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 }
 
 // TestMetricsReference compares the metric names, types and labels in the reference with the metrics that
-// three nodes export. The first node uses every feature, the second has a stuck peer, and the third has a
-// disk that a subscriber's messages fill.
+// three nodes export, each in a separate cluster. The first node uses every feature, and the second has a
+// stuck peer. The third has a small disk, which fills up with unconsumed messages from a topic.
 func TestMetricsReference(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")

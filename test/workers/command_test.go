@@ -164,8 +164,8 @@ func commandOfKilledWorker(t *testing.T, s shellSite) {
 	}
 }
 
-// commandGetsSignalToo checks that no retry is counted if a supervisor signals both the worker
-// and the command.
+// commandGetsSignalToo sends SIGTERM to both the worker and the command, as a supervisor may. The message
+// must become visible again without using up a retry.
 func commandGetsSignalToo(t *testing.T, s shellSite) {
 	s.send("order")
 	worker := s.work("q", "--", "sh", "-c", `echo start $$; exec sleep 600`)

@@ -117,7 +117,7 @@ func TestRequestsThatWaitShareAnFsync(t *testing.T) {
 	s.mustSend(t, appendAfter(2, 2))
 	s.mustSend(t, appendAfter(4, 1))
 	s.mustSend(t, appendAfter(5, 0))
-	s.mustSend(t, appendAfter(9, 1)) // This write returns only after the follower has merged the three earlier requests.
+	s.mustSend(t, appendAfter(9, 1)) // This write returns only after the follower has merged the three waiting requests above into one.
 	storing.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
 	if last, _ := lastOf((<-s.Consumer()).Request()); last != 2 {
 		t.Errorf("the first response acknowledges entry %d, want 2", last)

@@ -156,7 +156,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			rested := time.Now().After(again)
 			needed = needed || g.Bytes >= g.Limit/4 || g.Any && rested
 			if rested && !needed {
-				runtime.GC() // A payload file is deleted when its object is garbage collected. A finished backup or transfer may have held the last reference to some.
+				runtime.GC() // A payload file is deleted only when the Go value for it is garbage collected. A backup or transfer that has since finished may have held the last reference.
 				again = time.Now().Add(snapshotRetry)
 			}
 		}
@@ -191,19 +191,21 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 //
 // A snapshot is due in either of two cases:
 //   - The log has grown by the size of the last snapshot.
-//   - The unused bytes in the payload files have reached that size. Unless disk space is short, they must
-//     also be at least a quarter of the payload bytes on disk. Waiting for that share gives files time to
-//     become entirely unused, and such files can be deleted without copying anything.
+//   - The unused bytes in the payload files have reached the size of the last snapshot. Unless disk space
+//     is short, they must also be at least a quarter of the payload bytes on disk. Waiting for that share
+//     gives files time to become entirely unused, and such files can be deleted without copying anything.
 //
-// New payloads that are still in memory are already in the log, and a snapshot writes them to disk a
-// second time. A snapshot is therefore due only if it frees at least as many bytes as those payloads take.
+// A snapshot writes every payload that is in memory. For a payload that arrived since the last snapshot,
+// this only moves the bytes from the log to the snapshot, which frees nothing. A snapshot is therefore due
+// only if it frees at least as many bytes as it moves in this way.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// A compaction step copies the live payloads out of mostly unused files. Each step is followed by a
-	// snapshot, so small steps would be expensive. Reserve enough space for a step to copy half of a
-	// snapshot's size. The cost of the snapshots is then proportional to the bytes copied.
+	// Reserve space for the next snapshot and for one compaction step, which copies the live payloads out of
+	// mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive. Let a
+	// step copy up to half as many bytes as the last snapshot has. Larger snapshots then come with larger
+	// steps, which keeps their cost proportional to the bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
@@ -269,10 +271,12 @@ func (s *Scheduler) Compact() error {
 	return nil
 }
 
-// reclaim frees the payloads that the last snapshot refers to but the current state does not, to make
-// space for the next snapshot. It lists the last snapshot's files first, and copies the current state
-// second. In the opposite order, a newer snapshot could arrive from the leader in between, and reclaim
-// would free payloads that the newer snapshot needs.
+// reclaim makes space for the next snapshot. It frees the payloads that only the last snapshot still
+// refers to, because the current state no longer contains them.
+//
+// It must get the snapshot's files (kept) before it copies the current state (now). In the opposite order,
+// a newer snapshot could arrive from the leader in between. The copied state would lack that snapshot's
+// new payloads, so reclaim would free them.
 func (s *Scheduler) reclaim() {
 	kept := s.cfg.Replica.Payloads().Kept()
 	newest, err := s.cfg.Store.Snapshots.List()
@@ -305,16 +309,17 @@ func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 }
 
 // keep returns how much of the log to keep for followers after a snapshot. Normally it returns the amount
-// by which the log grows between two snapshots. While a member lags, keep adds the size of the payloads on
-// disk, or as much of that size as fits. On a nearly full disk, it returns only enough for followers that
-// are up to date.
+// by which the log grows between two snapshots. While a member lags, keep allows a log as large as the
+// whole state: it adds the size of the payloads on disk, or as much of that size as fits. On a nearly full
+// disk, it returns only enough for followers that are up to date.
 func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	if s.cfg.Disk.Low() {
 		return s.cfg.MinBytes / 4, 1
 	}
 	bytes = s.limit()
 	if s.peerLags(bytes) {
-		// Leave space for the log to grow until the next snapshot, which can take up to 1.5 times s.limit().
+		// The log can grow by 1.5 times s.limit() before the next snapshot (see snapshotTurn), so leave twice
+		// s.limit() free.
 		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
 	}
 	if s.cfg.Disk.Spare() < 0 {
@@ -326,7 +331,7 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 // trailing converts the amount of log to keep into a number of entries.
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
-	if s.awaited() { // Raft sends the waiting member a snapshot only if the first log entry is gone, so remove at least that entry.
+	if s.awaited() { // A member is waiting for a snapshot. Raft sends none while it still has the whole log, so remove at least the first entry.
 		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
 	}
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)
@@ -342,8 +347,9 @@ func (s *Scheduler) awaited() bool {
 	})
 }
 
-// cutLog removes log entries that the last snapshot covers, if the disk no longer has space for them or
-// their files are damaged. Raft would remove them only after another snapshot.
+// cutLog removes log entries that the last snapshot covers, without waiting for the next snapshot as Raft
+// would. It does so if the disk no longer has space for the entries, or if the log files that hold them
+// are damaged.
 func (s *Scheduler) cutLog() {
 	log := s.cfg.Store.Cache
 	first, errFirst := log.FirstIndex()
@@ -373,11 +379,14 @@ func (s *Scheduler) peerLags(bytes int64) bool {
 	})
 }
 
-// snapshotTurn reports whether it is this node's turn to take a snapshot. The nodes take turns, because
-// their snapshots become due together and would slow down the whole cluster. The parameter free counts the
-// consecutive checks at which a snapshot was due and no peer was writing one. A node waits two such checks
-// for each lower-ranked node, which gives those nodes time to report that they have begun. The wait ends
-// early once grown reaches 1.5 times limit.
+// snapshotTurn reports whether it is this node's turn to take a snapshot. Snapshots become due on all
+// nodes at about the same time. The nodes take turns, because simultaneous snapshots would slow down the
+// whole cluster.
+//
+// The parameter free counts the consecutive checks at which a snapshot was due and no peer was writing
+// one, and rank is the number of members with a lower id. A node waits two such checks for each of those
+// members, which gives them time to report that they have begun. The wait ends early once grown reaches
+// 1.5 times limit.
 func snapshotTurn(free, rank int, grown, limit int64) bool {
 	return free > 2*rank || grown >= limit+limit/2
 }

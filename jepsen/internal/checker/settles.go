@@ -33,8 +33,8 @@ func checkSettles(x *index, r *report) {
 	}
 }
 
-// expiresBy returns the latest possible expiry time of the lease, taking into account the
-// renewals among the given operations.
+// expiresBy returns the latest time at which the lease can expire after the given operations, some of
+// which may have renewed it.
 func (l *lease) expiresBy(x *index, after []*history.Op) int64 {
 	expires := l.expires
 	for _, o := range after {

@@ -217,8 +217,8 @@ func getQueue(k *call, _ http.Header) (int, any, error) {
 	return http.StatusOK, q.view(), nil
 }
 
-// old reports whether this read should return outdated state, which happens only if the bug StaleReads is
-// planted in the fake cluster.
+// old reports whether this read should return outdated state. If the fake cluster simulates the bug
+// [StaleReads], half of the reads on a follower do so.
 func (k *call) old() bool {
 	return k.s.has(StaleReads) && k.n != k.c.nodes[k.c.leader] && k.s.dice.IntN(2) == 0
 }

@@ -27,9 +27,9 @@ const (
 	redriveJob     = `{"action":"move","toOrigin":true,"perSecond":50}`
 )
 
-// retries is the delivery workload: consumers settle grouped and ungrouped messages in every possible way,
-// while an operator pauses queues, makes failed messages visible again, and moves dead letters back to
-// their queues.
+// retries implements the workload named "delivery". Its consumers settle grouped and ungrouped messages in
+// every possible way. Meanwhile an operator pauses queues, makes failed messages visible again, and moves
+// dead letters back to their queues.
 type retries struct {
 	keys    receiveKeys
 	pausing sync.Mutex
@@ -84,8 +84,8 @@ func (s resolver) pause(queue string, paused bool) {
 }
 
 // produce sends a batch of a few messages in up to two ordered groups. Some messages are invalid on
-// purpose. The server must then also refuse the later messages of that group in the batch, to keep the
-// group in order.
+// purpose. To keep a group in order, the server must reject not only an invalid message but also the
+// batch's later messages of the same group.
 func (w *retries) produce(s resolver, queue string) {
 	group := func() string { return fmt.Sprint("g", s.Dice.IntN(deliveryGroups)) }
 	main := group()
@@ -140,7 +140,7 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	case 2:
 		r.Kind, r.DelaySeconds = history.Release, s.Dice.Weighted(80, 20)
 	case 3:
-		if got.Queue != deadQueue { // Before log version 28, a dead letter that failed again would forget which queue it came from.
+		if got.Queue != deadQueue { // Never fail a dead letter, because a cluster before log version 28 would then forget which queue it came from.
 			r.Kind, r.Reason = history.Fail, s.name("declined")
 		}
 	case 4:
@@ -167,7 +167,7 @@ func (w *retries) Finish(ctx context.Context, s *Session) {
 	empty := func(s resolver) bool {
 		s.API.OpenJob(requestContext(), s.Anywhere(), s.Client, blockingQueue, s.name("recover"), recoverJob)
 		for _, queue := range queues {
-			s.pause(queue, false) // An abandoned request may have paused the queue again.
+			s.pause(queue, false) // Resume on every round, because a pause request that a client gave up on may still take effect late.
 		}
 		return nothingLeft(s)
 	}

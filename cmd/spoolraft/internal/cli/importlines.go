@@ -88,8 +88,9 @@ func (im *importer) entriesOf(ctx context.Context, lines []textfile.Line) ([]ent
 			im.report.whitespace += min(1, len(line.Text))
 			continue
 		}
-		// Before the first message, check whether an earlier release already imported these lines, with line
-		// numbers as deduplication keys. Skip the check for a topic, because those releases had no topics.
+		// Earlier releases built deduplication keys from line numbers. Before the first message, look for such
+		// keys, so that lines which such a release already imported are not stored again. Skip this for a topic,
+		// because those releases had no topics.
 		if im.template.Key != "" && im.keyBy == "" && !im.to.isTopic && im.report.sent+len(entries) == 0 {
 			if err := im.adoptPositionKeys(ctx, line.Number); err != nil {
 				return nil, err

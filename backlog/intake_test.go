@@ -45,9 +45,9 @@ func colliding() (a, b string) {
 	}
 }
 
-// When a follower installs an outline, its [Intake] copies payloads from the follower's own log, for every
-// kind of send. If two messages have different payloads with equal checksums, the intake must not confuse
-// them.
+// An outline is a snapshot without payloads. A follower that installs one copies the payloads from its own
+// log, for every kind of send. If two messages have different payloads with equal checksums, the follower
+// must not confuse them.
 func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	leader := leaderMachine(t)
 	have, start := leader.Image(), leader.NowMs()
@@ -90,8 +90,9 @@ func TestPayloadsAreCopiedFromTheLog(t *testing.T) {
 	}
 }
 
-// Reclaim keeps the payloads that the leader's snapshot needs. After a compaction, it also keeps the
-// original files, which the node would read after a restart.
+// A follower that has no space for the leader's snapshot calls [Intake.Reclaim]. Reclaim must keep the
+// payloads that this snapshot needs. If a compaction has copied them to new files, Reclaim must also keep
+// them in the original files, which the follower would read after a restart.
 func TestReclaimKeepsWhatIsNeeded(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		const consumed = 100
@@ -168,7 +169,7 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
-	var placed [2]uint64 // PayloadSizes().Placed of the images that are requested before the second and the third move
+	var placed [2]uint64 // how many payload bytes each of the two images has in files
 	m := interruptedMachine{machine, func() {
 		if moves++; moves == 2 || moves == 3 {
 			seen := &placed[moves-2]

@@ -40,7 +40,7 @@ func TestLiteralSecrets(t *testing.T) {
 	} {
 		c, err := channel.Parse([]byte(`{"steps": [{"http": {` + step + `}}]}`))
 		if err != nil {
-			t.Errorf("%s: %v", step, err) // Parse must accept literal secrets, so that stored channels keep working
+			t.Errorf("%s: %v", step, err) // Only WrittenSecret rejects a literal secret. Parse must accept it, so that an already stored channel that has one keeps working.
 			continue
 		}
 		if wrong := c.WrittenSecret(); path == "" && wrong != nil || path != "" && (wrong == nil || wrong.Path != path) {

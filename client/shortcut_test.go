@@ -11,9 +11,15 @@ import (
 	"time"
 )
 
-// scriptedNodes is a transport that simulates the nodes a, b and c. The state of each is "true" (the
-// leader), "false" (a follower), "" (an older version), "hung", "stuck" (a leader that responds only to
-// probes) or "unavailable". A probe is a request with which the client searches for the leader.
+// scriptedNodes is a transport that simulates the nodes "a", "b" and "c". Each node has one of these
+// states:
+//
+//   - "true" or "false": the leader or a follower. The node sends this value in its Spooler-Leader header.
+//   - "": a node of an older version, which sends no such header.
+//   - "hung": a node that never responds.
+//   - "stuck": a leader that responds only to probes, the HEAD requests with which the client searches for
+//     the leader.
+//   - "unavailable": a node that responds with status 503.
 type scriptedNodes struct {
 	mu     sync.Mutex
 	states [3]string
@@ -108,8 +114,8 @@ func TestLeaderSearch(t *testing.T) {
 	}
 }
 
-// Each case starts with a client that uses node a and sends its writes directly to the leader b. The
-// nodes' states then change. The test runs on synctest's clock.
+// Each case starts with a client whose first configured node is "a", but which has found the leader "b"
+// and sends its writes directly there. The nodes' states then change. The test runs on synctest's clock.
 func TestShortcutKeepsFailover(t *testing.T) {
 	hung := [3]string{"false", "hung", "true"}
 	for _, tt := range []struct {

@@ -59,8 +59,9 @@ func (c *testCluster) identify(name, instance string) *storage.Identity {
 	return id
 }
 
-// Node a bootstraps a cluster of a, b and c just after b has stopped. Then c stops and b returns, so
-// the quorum needs b. Although b has no Raft state, it may vote, because it has never voted before.
+// Node "a" bootstraps a cluster of "a", "b" and "c" while the other two are down. Then only "b" starts, so
+// the quorum needs its vote. Although "b" has no Raft state, it may vote, because it has never voted
+// before.
 func TestALateInitialMemberMayVote(t *testing.T) {
 	t.Parallel()
 	c := newUnstartedCluster(t, 3, nil)
@@ -81,7 +82,7 @@ func TestALateInitialMemberMayVote(t *testing.T) {
 	c.votersAre(initialMembers...)
 }
 
-// Node b restarts with a data directory that contains only its name and instance id, like a copy made
+// Node "b" restarts with a data directory that contains only its name and instance id, like a copy made
 // before the bootstrap. It may have voted before it lost its state, so it must not vote again.
 func TestAnInitialMemberThatLostItsStateMayNotVote(t *testing.T) {
 	t.Parallel()

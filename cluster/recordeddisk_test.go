@@ -34,7 +34,7 @@ type diskFile struct {
 type diskOp struct {
 	kind  opKind
 	file  int    // the file that is written, resized, fsynced or linked
-	at    int    // the offset of a write, the new size, or how many operations an fsync covers
+	at    int    // the offset of a write, the new size of a resize, or the number of operations recorded before an fsync
 	data  []byte // the bytes of a write
 	names [2]diskName
 }

@@ -78,8 +78,8 @@ var (
 )
 
 // Ready returns nil if this node can serve requests and is a voter, and a human-readable reason otherwise.
-// A non-voter is not ready, because an operator who replaces nodes one by one waits for readiness before
-// stopping the next node. The cluster cannot spare that node until the new node votes.
+// A non-voter is not ready, because an operator who replaces nodes one by one stops the next node as soon
+// as the new node is ready. If the new node could not vote yet, that could cost the cluster its quorum.
 func (n *Node) Ready() error {
 	if why := n.identity.Retired(); why != nil {
 		return why

@@ -23,9 +23,9 @@ type queue struct {
 	messages    messages
 	payloads    payloads
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
-	late        timeline // waiting messages whose retention starts later than their creation, ordered by the start of retention
+	late        timeline // waiting messages whose retention starts after their creation (because of a delay), ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search
+	soonest     uint64   // the message number at which the search for the first message whose retention starts at its creation resumes; see [queue.firstKeptFromCreation]
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -48,7 +48,7 @@ type queue struct {
 
 	changes        uint64 // the sequence number of the latest change to a message; see [Point]
 	lastReceiveMs  int64
-	unnamedGrantMs int64 // when a message without a tenant was last leased; set only from log version [Tenants] on
+	unnamedGrantMs int64 // when a message without a tenant was last leased; always 0 before log version [Tenants]
 	gaps           []Gap // the message numbers that restores skipped; the slice is replaced, never modified
 
 	metadata       Metadata
@@ -68,7 +68,7 @@ type queueCounts struct {
 	payloads  PayloadSizes
 	reserve   int64
 	works     bool  // whether the queue has a running job, or dead letters to move
-	expiresMs int64 // when the next message expires, if that may unblock a group or let a tenant get another lease
+	expiresMs int64 // when retention next removes a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
 }
 
 // timed pairs the number of a message or a queue with a time.
@@ -312,10 +312,10 @@ func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	q.claims.add(claim{key: key, message: number, atMs: nowMs})
 }
 
-// resume advances the machine's clock after an outage. The last entries before the outage may have created
-// deduplication keys and [receipts], and resume restarts the windows for which those are remembered. The
-// clients that sent those entries could not retry during the outage, so the outage must not count toward
-// their windows.
+// resume advances the machine's clock after an outage. The clients that sent the last entries before the
+// outage could not retry while it lasted, so the outage must not count toward their deduplication windows.
+// resume therefore treats the deduplication keys and [receipts] that those entries created as if they had
+// been created now.
 func (m *Machine) resume(c *Command) Result {
 	was := m.nowMs
 	if m.nowMs = max(was, c.AtMs); m.nowMs == was {
@@ -323,7 +323,7 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		fromMs -= MaxOverlapMs // Every window is longer than MaxOverlapMs, so this revives no expired key.
+		fromMs -= MaxOverlapMs // Include all entries that may have been in flight together. Their keys had not expired, because every window is longer than MaxOverlapMs.
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {

@@ -68,9 +68,12 @@ func (e *BehindError) Unwrap() error { return ErrNotApplied }
 type Code uint8
 
 // The result codes. CodeQueueNotFound and all later codes are rejections. A rejected command changes
-// nothing, with two exceptions. A rejected OpSendInOrder has stored the items that [Result.Sent] lists. If
-// a rejected send repeats both the key and the attempt number of an earlier send, the machine still
-// records that two different messages share the key (see [Command.Attempt]).
+// nothing, with two exceptions:
+//
+//   - A rejected OpSendInOrder has stored the items that [Result.Sent] lists.
+//   - A send that repeats both the key and the attempt number of an earlier send is a different message
+//     with the same key (see [Command.Attempt]). The machine records this collision even if it rejects the
+//     send.
 const (
 	CodeOK             Code = 0
 	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or settlement, or claims a key that a channel has already processed. For a send, ID is the original message.
@@ -120,7 +123,7 @@ const (
 	CodeTargetNotFound Code = 44 // the target queue does not exist
 
 	CodeReceiveKeySpent   Code = 45 // the leases that were granted under the receive key have all ended
-	CodePredecessorFailed Code = 46 // from [Result.Item]: an earlier send of the command was refused
+	CodePredecessorFailed Code = 46 // [Result.Item] returns this for a send of an OpSendInOrder that follows a refused send
 	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
 
 	CodeTopicNotFound        Code = 48
@@ -160,23 +163,23 @@ type Result struct {
 	Code             Code
 	Cap              CapKind
 	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from log version [DeliveryOptions] on
-	Collision        bool      // a send was stored although its key was already in use; see [Command.Attempt]
-	ID               MessageID // the message's id; for OpMarkAndSend, zero if the record was already handled
+	Collision        bool      // the send was stored although its key was in use, because it is a different message and not a retry; see [Command.Attempt]
+	ID               MessageID // the message's id; zero if OpMarkAndSend skipped a source record (such as a Kafka record) that was already handled
 	Moves            uint32    // the message's count of state changes, needed to build its handle after a send or its lease after a receive
 	Retries          uint32    // the message's retry count; for OpSendMany, the number of sends that were duplicates
 	LeaseExpiresAtMs int64     // 0 if the lease never expires; for OpClaim, when the claim lapses
 	CreatedAtMs      int64     // when a received message was created; 0 before log version [MessageTimes]
 	RetryAfterMs     int64
-	Max              uint64       // the limit that caused a rejection; if OpMoveMark assigns a source to a new reader, the mark's position
-	Version          uint64       // OpPutDocument, OpSubscribe: the new version; if OpMoveMark assigns a source to a new reader, the number that identifies that reader
+	Max              uint64       // the limit that caused a rejection; if OpMoveMark assigns a source (such as a Kafka partition) to a new reader, the position at which to resume reading
+	Version          uint64       // OpPutDocument, OpSubscribe: the new version; if OpMoveMark assigns a source to a new reader, the [Command.Generation] that this reader must use
 	Trace            TraceContext // the trace context of a received message; loaded together with Payload
-	Payload          string       // see [Result.Load] and [Result.Unbundle]
+	Payload          string       // a message's payload, which may be empty until [Result.Load]; for a bundle, the encoded results of its commands (see [Result.Unbundle])
 	Queue            *QueueInfo   // set by OpCreateQueue and OpUpdateQueue; for CodeQueueReplaced, the current queue
 	Deliveries       []Delivery   // OpReceiveMany: at least one if Code is CodeOK
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
 	// These fields are set from log version [DeliveryOptions] on.
-	AtMs     int64    // log time of a successful receive, repeat of a keyed receive, or renewal
+	AtMs     int64    // the log time at which a receive or a renewal succeeded, or at which a keyed receive was repeated
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string

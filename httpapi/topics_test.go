@@ -16,7 +16,7 @@ import (
 // confused.
 const testTopic = spoolURL + "/topics/orders"
 
-// newTopicServer returns a server whose queues orders and dead subscribe to the topic orders.
+// newTopicServer returns a server whose queues "orders" and "dead" subscribe to the topic "orders".
 func newTopicServer(t *testing.T, change ...func(*Config)) *Server {
 	t.Helper()
 	s, _ := newDeliveryServer(t, "", change...)
@@ -207,9 +207,9 @@ func TestPublishBatch(t *testing.T) {
 	})
 }
 
-// In a binary batch response, the clients of earlier releases ignore flags that they do not know, and
-// treat the rest of an item as the payload. A message that arrived through a topic must therefore reach
-// such a client without its topic and tenant fields.
+// In a binary batch response, flags announce the optional fields that precede a message's payload. Clients
+// of earlier releases ignore flags that they do not know, so they would read the topic and tenant fields
+// as part of the payload. The server must omit those fields unless the Accept header has "routing=1".
 func TestReleasedClientsGetNoRoutingFields(t *testing.T) {
 	s := newTopicServer(t)
 	wantStatus(t, do(s, "POST", testTopic+"/publish", "lamps", headerTenant, "acme"), 201)

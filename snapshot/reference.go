@@ -120,10 +120,10 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 	return header, err
 }
 
-// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. It
-// calls the callback place for each message. The callback may change the payload's location. It must do so
-// if the location is [fsm.Nowhere], which means that the snapshot left the payload out. If the snapshot is
-// still at log version [fsm.BaseVersion], the copy includes all payloads and the callback is not called.
+// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. For
+// each message it calls place, which may change the payload's location. If the location is [fsm.Nowhere],
+// the snapshot left the payload out, and place must set a location. If the snapshot is still at log
+// version [fsm.BaseVersion], the copy includes all payloads and place is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
 	return rewrite(w, r, nil, to, place)
 }
@@ -158,8 +158,8 @@ func inline(w io.Writer, r io.Reader, places Places, read func(*fsm.Placed) (str
 	})
 }
 
-// rewriter copies the records of a snapshot. For each message, its callback change decides where the copy
-// stores the payload.
+// rewriter copies the records of a snapshot. It calls its change function for each message, to decide
+// where the copy stores the payload.
 type rewriter struct {
 	out    *blockWriter
 	files  *numbered // the files that the copy refers to, or nil
@@ -169,8 +169,8 @@ type rewriter struct {
 	message fsm.MessageRecord
 }
 
-// rewrite copies a snapshot from r to w. The argument from resolves the payload files that the original
-// refers to, and the argument to names the files that the copy refers to. Either argument may be nil.
+// rewrite copies a snapshot from r to w. It looks up the original's payload files in "from", and gets the
+// names of the copy's payload files from "to". Either may be nil.
 func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm.MessageRecord) error) error {
 	in, header, err := begin(r, from)
 	if err != nil {

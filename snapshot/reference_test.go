@@ -59,7 +59,8 @@ func shelved(m *fsm.Machine) shelf {
 	return s
 }
 
-// waitingMachine extends deliveryMachine with several runs of messages, some of them large.
+// waitingMachine extends deliveryMachine with enough waiting messages to fill several [fsm.Run] values. A
+// few of the messages are large.
 func waitingMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: deliveryMachine(t), nowMs: startMs + 9_000}
 	f.index = f.m.AppliedIndex()

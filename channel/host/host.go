@@ -40,7 +40,7 @@ type Node interface {
 // Config configures a [Host].
 type Config struct {
 	Node   Node
-	Stores map[string]channel.OpenStore // for each backend other than raft and memory, opens a key store, which holds deduplication keys
+	Stores map[string]channel.OpenStore // the functions that open a key store (a store of deduplication keys), by backend; raft and memory are built in
 	Kafka  channel.StartKafka
 	Name   string // the node's name, which Kafka brokers see
 	// InMemory makes memory the default key store while the node is the cluster's only member.
@@ -66,7 +66,7 @@ type Host struct {
 	// Only the loading goroutine uses these maps. An invalid connector is stored as nil.
 	connectors    map[string]*channel.Connector
 	links         map[string]*link
-	previousLinks map[location]*link // links to the stores that channels no longer write to
+	previousLinks map[location]*link // links to the key stores that channels have switched away from, but still look up older keys in
 
 	running gate // admits deliveries until [Host.Drain]
 
@@ -120,7 +120,8 @@ func newOwner() (o fsm.Owner) {
 func (h *Host) run() {
 	for {
 		// A history lists the key stores that hold a channel's deduplication keys. Read the histories before the
-		// configurations, so that no history is newer than the configuration that it is compared with.
+		// configurations. If a history were newer than its configuration, the recorder could mistake the outdated
+		// configuration for a switch back to the old store.
 		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)

@@ -48,7 +48,9 @@ func TestTheKeyIsTheLastKeyHeaderOrElseTheRecordKey(t *testing.T) {
 	}
 }
 
-// checked returns a channel that keeps its keys in the store and runs the given step.
+// checked creates a channel that keeps its deduplication keys in store, and returns its Deliver method.
+// The channel has one HTTP step, which calls step with the request body and fails if step returns an
+// error.
 func (w *world) checked(store channel.Store, step func(body string) error) deliver {
 	w.Helper()
 	c, err := channel.Parse([]byte(`{"deduplication": {"header": "Idempotency-Key", "window_secs": 3600}, "steps": [{"http": {"url": "http://server/"}}]}`))

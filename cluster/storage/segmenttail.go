@@ -79,8 +79,8 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 	return state, commit(state)
 }
 
-// seal appends the segment's index of entries to a repaired segment, and returns the file offset of that
-// index.
+// seal closes a repaired segment to further writes by appending its table of entry offsets. It returns the
+// file offset of that table.
 func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) {
 	tail, err := segment.NewFiler(t.dir, t.files).RecoverTail(info)
 	if err != nil {
@@ -122,9 +122,11 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
-// erase overwrites f with zeros from the given offset to its end. It skips zeros and holes, so it needs no
-// free space. It erases and fsyncs the pieces in ascending order, so that a reader stops at the offset
-// even if a crash interrupts the erasing.
+// erase overwrites f with zeros from the given offset to its end. It skips pieces that already read as
+// zeros, because they may be holes, and writing to a hole would need free disk space.
+//
+// A reader of the segment stops at the first zeroed piece. erase therefore zeroes and fsyncs the pieces in
+// ascending order, so that the reader stops at the offset even if a crash leaves later pieces unerased.
 func erase(f types.WritableFile, from int64) error {
 	piece := make([]byte, len(zeros))
 	for at := from; ; at += int64(len(piece)) {

@@ -16,9 +16,9 @@ const (
 	maxBodyBytes = 64 << 20
 )
 
-// readAhead reads a request's body before any rule applies. Otherwise a client that is still sending could
-// lose an injected response when the connection closes. The server could also fail to notice that the
-// client has disconnected.
+// readAhead reads a request's body before any rule applies, for two reasons. Closing a connection that has
+// unread data resets it, so the client could lose an injected response. And while the body is unread, the
+// server may not notice that the client has disconnected.
 func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	if r.ContentLength == 0 {
 		return nil
@@ -32,9 +32,9 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay pauses a request for d. It also records d in the longestWait statistic of each delay rule that
-// fired, if the request is a send and its client neither disconnected nor retried during the pause. Such a
-// client's timeout must be longer than d.
+// delay pauses a request for d. If the request is a send, and its client neither disconnects nor retries
+// during the pause, the client's timeout is evidently longer than d. delay then records d in the
+// longestWait statistic of each delay rule that fired.
 func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	if d == 0 {
 		return
@@ -69,8 +69,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// hasLeft reports whether the client may have disconnected. On Windows a [plain.Conn] cannot detect a
-// disconnect, so hasLeft always returns true for such a connection.
+// hasLeft reports whether the client may have disconnected. A [plain.Conn] cannot detect a disconnect on
+// Windows, so there hasLeft returns true for every request that arrived on a plain.Conn.
 func hasLeft(r *http.Request) bool {
 	conn := plain.Of(r)
 	return r.Context().Err() != nil || conn != nil && (runtime.GOOS == "windows" || conn.IsGone())

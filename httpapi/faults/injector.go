@@ -27,7 +27,7 @@ type Injector struct {
 	mu     sync.Mutex
 	rules  []*rule // in the order in which they were added
 	lastID uint64
-	latest map[string]*plan // the latest plan of each send in progress, keyed by [plan.send]
+	latest map[string]*plan // for each send in progress, the plan of its latest attempt, keyed by [plan.send]
 }
 
 // New returns an injector without rules.
@@ -59,7 +59,7 @@ type plan struct {
 	delayAfter  time.Duration
 	end         *rule // the rule whose fault replaces the response, or nil
 	rules       []*rule
-	late        []*rule // rules that can be evaluated only once the response is known
+	late        []*rule // rules that fire only if a receive returns a message, and so must wait for its response
 	send        string  // identifies a send and its retries; empty for other requests
 	retried     bool    // whether a retry arrived before the response; guarded by the injector's lock
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// proxy puts a proxy between the scenario's workers and a node. The proxy passes each request to the first
-// callback, and each response to the observers. The returned counter holds the number of connections that
-// the workers have opened.
+// proxy puts a proxy between the scenario's workers and a node. The proxy calls see with each request, and
+// each observer with each response. The returned counter holds the number of connections that the workers
+// have opened.
 func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
 	node, err := url.Parse(s.nodes[0])
 	must(s.t, err)

@@ -17,13 +17,13 @@ type DiskConfig struct {
 	Log          *slog.Logger
 
 	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
-	Borrowed func() int64                                     // the space that compaction uses temporarily; see [backlog.Compactor.Borrowed]
+	Borrowed func() int64                                     // returns the bytes that compaction occupies temporarily; see [backlog.Compactor.Borrowed]
 }
 
 // Disk watches the free disk space, so that the leader can reject writes before the disk is full. A log
-// write that fails halfway would leave its outcome unknown. When free space becomes low, the leader
-// rejects the commands that grow the state. It still accepts other commands, such as acks, because they
-// can free space. It rejects those too once the disk is full.
+// write that fails halfway would leave its outcome unknown. When free space is low, the leader rejects
+// only the commands that grow the state, because other commands, such as acks, can free space. When the
+// disk is full, the leader rejects all commands.
 type Disk struct {
 	cfg DiskConfig
 
@@ -103,11 +103,13 @@ func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.siz
 // MinFreeBytes. Otherwise a disk with only MinFreeBytes left could never be compacted.
 const minStepBytes = 16 << 20
 
-// CompactionStep returns the limits for a compaction step that begins now. It subtracts the space for the
-// next snapshot and the minimum free space from the disk reserve. The step may use half of the remainder,
-// which leaves the other half to the log. If that is very little, the step may use more (see
-// minStepBytes). The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75%
-// or 95%.
+// CompactionStep returns the limits for a compaction step that begins now.
+//
+// The step shares the disk reserve with the next snapshot and the log. After setting aside the snapshot's
+// space and MinFreeBytes, the step may write half of what is still free in the reserve. The other half is
+// left for the log. On a nearly full disk, the step may also use part of MinFreeBytes (see minStepBytes).
+//
+// The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75% or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
 	free, kept := d.freeBytes.Load(), d.keptBytes.Load()
 	space := int64(min(free, kept)) - d.snapshotSpace()

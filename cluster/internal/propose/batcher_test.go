@@ -84,10 +84,12 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A client retries a send whose key is still in flight at the leader. A follower can apply an entry before
-// the leader does, so the first attempt may already have had its response. The batcher therefore queues
-// the retry instead of rejecting it. If the first attempt fails after all, the retry stores the message.
-// The retry must therefore stay ahead of the later commands that were submitted with it.
+// A client retries a send whose key is still in flight at the leader. The batcher normally rejects such a
+// retry. Here a follower may have applied the first attempt and responded before the leader, so the
+// batcher cannot tell whether that attempt is really pending, and queues the retry.
+//
+// If the first attempt is pending and then fails, it is the retry that stores the message. The retry must
+// therefore stay ahead of the later commands that were submitted with it.
 func TestARetryKeepsItsPlaceInItsCall(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	b.cfg.Noticed.last = func() uint64 { return 7 }
@@ -121,9 +123,10 @@ func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	}
 }
 
-// A bundle is one command that combines several sends. If the batcher rejects a bundle, its sends are then
-// proposed one by one. The rejection must therefore not change which keys are in flight: the key of a send
-// that was withdrawn from the queue must still be free.
+// A bundle is one command that combines several sends. Here the batcher rejects a bundle because its key
+// "busy" is in flight. Its other key, "free", belongs to a withdrawn send and must stay free. The sends of
+// a rejected bundle are submitted again one by one, and the send with that key would otherwise be rejected
+// too.
 func TestARejectedBundleLeavesAWithdrawnKeyFree(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	withdrawn := o.item(0, keyed("q", "free", ""))

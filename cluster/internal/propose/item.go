@@ -54,8 +54,8 @@ func (i *Item) Refuse(err error) {
 	}
 }
 
-// take claims the item for a proposal or a frame. It reports false if the caller has withdrawn
-// the item.
+// take claims the item so that it can be proposed, or forwarded to the leader. It reports false if the
+// caller has withdrawn the item.
 func (i *Item) take() bool { return i.state.CompareAndSwap(itemQueued, itemTaken) }
 
 // withdraw cancels a queued item. It reports false if the item is no longer queued.
@@ -70,8 +70,9 @@ func (i *Item) settle(r fsm.Result, err error) {
 // bytes from [Item.Charge], so that the limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
-// small reports whether the item may overtake larger items. A command that combines several sends or acks
-// (a bundle) is small if their average size is small.
+// small reports whether the item may be proposed ahead of larger items that were queued before it (see
+// [commandQueue.takeSmall]). A command that combines several sends or acks (a bundle) is small if their
+// average size is small.
 func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
 
 // encodedBytes estimates the length of the item's encoding.
@@ -102,8 +103,9 @@ func RefuseAll(items []*Item, err error) {
 }
 
 // Truncate shortens the item's command, which is a sequence of sends, to its first n messages. The
-// argument full describes the node that lacks the capacity for the rest. If the n messages are stored, the
-// caller gets a refusal that names that node and includes the results of those messages.
+// argument full describes the node that lacks the capacity for the rest. Once the n messages are stored,
+// the caller gets their results in [fsm.Result.Sent], together with a refusal of the rest that names the
+// full node.
 func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	prefix := fsm.SendInOrder(i.cmd.Sends()[:n])
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}

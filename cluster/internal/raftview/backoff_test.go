@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 )
 
-// Rejected requests must back off, because thousands of them may be waiting for the next
-// leader.
+// While there is no leader, a request must be retried less and less often, because thousands of requests
+// may be waiting at once.
 func TestRejectedRequestsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changed lifecycle.Broadcast

@@ -68,8 +68,8 @@ const maxInFlightPause = 50 * time.Millisecond
 // batchError returns the error that fails a whole batch, or nil if each entry should report its own
 // outcome. A whole batch fails in two cases:
 //
-//   - One entry has a server error, and repeatable says that the batch is safe to repeat. SDKs retry only
-//     whole requests, so they would not retry the single entry.
+//   - An entry has a server error, and the batch is safe to repeat (repeatable is true). SDKs retry a
+//     request that failed as a whole, but never a single failed entry.
 //   - The cluster rejected every proposed entry for a reason other than the entry's content, such as a
 //     full spool.
 func batchError(items []item, repeatable bool) *wire.Error {

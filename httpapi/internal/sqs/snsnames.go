@@ -97,9 +97,9 @@ func (c *Call) enterTopic(account, native string) *wire.Error {
 	return err
 }
 
-// TopicSubject returns the spool and the native topic name that an SNS request appears to refer to. It
-// does not consider the request's API key, so the result is only a guess. It may return the account from
-// an ARN in place of the spool's name; see [IsAccountOf].
+// TopicSubject guesses the spool and the native topic name that an SNS request refers to. The actual spool
+// can also depend on the request's API key, which TopicSubject does not consider. It may return the
+// account from an ARN in place of the spool's name; see [IsAccountOf].
 func (c *Call) TopicSubject() (spool, topic string) {
 	r := &c.Request
 	ofSubscription, _ := splitSubscriptionARN(r.SubscriptionArn)

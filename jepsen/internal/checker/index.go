@@ -108,7 +108,8 @@ func newIndex(h *history.History) *index {
 }
 
 // setExistsBy computes the existsBy field of each message. A message must have been appended before the
-// first response that contains its id, or the id of a later message of the same queue.
+// first response that contains its id. A queue numbers its messages in order, so a response with the id of
+// a later message of the same queue also proves that the message exists.
 func (x *index) setExistsBy() {
 	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Each text that a bug replaces must occur exactly once in the source, and the result must
-// parse as Go.
+// A bug is planted by replacing texts in the server's source (see [Edit]). Each such text must occur
+// exactly once in its file, and the edited file must parse as Go.
 func TestBugsFitTheSource(t *testing.T) {
 	root, err := Root(t.Context())
 	if err != nil {

@@ -72,8 +72,8 @@ func (w *backlog) Unit(ctx context.Context, s *Session) {
 		}
 		return
 	}
-	// Consume until the backlog is up to a tenth below its target size. This margin keeps the consumers
-	// running while full disks block the producers.
+	// Consume until the backlog is below its target size by a random margin of up to a tenth. While the disks
+	// are full, no send can refill the backlog, so without the margin the consumers would stop almost at once.
 	o := s.API.Stats(requestContext(), s.Anywhere(), s.Client, keptQueue, false)
 	switch {
 	case o.Stats == nil:
@@ -111,8 +111,9 @@ func (w *backlog) deleteBallast(ctx context.Context, session *Session) {
 	}
 }
 
-// Finish implements Workload. It deletes ballastQueue, and then repeats a send until one is accepted. The
-// cluster must accept sends again without needing any other write first.
+// Finish implements Workload. It deletes ballastQueue, and then repeats a send until one is accepted.
+// Finish makes no other write while it waits, because the deletion alone must be enough for the cluster to
+// accept sends again.
 func (w *backlog) Finish(ctx context.Context, s *Session) {
 	w.deleteBallast(ctx, s)
 	for i := 0; !w.send(ctx, s, keptQueue, fmt.Sprint("resumed-", i)).accepted(); i++ {

@@ -45,8 +45,8 @@ type receiver struct {
 
 	queue          string
 	stdout, stderr io.Writer
-	first          *client.Client // makes the first attempt of each receive; this client retries only if --follow is set
-	patient        *client.Client // a retrying client, for requests about a message that may be leased
+	first          *client.Client // the client for each new receive; it does not retry unless --follow is set
+	patient        *client.Client // a client that always retries; used to ack or release messages, and to repeat a receive whose response was lost
 	printed        int
 	grouped        bool // whether any printed message belongs to an ordered group
 }
@@ -184,7 +184,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			if !r.answer.keyed.Load() { // A receive key makes a retry return the same messages. Without one, a retry would lease another message.
+			if !r.answer.keyed.Load() { // The client omits the receive key for older clusters. Without the key, a retry would lease another message instead of returning the same ones.
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
 			notef(r.stderr, "retrying: %s", oneLine(err))

@@ -14,7 +14,7 @@ func keysIn(m *fsm.Machine) (keys []client.Key) {
 	for _, d := range m.Read(m.NowMs(), fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}).Documents {
 		k := client.Key{ID: d.Name}
 		_ = json.Unmarshal([]byte(d.Document), &k)
-		if len(k.Scopes) > 0 { // A document without scopes revokes a key from a key file. Omit it, because the caller may delete the returned keys, and deleting this document would undo the revocation.
+		if len(k.Scopes) > 0 { // A document without scopes is a revocation: it disables a key that a key file defines. Omit it, because the caller may delete the returned keys, and deleting this document would undo the revocation.
 			keys = append(keys, k)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 )
 
 func (n *Node) newRouter() *publish.Router {
-	return &publish.Router{ReadStale: n.ReadStale, Read: n.Read, Propose: n.doAll, LocalVersion: func(spool, topic string) fsm.FilterVersion {
+	return publish.New(publish.Config{ReadStale: n.ReadStale, Read: n.Read, Propose: n.doAll, LocalVersion: func(spool, topic string) fsm.FilterVersion {
 		version, _ := n.replica.Fanout(spool, topic)
 		return version
-	}}
+	}})
 }
 
 // route proposes commands through the node's router, which evaluates a topic's subscription filters for

@@ -7,22 +7,32 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// patience is how long a publish is retried while its topic's filters keep changing.
-const patience = 3 * time.Second
+// retryTimeout is how long a publish is retried while its topic's filters keep changing.
+const retryTimeout = 3 * time.Second
 
 const errFiltersChange fsm.NotAppliedError = "the filters of the topic kept changing while the message was routed"
+
+// Config connects a [Router] to its node. All fields must be set.
+type Config struct {
+	// LocalVersion returns the version of a topic's filters in this node's state.
+	LocalVersion func(spool, topic string) fsm.FilterVersion
+	// ReadStale queries this node's state, which may be behind the leader's.
+	ReadStale Reader
+	// Read queries the current state of the cluster.
+	Read Reader
+	// Propose proposes commands in order and returns their outcomes.
+	Propose func(context.Context, []fsm.Command) []fsm.Outcome
+}
 
 // Router proposes commands, and adds a [fsm.Route] to those that publish. It is safe for
 // concurrent use.
 type Router struct {
-	// LocalVersion returns the version of a topic's filters in this node's state.
-	LocalVersion    func(spool, topic string) fsm.FilterVersion
-	ReadStale, Read Reader
-	// Propose proposes commands in order and returns their outcomes.
-	Propose func(context.Context, []fsm.Command) []fsm.Outcome
-
+	cfg   Config
 	cache cache
 }
+
+// New returns a router that has not yet compiled any filters.
+func New(cfg Config) *Router { return &Router{cfg: cfg} }
 
 // Reader runs a query.
 type Reader func(context.Context, fsm.Query) (fsm.Answer, error)
@@ -47,7 +57,7 @@ func (r *Router) Do(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	begun := time.Now()
 	open = r.attempt(ctx, r.localFilters, cs, open, outs)
 	for len(open) > 0 {
-		if open = r.attempt(ctx, r.currentFilters, cs, open, outs); time.Since(begun) > patience {
+		if open = r.attempt(ctx, r.currentFilters, cs, open, outs); time.Since(begun) > retryTimeout {
 			break
 		}
 	}
@@ -91,7 +101,7 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 	if len(routed) == 0 {
 		return nil
 	}
-	for n, out := range r.Propose(ctx, routed) {
+	for n, out := range r.cfg.Propose(ctx, routed) {
 		if out.Err == nil && out.Result.Code == fsm.CodeStaleRoute {
 			stale, out = append(stale, indexes[n]), fsm.Outcome{Err: errFiltersChange}
 		}
@@ -122,19 +132,19 @@ func (o *onceEach) get(ctx context.Context, from source, spool, topic string) (*
 
 // localFilters returns the newest filters that this node knows without asking the leader.
 func (r *Router) localFilters(ctx context.Context, spool, topic string) (*filters, error) {
-	version := r.LocalVersion(spool, topic)
+	version := r.cfg.LocalVersion(spool, topic)
 	if version == (fsm.FilterVersion{}) {
 		return nil, nil
 	}
 	if f := r.cache.atLeast(version); f != nil {
 		return f, nil
 	}
-	return r.load(ctx, r.ReadStale, spool, topic)
+	return r.load(ctx, r.cfg.ReadStale, spool, topic)
 }
 
 // currentFilters returns the filters that the leader has.
 func (r *Router) currentFilters(ctx context.Context, spool, topic string) (*filters, error) {
-	return r.load(ctx, r.Read, spool, topic)
+	return r.load(ctx, r.cfg.Read, spool, topic)
 }
 
 // load reads a topic and returns its compiled filters. It returns nil if the topic has no filters or

@@ -30,10 +30,10 @@ func newRig(t testing.TB, queues ...string) *rig {
 	reader := func(m *fsm.Machine) Reader {
 		return func(_ context.Context, q fsm.Query) (fsm.Answer, error) { return m.Read(0, q), nil }
 	}
-	r.Router = &Router{Read: reader(r.leader), ReadStale: reader(r.follower), Propose: r.propose, LocalVersion: func(spool, topic string) fsm.FilterVersion {
+	r.Router = New(Config{Read: reader(r.leader), ReadStale: reader(r.follower), Propose: r.propose, LocalVersion: func(spool, topic string) fsm.FilterVersion {
 		version, _ := r.follower.Fanout(spool, topic)
 		return version
-	}}
+	}})
 	r.must(fsm.Command{Op: fsm.OpInit, ClusterID: "cluster"})
 	r.must(fsm.AdoptRules(fsm.LastVersion, true))
 	r.must(fsm.Command{Op: fsm.OpCreateTopic, Topic: "events"})

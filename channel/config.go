@@ -53,7 +53,7 @@ func (c *Config) Needs() fsm.Version {
 
 // Deduplication configures how a channel recognizes a repeated delivery, and how long it stores each key.
 type Deduplication struct {
-	Header    string // the canonical name of the header with the key, or "" if the key is the JSON member of the body that Member names
+	Header    string // the canonical name of the header with the key; if "", Member says where the key is in the JSON body
 	Member    member
 	Window    time.Duration
 	Connector string // the name of the configured store that holds the keys; "" for the default store

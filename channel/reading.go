@@ -147,8 +147,8 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 		return ErrReplaced
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
-	// A record without a key needs no further handling. Neither does a record whose result has no message ID,
-	// because that record was processed earlier.
+	// Skip the deduplication result below if the record has no key. Also skip it if the result has no message
+	// ID, which is how the state machine reports that the source's position is already past this record.
 	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:

@@ -136,8 +136,8 @@ func (n *Node) Failed() <-chan error { return n.life.Failed() }
 // the cluster's secret.
 func (n *Node) Sealer() (fsm.Sealer, bool) { return n.replica.Sealer() }
 
-// SpoolState returns [fsm.CodeOK], or the reason why a spool cannot be used. This node's state
-// may be stale, so it asks the leader before it reports a problem.
+// SpoolState returns [fsm.CodeOK], or the reason why a spool cannot be used. This node's state may be
+// stale, so SpoolState asks the leader before it reports a problem.
 func (n *Node) SpoolState(spool string) fsm.Code {
 	if n.replica.SpoolState(spool) == fsm.CodeOK {
 		return fsm.CodeOK

@@ -40,8 +40,8 @@ func TestTopicMetrics(t *testing.T) {
 	}
 }
 
-// A subscription that has missed published messages is reported first, even if its topic is the last in
-// the list.
+// The metrics list a subscription that has missed published messages first, even if its topic is the last
+// one.
 func TestSkippingSubscriptionsAreReportedFirst(t *testing.T) {
 	t.Parallel()
 	subscription := func(queue string, state fsm.SubscriptionState, skipped uint64) fsm.SubscriptionInfo {

@@ -130,9 +130,9 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether c.Key already has a claim, so that c would not increase the number of claims. For an
-// unsettled claim that is past lapsesAtMs, it reports true only if c is an OpClaim, which would replace
-// that claim.
+// has reports whether c.Key already has a claim, so that c would not grow the state. A settled or unlapsed
+// claim always counts. An unsettled claim that is past lapsesAtMs counts only for an OpClaim, which just
+// replaces it. An OpClaimAndSend or OpMarkAndSend would take over that claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)

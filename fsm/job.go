@@ -67,7 +67,7 @@ type Job struct {
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
-	Range  IDRange      `json:",omitzero"`  // the range that the client requested; it takes effect through the initial values of AsOf and Through
+	Range  IDRange      `json:",omitzero"`  // the ids that the client requested; opening the job limits Through and AsOf.Last to this range
 	AsOf   Point
 	Status JobStatus
 
@@ -86,8 +86,8 @@ type Job struct {
 	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
 	// messages.
 	Skipped uint64 `json:",omitempty"`
-	// Blocked counts the skipped messages whose target queue was available. It stays 0 before log version
-	// [FirstOrigins].
+	// Blocked counts the skipped messages that were leased or behind an earlier message of their group, and
+	// whose target queue was available. It stays 0 before log version [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content. Credit, CreditAtMs and Through are zero in
@@ -151,8 +151,9 @@ func (j *Job) takes(x message) bool {
 	case x.dueMs <= j.AsOf.AtMs:
 		return j.State == StateVisible
 	}
-	// The message becomes visible after j.AsOf. It was therefore delayed at that moment, unless it was then
-	// still under a lease that has since expired.
+	// The message becomes visible after j.AsOf, so at that moment it was either delayed or under a lease that
+	// has since expired. It was delayed if dueMs is the end of its initial delay, or if its backoff had
+	// already begun. The backoff began at dueMs - backoffMs, when the last lease ended.
 	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 
@@ -232,8 +233,8 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
 		// The requested time comes from a client's earlier read of the queue, and may be ahead of log time (the
 		// machine's own clock). Most jobs then use log time, which selects fewer messages. A job on delayed
-		// messages must keep the requested time, because an earlier time would also select messages that the read
-		// counted as visible.
+		// messages must keep the requested time. A message whose delay ends between the two times was visible to
+		// the client's read, but would count as delayed at log time.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}

@@ -48,8 +48,8 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	}
 }
 
-// This test compares the [payloads] type with a map. It also checks the copy-on-write copies (images) that
-// it takes along the way.
+// This test compares the [payloads] type with a map. At random steps, the test also takes copy-on-write
+// copies (images), and later checks that they have not changed.
 func TestPayloadsAreLikeAMap(t *testing.T) {
 	type pair struct {
 		payloads
@@ -111,7 +111,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // Drop the images. They are copies of the value before the restore, so "move" must not take payloads from them.
+				images = nil // Drop the images of the old now.payloads, so that "move" uses only images of the restored one.
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },

@@ -86,8 +86,8 @@ type MessageRecord struct {
 	// payload and may not be in memory.
 	//
 	// TurnMs is when that tenant last got a lease, which determines its position in the tenants' delivery
-	// order. It is set only in the tenant's next message, and only if that message was already visible when
-	// the lease was granted.
+	// order. It is set only in the tenant's earliest waiting message, and only if that message was already
+	// visible when the lease was granted.
 	Tenant string
 	TurnMs int64
 }

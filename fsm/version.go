@@ -7,9 +7,9 @@ package fsm
 type Version uint8
 
 const (
-	// BaseVersion is the version of a cluster that has not adopted any version. Versions up to BaseVersion are
-	// numbered after operations: each equals the highest [Op] that it supports. A cluster can use those
-	// operations without adopting a version.
+	// BaseVersion is the version of a cluster that has not adopted any version. Each version up to BaseVersion
+	// has the same number as the highest [Op] that it supports. A cluster can use those operations without
+	// adopting a version.
 	BaseVersion = Version(OpDeleteSpool)
 
 	// LastVersion is the latest version that this program supports. The first change after a
@@ -28,7 +28,7 @@ const (
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
 	MessageTimes    Version = 26 // a delivery says when its message was created
 	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, deduplication keys from headers, secrets in channel steps, and webhook signatures
-	SparingSweeps   Version = 26 // a command processes only as many overdue expiries as its result depends on
+	SparingSweeps   Version = 26 // if many expiries are overdue, a command applies only those that its result needs
 	Marks           Version = 26 // a channel's read position in a source, such as a Kafka partition, is stored in the log
 	FailureCauses   Version = 26 // a failed message records when and why it failed
 	Jobs            Version = 26 // bulk jobs, message searches, and the origin of a moved message
@@ -61,13 +61,14 @@ const (
 	// earlier version wakes all long polls at once.
 	RateLimitedWaits Version = 28
 
-	// ReplayEpochs adds Kafka's leader epoch to the stored position (the mark) of a replay of a channel's
-	// dead-letter topic. A node with an earlier version would advance such a mark without updating its epoch.
+	// ReplayEpochs concerns the replay of a channel's dead-letter topic. It adds Kafka's leader epoch to the
+	// replay's stored position (its mark). A node with an earlier version would advance the mark without
+	// updating the epoch.
 	ReplayEpochs Version = 28
 
 	// KeyStores adds [KeyStoresDocument] and [QueryClaim], with which a channel still finds its deduplication
 	// keys after it has switched to another store. It also changes channels that forward an idempotency key
-	// header: each channel_call step of such a channel sends a different key.
+	// header: no two channel_call steps of such a channel pass on the same key in that header.
 	KeyStores Version = 28
 
 	// StableIDs gives each message a [StableID].
@@ -185,8 +186,8 @@ func AdoptRules(v Version, founding bool) Command {
 	return c
 }
 
-// adoptRules switches the machine to the rules of a version. Repeating the command changes nothing,
-// because two leaders may both have proposed it.
+// adoptRules switches the machine to the rules of a version. Two leaders may both propose the command, so
+// a repeat must change nothing.
 func (m *Machine) adoptRules(c *Command) Result {
 	if c.Rules <= m.rules {
 		return Result{}
@@ -210,9 +211,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 	return Result{}
 }
 
-// valid reports whether a command is valid under the rules that the cluster has adopted. When a later
-// release replays old log entries, it therefore rejects the same commands as the release that first
-// applied them.
+// valid reports whether a command is valid under the rules that the cluster has adopted. The check uses
+// those rules instead of [LastVersion], so that a later release that replays old log entries rejects the
+// same commands as the release that first applied them.
 func (m *Machine) valid(c *Command) bool {
 	return c.valid() && (c.Op == OpAdoptRules || c.Needs() <= max(BaseVersion, m.rules))
 }

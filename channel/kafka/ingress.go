@@ -112,7 +112,7 @@ func (i *ingress) run() {
 		s.leave(graceCtx)
 		cancel()
 		i.session.Store(nil)
-		if !sleep.For(i.working, metadataPause) { // wait until the client's cached metadata has expired
+		if !sleep.For(i.working, metadataPause) { // let the cached metadata expire, so that identify gets current IDs for the next session
 			return
 		}
 	}

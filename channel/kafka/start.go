@@ -19,7 +19,7 @@ import (
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.working, i.config.Topics...)
-		if err == nil || forbidden(err) { // a forbidden topic's start is recorded later, when the node looks for its position in one of the partitions
+		if err == nil || forbidden(err) { // a forbidden topic's start is recorded later, by [session.tryLocate]
 			return true
 		}
 		// Do not log ErrReplaced, which means that another node has taken over recording a position. That is
@@ -50,8 +50,9 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// List the end offsets before fetching the group's commits. If there are no commits yet, the offsets then
-	// date from before any node began to read. The offsets exclude the records of open transactions.
+	// List the end offsets before fetching the group's commits. The offsets are used only if the fetch finds
+	// no commits for the topic, and this order ensures that there were none at the time of the listing either.
+	// The offsets exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -70,9 +71,9 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// To note that a topic's start positions are recorded, [ingress.beginTopic] stores [ingress.brokersTag] in
-// the replicated state. unknownBrokers is the value that earlier releases store instead. Those releases
-// accept any value above 0 as such a note.
+// unknownBrokers is what earlier releases store in place of an [ingress.brokersTag]. Either value tells
+// [ingress.beginTopic] that a topic's start positions are already recorded. Those releases only test for a
+// value above 0, so they also understand a brokersTag.
 const unknownBrokers = 1
 
 // brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
@@ -81,10 +82,10 @@ func (i *ingress) brokersTag() int64 {
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
 }
 
-// beginTopic stores the start position of each partition of a topic. It stores none if the channel has
-// already done so for this Kafka cluster id, or for the same broker addresses. If the same brokers now
-// report a different cluster id, Kafka has been rebuilt and all of its records are new. Storing no start
-// position then makes the channel read all of them.
+// beginTopic stores the start position of each partition of a topic. It does not store them again for the
+// same Kafka cluster id, or for the same broker addresses. If the same brokers now report a different
+// cluster id, Kafka has been rebuilt and all of its records are new. The channel then reads them all,
+// because a partition without a start position is read from its beginning.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -99,7 +100,7 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 		return err
 	}
 	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
-		if unlisted != nil { // fail if an end offset is missing, because all records of that partition would count as new
+		if unlisted != nil { // an end offset is missing, and without a start position that partition's old records would be read too
 			return unlisted
 		}
 		for _, start := range starts.Sorted() {

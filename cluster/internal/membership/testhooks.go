@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// The methods in this file let tests of whole nodes control the changes of the membership.
+// The methods in this file let tests that run complete nodes pause and inspect membership changes.
 
 // Pause waits for the change in progress, and prevents further ones until resume is called.
 func (m *Manager) Pause() (resume func()) {

@@ -16,7 +16,7 @@ type RaftConfig struct {
 	View            *raftview.View                       // receives each committed configuration
 	Snapshots       func() ([]*raft.SnapshotMeta, error) // lists the snapshots, newest first
 	OnRemoved       func(member.ID)                      // is called for each server that has left the configuration
-	OnConfiguration func(index uint64)                   // is called for each committed configuration entry, because the replica sees only entries with commands
+	OnConfiguration func(index uint64)                   // is called with the index of each committed configuration entry; such entries do not reach the replica's Apply
 }
 
 // ForRaft returns the state machine that Raft drives.

@@ -11,7 +11,7 @@ const plannedTime = 70 * time.Second
 
 // Generate returns the schedule for a seed.
 //
-// A schedule consists of rounds that each end with a check. Up to three times in a round, it waits for an
+// A schedule consists of rounds that each end with a check. Up to three times, a round waits for an
 // event and then injects one or two faults, which last until the round ends. Each seed uses only some
 // kinds of events and faults. A run that used all kinds would rarely repeat any one kind often enough to
 // expose a bug ("swarm testing", Groce et al., 2012).
@@ -25,13 +25,14 @@ func Generate(seed uint64) Schedule {
 		Producers: 1 + d.below(3), Consumers: d.below(3), Think: oneOf(d, 150*time.Millisecond, 400*time.Millisecond),
 		Payload: oneOf(d, 50, 500, 3000), FreeMiB: oneOf[uint64](d, 1500, 1<<20),
 	}
-	if g.Bolt = d.oneIn(6); !g.Bolt && d.oneIn(3) { // A backlog builds up in payload files.
+	if g.Bolt = d.oneIn(6); !g.Bolt && d.oneIn(3) { // Set up a run in which a backlog builds up in payload files.
 		g.Spill, g.Payload, g.Consumers, g.FreeMiB = 16<<10, 3000, oneOf(d, 0, 0, 1), 1500
 		g.eventSteps, g.faults = append(g.eventSteps[:1], someOf(d, storageEventSteps)...), append(g.faults[:1], someOf(d, storageFaults)...)
 	}
-	// Run publishers and tenant workers only if there are no payload files to damage. The steps that damage
-	// files leave one intact copy of each message from a producer. They do not track the messages of
-	// publishers and tenant workers, so they could destroy every copy of such a message.
+	// Run publishers (which publish to a topic) and tenant workers only if there are no payload files to
+	// damage. The steps that damage files leave one intact copy of each message that g.Producers send. They do
+	// not track the messages of publishers and tenant workers, so they could destroy every copy of such a
+	// message.
 	if g.Spill == 0 {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)

@@ -1,6 +1,7 @@
-// Package sqs translates the actions of Amazon SQS and SNS into commands and queries of the state
-// machine. Its subpackages hold the wire protocols and the signatures. Package httpapi serves it,
-// and adds authentication, limits, long polling, logs and metrics.
+// Package sqs is an adapter that translates the actions of Amazon SQS and SNS into commands and
+// queries of the state machine. Its subpackages hold the wire protocols and the signatures. Package
+// httpapi serves the adapter over HTTP, and adds authentication, limits, long polling, logs and
+// metrics.
 //
 // These invariants hold:
 //

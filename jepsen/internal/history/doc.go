@@ -10,6 +10,8 @@
 //   - Operation ids increase with start time, so sorting by id gives the order in which the
 //     operations began.
 //   - Times are nanoseconds since the start of the run, on one monotonic clock.
-//   - API keys and handles are never written, and leases only for keyed receives. Instead of
-//     its token, an operation names the operation that issued the token.
+//   - API keys and message handles are never written. A lease is written only in the response
+//     to a keyed receive and in [Op.Settles].
+//   - An operation that presents a lease or a handle records the id of the operation that
+//     received it ([Op.TokenOp]).
 package history

@@ -75,8 +75,8 @@ var hungFsync = onDisk(func(d deploy.Disked, _ *env, node string) (string, func(
 })
 
 const (
-	// idleTime is how long the cluster must go without requests before it has nothing left to write. By then,
-	// all leases and delays have expired.
+	// idleTime is how long [hungIdle] pauses all requests before it blocks fsync. By then, all leases and
+	// delays have expired, so the cluster has nothing left to write.
 	idleTime = 6 * time.Second
 	// stepDownTimeout is how long a node may remain the leader after its disk hangs. It is less than the 15
 	// seconds after which such a node exits, so that the exit cannot be mistaken for stepping down.
@@ -179,8 +179,9 @@ const (
 )
 
 // powerHung blocks fsync on a quorum of the nodes, so that only a minority stores the last entries. It
-// then cuts the power of all nodes, and lets the quorum elect a leader before the minority restarts. If
-// the cluster acknowledged one of those last entries, the checkers report the entry as lost.
+// then cuts the power of all nodes, and lets the quorum elect a leader before the minority restarts. The
+// new leader lacks those last entries, so they are lost. If the cluster wrongly acknowledged one of them,
+// the checkers report the loss.
 func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	leader, err := e.leader(ctx)
 	if err != nil {

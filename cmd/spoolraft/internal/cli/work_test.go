@@ -63,7 +63,7 @@ func TestWorkDoesNotWaitForAStalledLog(t *testing.T) {
 	}
 }
 
-// After a second stop signal, the worker must be able to release its message within the time abortFor,
+// After a second stop signal, the worker has only [abortFor] to release its message. That must be enough
 // even if one node hangs.
 func TestWorkReleasesPastAHungNode(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 const (
 	// logBacklog is how many log lines may wait for a slow reader.
 	logBacklog = 1000
-	// logFlushWait limits how long the exit waits for queued log lines.
+	// logFlushWait limits how long the worker waits for queued log lines to be written before it exits.
 	logFlushWait = time.Second
 )
 

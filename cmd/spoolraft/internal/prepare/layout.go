@@ -48,8 +48,7 @@ type InputError struct{ error }
 
 func inputErrorf(format string, args ...any) error { return InputError{fmt.Errorf(format, args...)} }
 
-// with returns a copy of l with the nodes and hosts of the parameter more added. It skips any that l
-// already has.
+// with returns a copy of l that also has more.Nodes and more.Hosts. It skips any that l already has.
 func (l Layout) with(more Layout) (Layout, error) {
 	l.Nodes, l.Hosts = slices.Clone(l.Nodes), slices.Clone(l.Hosts)
 	for _, n := range more.Nodes {
@@ -126,9 +125,9 @@ func (l Layout) API() string {
 
 // config returns the config.yaml of a node.
 //
-// It sets "expect", the number of nodes needed to bootstrap a cluster, from the count of all nodes that
-// are known so far, including those that already run. Nodes that are added later therefore cannot reach
-// that number by themselves, and cannot bootstrap a second cluster.
+// The setting "expect" is the number of nodes needed to bootstrap a cluster. config sets it to the number
+// of all nodes in l, including those that already run, up to [maxExpect]. Unless that limit applies, nodes
+// that are added later are fewer than "expect", so they cannot bootstrap a second cluster by themselves.
 func (l Layout) config(n Node) []byte {
 	var join []string
 	for _, other := range l.Nodes {

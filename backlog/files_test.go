@@ -47,7 +47,7 @@ func TestFilesOutliveTheirProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	next.Kept().DropUnused()
-	for deadline := time.Now().Add(30 * time.Second); count() > 1; runtime.GC() { // Garbage collection removes unused files.
+	for deadline := time.Now().Add(30 * time.Second); count() > 1; runtime.GC() { // A payload file is deleted when its handle is garbage collected.
 		if time.Now().After(deadline) {
 			t.Fatalf("%d files are there yet", count())
 		}

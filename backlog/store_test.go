@@ -12,7 +12,8 @@ import (
 
 const most = 16 << 20
 
-// stocked returns a state machine that has more payload bytes in memory than the argument most.
+// stocked returns a state machine that was sent copies of payload until their size in memory exceeded the
+// given number of bytes.
 func stocked(t *testing.T, most uint64, payload string) *fsm.Machine {
 	t.Helper()
 	m := fsm.New()
@@ -43,8 +44,8 @@ func open(t *testing.T) *Store {
 	return s
 }
 
-// Relieve moves (spills) enough payloads from memory to disk that it need not run again at once, but no
-// more. Payloads of every size stay readable.
+// Relieve spills payloads to disk until those in memory take about half to three quarters of the limit, so
+// that it need not run again at once. Payloads of every size stay readable.
 func TestRelieve(t *testing.T) {
 	for name, payload := range map[string]string{"small": strings.Repeat("small", 50), "large": strings.Repeat("large", fileBytes/4)} {
 		t.Run(name, func(t *testing.T) {

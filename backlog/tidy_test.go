@@ -20,7 +20,7 @@ func TestTidy(t *testing.T) {
 	if err := s.Relieve(m); err != nil {
 		t.Fatal(err)
 	}
-	const every = 20 // one in this many messages is left unacked, so that every group of payloads that were written together (an fsm.Run) stays partly in use
+	const every = 20 // every 20th message stays unacked, so that live payloads remain scattered over the files
 	for i := 0; ; i++ {
 		r := m.Apply(m.AppliedIndex()+1, fsm.Batch{NowMs: m.NowMs(), Commands: []fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}}})[0]
 		if r.Code == fsm.CodeEmpty {
@@ -63,7 +63,7 @@ func TestTidy(t *testing.T) {
 	}
 	from = fsm.PlaceReader{} // Drop the reader's reference to a file, so that the file can be removed.
 	deadline := time.Now().Add(30 * time.Second)
-	for ; taken() > 2*int64(placed); runtime.GC() { // Garbage collection removes unused files.
+	for ; taken() > 2*int64(placed); runtime.GC() { // A payload file is deleted when its handle is garbage collected.
 		if time.Now().After(deadline) {
 			t.Fatalf("%d bytes are taken, for %d", taken(), placed)
 		}

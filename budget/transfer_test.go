@@ -11,9 +11,9 @@ type fakeClient struct{ interrupted atomic.Bool }
 
 func (c *fakeClient) Interrupt() { c.interrupted.Store(true) }
 
-// A transfer holds memory from a [Pool] while data moves to or from a client, and each request belongs to
-// an owner. If a transfer is slow but still makes progress, the pool interrupts it only for a waiting
-// owner that holds less memory than the transfer's owner. The test runs in virtual time.
+// A transfer holds memory from a [Pool] while data moves to or from a client. Here, owner 1 has a transfer
+// that is slow but still makes progress, and a second request waits for memory. The pool interrupts the
+// transfer only if that request's owner holds less memory than owner 1. The test runs in virtual time.
 func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	for name, test := range map[string]struct {
 		owner    uint64
@@ -47,8 +47,8 @@ func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	}
 }
 
-// An owner that has reached the limit per owner (its share) cannot use memory that another owner frees, so
-// the pool must not interrupt the other owner's transfer.
+// Owner 2 already holds its share, which is the most that one owner may use. Freeing the memory of owner 1
+// would not let it grow, so the pool must not interrupt the stalled transfer of owner 1.
 func TestATransferIsNotInterruptedInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, client := NewPool(100), new(fakeClient)

@@ -16,7 +16,7 @@ const (
 type Connector struct {
 	Type    string // always "cache"
 	Backend string
-	URL     string // the Redis URL; its secrets are references such as ${SPOOLRAFT_SECRET_REDIS}
+	URL     string // the Redis URL, with a reference such as ${SPOOLRAFT_SECRET_REDIS} in place of a password
 }
 
 // ParseConnector reads a connector's configuration. The error is a [*ConfigError].
@@ -48,7 +48,7 @@ func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
 		return // the whole URL is a reference
 	}
-	secret := "x" // This placeholder replaces each secret reference during parsing. The loop extends it until it does not occur in text.
+	secret := "x" // This placeholder stands in for each reference. It must not occur in text, or a literal password could pass for a reference.
 	for strings.Contains(text, secret) {
 		secret += "x"
 	}

@@ -150,7 +150,8 @@ func TestTheStandardWebhooksLibrary(t *testing.T) {
 		t.Errorf("%d runs", r.runs)
 	}
 
-	// Svix uses other header names. During a rotation, a sender lists several signatures.
+	// Svix uses other header names than Standard Webhooks. The signature header lists several signatures, as
+	// it does while a sender rotates its secret.
 	svix := http.Header{
 		"Svix-Id": signed["Webhook-Id"], "Svix-Timestamp": signed["Webhook-Timestamp"],
 		"Svix-Signature": {"v1,b2xk v2a,b3RoZXI= " + signed.Get("Webhook-Signature")},

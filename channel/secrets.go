@@ -17,8 +17,8 @@ const SecretPrefix = "SPOOLRAFT_SECRET_"
 // reference matches a reference to a secret.
 var reference = regexp.MustCompile(`\$\{(` + SecretPrefix + `[A-Z0-9_]+)\}`)
 
-// expand replaces each reference in text with its secret, encoded by the function written. If an
-// environment variable is missing, the error names it.
+// expand replaces each reference in text with written(secret), which lets the caller escape the secret. If
+// an environment variable is missing, the error names it.
 func expand(text string, written func(secret string) string) (string, error) {
 	if !strings.Contains(text, "${") {
 		return text, nil

@@ -11,10 +11,12 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// A follower rejects log entries to keep disk space for a snapshot, unless the quorum needs that follower.
-// The test keeps all payloads in memory, so the follower cannot free space by deleting payload files. Once
-// the backlog is deleted, the follower must get the leader's snapshot although no client writes to the
-// cluster.
+// A follower rejects log entries to keep disk space for a snapshot. The test keeps all payloads in memory,
+// so the follower cannot free space by deleting payload files. It then checks two cases:
+//
+//   - The other follower stops. The quorum now needs this follower, so it must accept entries again.
+//   - The backlog is deleted. The follower must catch up through the leader's snapshot, although no client
+//     writes to the cluster after the deletion.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 	t.Parallel()
 	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.

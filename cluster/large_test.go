@@ -36,8 +36,8 @@ func (c *testCluster) fill(queue string, messages int, delaySeconds uint32) {
 	sending.Wait()
 }
 
-// work sends, receives and acks messages at every node until stop is closed, and returns their
-// number. Any error fails the test.
+// work sends, receives and acks messages at every node until stop is closed. It returns the number of
+// acked messages. Any error fails the test.
 func (c *testCluster) work(queue string, stop <-chan struct{}) (through int64) {
 	var done atomic.Int64
 	var working sync.WaitGroup

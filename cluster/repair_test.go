@@ -263,7 +263,7 @@ func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
 			t.Fatalf("the first delivery is %.30q", got.Payload)
 		}
 		await.Until(t, "the message has failed and is named", func() bool {
-			receiveOne(t, c.leader()) // Keep receiving: if a member is slow to report that its copy is bad, the message is only delayed, and fails at a later receive.
+			receiveOne(t, c.leader()) // Keep receiving. Until every member has reported its copy as bad, a receive only delays the message instead of failing it.
 			return stats(t, c.leader(), "q").Failed == 1 && strings.Contains(strings.Join(c.leader().Overview(within(t)).Warnings, ""), "no node has a good copy of the payload of message 1-1 in")
 		})
 		for _, n := range c.nodes {

@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// Read serves a query. It changes nothing and applies no expiries.
+// Read serves a query. It changes nothing, so it does not process the leases, messages and keys that have
+// expired by nowMs.
 //
-// A light query (see [Query.Light]) can run on the live machine as of nowMs, concurrently with other
-// readers. For any other query, call [Machine.ImageAt] and then [Image.Read], which first applies the
-// overdue expiries that affect the query. Unrelated expiries may remain overdue in the image.
+// Call Read on the live machine only for a cheap query (see [Query.Light]). It can run concurrently with
+// other readers. For any other query, call [Machine.ImageAt] and then [Image.Read], which first applies
+// the overdue expiries that affect the query. Unrelated expiries may remain overdue in the image.
 func (m *Machine) Read(nowMs int64, q Query) Answer {
 	nowMs = max(nowMs, m.nowMs)
 	a := Answer{AppliedIndex: m.index}
@@ -141,7 +142,8 @@ func (q *queue) stats(nowMs int64) Stats {
 	return s
 }
 
-// deliveryStats fills in the stats that log version [DeliveryOptions] introduced.
+// deliveryStats fills in the stats about groups, tenants, the last receive, how long messages have waited,
+// and when the first failed message expires.
 func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	due := func(first timed, ok bool) int64 {
 		if !ok || first.atMs > nowMs {

@@ -6,9 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Restoring a cluster that never stored a document, such as a channel or an API key, must leave the
-// revision that counts document changes at 0. Nodes of older releases could not read the new cluster's
-// snapshots otherwise.
+// The machine's revision counts changes to documents, such as channels and API keys. If the old cluster
+// never stored a document, a restore must leave the revision at 0. Any other value needs a newer snapshot
+// format, which nodes of older releases cannot read.
 func TestSuccessionWithoutDocuments(t *testing.T) {
 	r := newRig(t)
 	r.m.Succeed("new", fsm.Secret{8})

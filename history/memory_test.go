@@ -9,10 +9,10 @@ import (
 
 const (
 	stepMs  = 15_000
-	startMs = 1_800_000_000_000 // a time that is a multiple of every period's sampling interval (its step)
+	startMs = 1_800_000_000_000 // a multiple of the sampling intervals of both Hour and Day
 )
 
-// totals returns the number of messages at each level.
+// totals returns the message count of each sample.
 func totals(levels []Level) (all []uint64) {
 	for _, l := range levels {
 		all = append(all, l.Total)

@@ -24,15 +24,15 @@ type problem struct {
 	retryAfterSeconds int64  // 0 omits Retry-After
 	retryAfterMs      int64  // the exact wait; 0 omits Retry-After-Ms
 	outcome           string // the metric label, if it differs from kind
-	cause             error  // the cause of a 503, for the SQS API
+	cause             error  // the cause of a 503, which the SQS API names in its own error response
 
 	// sqs is an error in the format of the SQS API. If it is set, the client gets it as the response,
 	// and all other fields except kind and outcome are ignored.
 	sqs *wire.Error
 }
 
-// Error lets a problem pass through code that handles errors, such as a channel or a batch
-// item.
+// Error makes a problem an error, so that it can be returned through package channel or stored as the
+// error of a batch item.
 func (p *problem) Error() string { return p.message }
 
 // label returns the outcome under which metrics count the problem.
@@ -419,7 +419,7 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 	case fsm.CodeNotInitialised:
 		return problemNoState
 	default:
-		// This code comes from a later version, so it is unknown whether anything was changed.
+		// The result code must come from a later version, so this node cannot tell whether anything was changed.
 		return problemUnconfirmed
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// These are the metric labels for the outcomes of requests without an error response. A request with
-// an error response is counted under [problem.label].
+// These are values of the metrics' "outcome" label. If a request ends with a [problem], the value comes
+// from [problem.label] instead.
 const (
 	outcomeOK         = "ok"
 	outcomeDuplicate  = "duplicate"
@@ -21,7 +21,7 @@ const (
 // latencyBuckets range from a read in memory to the longest long poll.
 var latencyBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 20, 30, 60}
 
-// requestMetrics counts requests. Its labels come from the operations and the error kinds.
+// requestMetrics counts requests by operation and by outcome, such as "ok" or the kind of an error.
 type requestMetrics struct {
 	requests    *prometheus.CounterVec
 	latency     *prometheus.HistogramVec
@@ -86,8 +86,9 @@ func newRequestMetrics(registry *prometheus.Registry) (*requestMetrics, error) {
 	return m, nil
 }
 
-// add creates an operation's important series with the value 0. Without the initial 0, Prometheus could
-// not detect the first increase of a series.
+// add creates an operation's series for latency and for the outcome "ok". For an operation that can change
+// state, it also creates the series for an unconfirmed outcome. The series start at 0, because Prometheus
+// could not otherwise detect their first increase.
 func (m *requestMetrics) add(op *operation) {
 	if op.method != "" && op.method != http.MethodGet {
 		m.requests.WithLabelValues(op.name, problemUnconfirmed.label())

@@ -20,8 +20,9 @@ func Write(w io.Writer, img *fsm.Image) error {
 // of the payload, or [ErrLeaveOut]. Any other error aborts the snapshot.
 type Salvage func(s fsm.Stored, unread error) (string, error)
 
-// ErrLeaveOut is the error with which a [Salvage] callback makes [WriteSalvaging] write a message without
-// its payload. In a snapshot format before version 4, it aborts the snapshot like any other error.
+// ErrLeaveOut can be returned by a [Salvage] callback to make [WriteSalvaging] write the message without
+// its payload. That needs snapshot format 4 or later. If the snapshot is written in an earlier format,
+// ErrLeaveOut aborts it like any other error.
 var ErrLeaveOut = errors.New("there is no good copy of the payload")
 
 // WriteSalvaging is like [Write], but calls salvage for each payload that cannot be read from its file.

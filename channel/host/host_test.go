@@ -311,7 +311,7 @@ func TestRule8OnASingleNodeAnUnusableConnectorFallsBackToMemory(t *testing.T) {
 	}
 	await.Until(r, "the connector has the key", func() bool {
 		c := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k")}
-		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // with zero Terms, this probing claim expires at once
+		d, _ := r.remote.store.Claim(t.Context(), c, channel.Terms{}) // zero Terms expire at once, so this probe does not itself store the key
 		return d.Verdict == channel.Duplicate
 	})
 }

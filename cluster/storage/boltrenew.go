@@ -25,9 +25,10 @@ var BoltLocked = false
 // renewBolt replaces a Bolt file with a fresh copy, and calls check for each value that it copies. If the
 // file does not exist, renewBolt creates an empty one.
 //
-// The copy is needed because values have checksums but Bolt's pages do not. A damaged page would otherwise
-// go unnoticed until Bolt reuses it. The new file is renamed into place atomically, because a power
-// failure while Bolt creates a file in place would leave an invalid file.
+// The copy is needed because values have checksums but Bolt's pages do not, so damage to a page could go
+// unnoticed until Bolt reuses that page. The copy takes only the keys and values from the old file, and
+// all its pages are new. The new file is renamed into place atomically, because a power failure while Bolt
+// creates a file in place would leave an invalid file.
 func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	tmp := path + ".tmp"
 	if err := os.RemoveAll(tmp); err != nil {

@@ -6,10 +6,10 @@ import (
 	"os"
 )
 
-// mark is a small file that summarizes the content of a store, for example by the index of the log's last
-// entry. A store that is behind its mark has lost data. The mark is written after the store's fsync, so it
-// is never ahead of an intact store. It is not fsynced itself: it survives a process crash, but after a
-// power failure it may be behind, which is harmless.
+// mark is a small file that records how far a store has been written. For example, the log's mark holds
+// the index of its last entry, so a log that ends before that index has lost data. The mark is written
+// after the store's fsync, so it never records more than an intact store holds. It is not fsynced itself:
+// it survives a process crash, but after a power failure it may hold an older value, which is harmless.
 type mark struct{ f *os.File }
 
 func OpenMark(path string) (mark, error) {

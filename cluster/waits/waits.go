@@ -1,10 +1,11 @@
 // Package waits tracks long polls on the leader.
 //
 // Waiting changes no state and reserves no message. When a waiter is woken, it makes an ordinary receive.
-// The [List] wakes only as many waiters as there are visible messages that the queue's rate limit allows
-// to be received. A woken waiter is said to hold a turn, and the List wakes no other waiter for that
-// message while the turn lasts. The turn ends when the waiter has made its receive or has stopped waiting,
-// or when the turn times out.
+// A woken waiter is said to hold a turn. The turn ends when the waiter has made its receive or has stopped
+// waiting, or when the turn times out.
+//
+// The [List] wakes a waiter only if the queue has more receivable messages than waiters with a turn. A
+// message is receivable if it is visible and the queue's rate limit allows a receive.
 package waits
 
 import (
@@ -40,7 +41,7 @@ type waitQueue struct {
 	number uint64    // the queue's number at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
-	wakeAt time.Time // when a message will next become receivable without any command; zero if none will
+	wakeAt time.Time // when the passage of time alone, such as the end of a delay, makes a message receivable; zero if never
 	nextAt time.Time // the sort key in List.events
 	heapAt int       // the index in List.events
 }
@@ -179,7 +180,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		case fsm.CodeRateLimited:
 			q.wakeAt = now.Add(time.Duration(p.RetryAfterMs) * time.Millisecond)
 		default:
-			visible = math.MaxInt // Wake all waiters, so that each one makes its receive and gets the error.
+			visible = math.MaxInt // A receive would fail, for example because the queue was deleted. Wake all waiters, so that each gets that error.
 		}
 		for q.turns.Len() < visible && q.fifo.Len() > 0 {
 			x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
@@ -267,7 +268,10 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		switch c.Op {
-		case fsm.OpReceive, fsm.OpReceiveMany: // A receive with NoFailedState can make failed messages visible, here or in the dead-letter queue. Other receives need no check, because [List.End] checks the queue after a woken waiter's receive.
+		case fsm.OpReceive, fsm.OpReceiveMany:
+			// A receive with NoFailedState (as from SQS) first retries the queue's failed messages, or moves them
+			// to the dead-letter queue. The queue numbered gained then has new visible messages. Other receives need
+			// no check here, because [List.End] checks the queue after a woken waiter's receive.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])
@@ -277,7 +281,7 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		case fsm.OpWork, fsm.OpDeadLetter:
 			touch(w.queues[queueKey{c.Spool, c.Queue}]) // Moving the first message of an ordered group to another queue makes the group's next message receivable.
 			if r := &results[i]; r.Code == fsm.CodeOK && r.ID.Queue == 0 {
-				touchSpool(c.Spool) // A redrive returns each message to the queue in which it failed, which can be any queue of the spool.
+				touchSpool(c.Spool) // The result names no target queue, so this is a redrive. It can return messages to any queue of the spool.
 			} else {
 				touch(w.numbers[r.ID.Queue])
 			}

@@ -21,7 +21,7 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 	const (
 		limit   = "--memory=64MiB"
 		senders = 6
-		most    = 1_000_000 // This many messages would need several times the budget.
+		most    = 1_000_000 // The senders stop at this many messages, which would need several times the memory limit.
 	)
 	members := newClusterFrom(t, parts.Build(t), limit) // Build without the race detector, which would make filling the nodes several times slower.
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
@@ -115,8 +115,9 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 }
 
 // sendUntilKnown repeats a batch of keyed sends until every item has a known outcome. The retries are
-// needed because a connection between nodes can time out on a busy machine. sendUntilKnown gives up after
-// 30 seconds, because a full cluster must reject sends rather than keep failing them.
+// needed because a connection between nodes can time out on a busy machine. After 30 seconds,
+// sendUntilKnown returns an error: a full cluster must report that it is full, and not keep responding
+// with transient errors.
 func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
 	deadline := time.Now().Add(30 * time.Second)
 	transient := func(status int) bool {

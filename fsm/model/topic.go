@@ -12,7 +12,7 @@ import (
 var topicName = regexp.MustCompile(`^[A-Za-z0-9_:-]{1,256}$`)
 
 type topic struct {
-	queue // holds the topic's identity, deduplication keys and window, metadata, and number of publishes
+	queue // reused for the topic's identity, metadata, publish count, and deduplication keys and window
 
 	requireMatch   bool
 	unrouted       uint64

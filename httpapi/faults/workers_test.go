@@ -50,7 +50,8 @@ func TestEmptyReceivesAreNotDropped(t *testing.T) {
 
 func TestDroppedSettlements(t *testing.T) {
 	s := newServer(t)
-	// This rule applies only to requests with a deduplication key, which workers do not send.
+	// The first rule must never match. It names no operation, so its firstOfKey needs a deduplication key, and
+	// settlements have none.
 	s.add(`{"fault":"drop","firstOfKey":1}`)
 	s.add(`{"fault":"drop","operation":"settlements","firstOfKey":1}`)
 	for i, route := range []string{"/ack", "/nack", "/release", "/fail", "/discard", "/ack-and-send", "/settle-batch"} {

@@ -9,9 +9,9 @@ import (
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
 
-// kind is the set of types that a value has. It is a set because an attribute that was sent through
-// spoolraft's own API can match as both a string and a number. The set is empty for a value that is
-// missing from the message.
+// kind is the set of types that a value has. It is a set because attributes that are sent through
+// spoolraft's own API declare no type, so a value such as "5" matches as both a string and a number. The
+// set is empty for a value that is missing from the message.
 type kind uint8
 
 const (
@@ -31,7 +31,8 @@ type value struct {
 	kind kind
 	text string // the decoded content of a string, or the JSON text of any other value
 	// members caches the results of the lookups that filters have made in this object. It is nil for an object
-	// inside an array, so that the total size of the caches depends on the filters and not on the message.
+	// inside an array. A cache for each element would let a message with a long array use much memory, whereas
+	// now only the names in the filters determine the size of the caches.
 	members map[string]value
 }
 

@@ -48,8 +48,8 @@ func skippedSubscription(t *testing.T, b *browser, c *client.Client) {
 	b.shows("dialog dl", `Topic\s+orders\s+Publish ID\s+`+sent.ID)
 }
 
-// noisyTenant checks that a queue's page shows which tenant fills the queue and which tenant waits. The
-// page must not render a tenant's name as markup.
+// noisyTenant checks that a queue's page shows which tenant has the largest backlog, and warns that
+// another tenant's message is waiting for delivery. The page must not render a tenant's name as markup.
 func noisyTenant(t *testing.T, b *browser, c *client.Client) {
 	fill(t, c, "exports", 0)
 	_, err := c.SendBatch(t.Context(), "exports", slices.Repeat([]client.Message{{Tenant: "<img/src=x>"}}, 19))

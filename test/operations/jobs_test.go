@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// BenchmarkJobs makes three nodes recover, move and purge a million messages of 100 bytes. It
-// reports the latency of concurrent sends to another queue.
+// BenchmarkJobs runs three bulk jobs on a million messages of 100 bytes, in a three-node cluster. The jobs
+// make failed messages visible again, move them to another queue and discard them. The benchmark reports
+// the latency of concurrent sends to an unrelated queue.
 func BenchmarkJobs(b *testing.B) {
 	const messages, batch = 1_000_000, 1_000
 	must := func(_ any, err error) {

@@ -47,8 +47,9 @@ func (l *Lifecycle) Failed() <-chan error { return l.failed }
 // HasFailed reports whether a fatal error has halted the node.
 func (l *Lifecycle) HasFailed() bool { return l.hasFailed.Load() }
 
-// UnlessEnded calls the given function and returns its error. After [Lifecycle.End], it returns
-// [ErrClosing] instead.
+// UnlessEnded calls start and returns its error. If [Lifecycle.End] has been called, it returns
+// [ErrClosing] without calling start. The node starts Raft this way, so that Raft cannot start after a
+// shutdown has begun.
 func (l *Lifecycle) UnlessEnded(start func() error) error {
 	l.startMu.Lock()
 	defer l.startMu.Unlock()

@@ -28,7 +28,7 @@ type Config struct {
 	Stop     <-chan struct{} // ends the writing of a snapshot
 
 	ClusterID  func() string          // may be called under the lock
-	Clock      func() time.Time       // returns log time, the clock that stamps log entries; may be called under the lock
+	Clock      func() time.Time       // reads the clock that timestamps log entries; may be called under the lock
 	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
 	Elected    func(term uint64) bool // reports whether this node is the leader, in a term later than the given one
 	Crowded    func() bool            // reports whether the current state and a restored one would not fit in memory together
@@ -62,7 +62,7 @@ type Replica struct {
 	batch   fsm.Batch    // a buffer for the decoded commands
 	results []fsm.Result // a buffer for their results
 	entries sharedEntries
-	late    bool // whether this node was the leader when it applied the last batch, and that batch was from an earlier term
+	late    bool // the value of [Applied.AfterLate] for the next batch
 }
 
 // New returns a replica with an empty state.
@@ -79,7 +79,7 @@ type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether this node is the leader and the previous batch is from an earlier term, so that the election may have delayed that batch's commit
+	AfterLate   bool         // whether the previous batch may have committed late: it was proposed in an earlier term, and this node applied it as the new leader
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because
@@ -167,8 +167,8 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	return &imageSnapshot{image, pace{r.cfg.DataDir, r.cfg.Stop}, r.cfg.OnSnapshot, func() bool { return r.restored.Load() != restored }}, nil
 }
 
-// Image returns a copy-on-write image of the state for a snapshot. It copies only the roots, so
-// it is fast.
+// Image returns a copy-on-write image of the state for a snapshot. It copies only the root nodes of the
+// state's trees, so it is fast.
 func (r *Replica) Image() (*fsm.Image, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,7 +19,7 @@ type imageSnapshot struct {
 	image     *fsm.Image
 	pace      pace
 	persisted func(int64, time.Duration)
-	outdated  func() bool // reports whether the node has restored a leader's snapshot since this one was begun
+	outdated  func() bool // reports whether the node has restored a snapshot from the leader since image was taken
 }
 
 // ErrOutdated means that the node restored a snapshot from the leader while it was writing its own, older
@@ -101,7 +101,7 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 		if err := w.file.Sync(); err != nil {
 			return n, err
 		}
-		storage.DropCachedPages(w.file, 0, w.written) // This lets the kernel reuse the pages for the next piece, which is much cheaper than allocating new pages.
+		storage.DropCachedPages(w.file, 0, w.written) // The kernel can reuse the dropped pages for the next piece, which is much cheaper than allocating new ones.
 	}
 	select {
 	case <-time.After(piecePauseFactor * time.Since(w.begun)):

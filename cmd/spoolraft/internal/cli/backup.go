@@ -139,9 +139,9 @@ func isBackupName(name string) bool {
 	return err == nil && at.Format(backupName) == name
 }
 
-// prune removes the oldest backups in dir, so that at most keep backups remain. The argument made names
-// the backup that was just written, which prune never removes, even if the clock was set back. prune
-// ignores files whose names the backup command did not generate.
+// prune removes the oldest backups in dir, so that at most keep backups remain. It never removes the
+// backup that was just written (the parameter "made"), even if the clock was set back and that backup
+// looks old. prune ignores files whose names the backup command did not generate.
 func prune(dir, made string, keep int) error {
 	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {

@@ -133,8 +133,8 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	})
 }
 
-// awaitJob polls a job until it ends. The job has already started, so the errors that awaitJob returns
-// must not suggest that nothing changed.
+// awaitJob polls a job until it ends. If polling fails or is interrupted, the error says that the job has
+// started, so that the user does not assume that nothing changed.
 func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Job) (client.Job, error) {
 	ctx, stop := untilSignal(ctx)
 	defer stop()

@@ -17,7 +17,8 @@ const wrongLetters = 2 // the largest edit distance at which a name is suggested
 
 // suggest makes a command and its subcommands suggest alternatives to a mistyped subcommand.
 func suggest(c *cobra.Command) {
-	// A space in the usage line means that the command takes arguments of its own.
+	// Skip a command that takes arguments of its own, because noCommand would reject them. Such a command has
+	// a space in its usage line.
 	if c.HasSubCommands() && !strings.Contains(c.Use, " ") {
 		c.SuggestionsMinimumDistance = wrongLetters
 		c.Args = noCommand
@@ -69,7 +70,7 @@ func noQueue(ctx context.Context, api *client.Client, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(completionTime))
 	defer cancel()
 	name := e.Details.Queue
-	third := len(name) / 3 // Split the name into three parts. Two typos leave at least one part intact, so list the queues that contain any part.
+	third := len(name) / 3 // Two typos cannot change all three thirds of a name, so list the queues whose names contain any third.
 	list := client.List{Match: fmt.Sprintf("(?i)%s|%s|%s", name[:third], name[third:2*third], name[2*third:]), Limit: 1000}
 	// cobra can only suggest command names, so each queue is added as a command.
 	there := cobra.Command{SuggestionsMinimumDistance: wrongLetters}

@@ -16,7 +16,7 @@ func TestHealthcheckReadsTheConfigurationFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv(EnvName(flagConfig), path)
-	t.Setenv(EnvName("http"), address) // A health check that ignored the config file would send plain HTTP to this TLS address.
+	t.Setenv(EnvName("http"), address) // A decoy: if the health check ignored the config file, it would send plain HTTP to this TLS address and fail.
 	c := healthcheckCommand()
 	if err := c.RunE(c, nil); err != nil {
 		t.Error(err)

@@ -34,7 +34,7 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {
-			return nil // the user may access only certain channels' keys, so only a real delivery can test this store
+			return nil // this node's account in the store may access only certain channels' keys, so only a real delivery can test the store
 		} else if err != nil {
 			return err
 		}

@@ -115,7 +115,7 @@ type Error struct {
 	final   bool  // whether retrying is pointless, because the request or the address is invalid
 	foreign bool  // whether the response came from something other than a node
 
-	repeatable bool // whether the request was a settlement that asked the server to recognize its retries
+	repeatable bool // whether the request asked the server to remember its settlement, so that a retry gets the same result
 }
 
 // Details holds the additional fields of certain error kinds.
@@ -175,8 +175,9 @@ func responseError(a *response, change bool) *Error {
 		Details Details
 	}
 	e := &Error{Outcome: outcomeOf(a.status, change), Status: a.status, RetryAfter: retryAfter(a.header)}
-	// Treat a 503 without Retry-After as coming from a gateway, because a node's 503 always has that header. A
-	// gateway's 503 can also have a JSON body, and the gateway may already have forwarded the request.
+	// A node's error has a JSON body with a message, and a node's 503 always has Retry-After. Any other
+	// response comes from a gateway. The difference matters for a 503: from a node it means that nothing
+	// changed, but a gateway may already have forwarded the request.
 	if json.Unmarshal(a.body, &body) != nil || body.Message == "" || a.status == http.StatusServiceUnavailable && e.RetryAfter == 0 {
 		e = foreign(a, change)
 		e.RetryAfter = retryAfter(a.header)

@@ -2,16 +2,17 @@ package cluster
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// Documents reads the stored configurations of one kind, such as channels or API keys, from this node's
-// own state, which may be stale. The returned channel is closed at the next change of a document or of the
-// membership.
+// Documents reads the stored configurations of one kind, such as API keys, from this node's own state,
+// which may be stale. It also returns a Go channel that is closed at the next change of a document or of
+// the membership.
 func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{}) {
 	changed := n.replica.DocumentsChanged()
 	a := n.replica.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
 	return a.Documents, changed
 }
 
-// NowMs returns this node's estimate of log time, in Unix milliseconds.
+// NowMs returns this node's estimate of log time, the cluster-wide clock that the leader stamps on log
+// entries, in Unix milliseconds.
 func (n *Node) NowMs() int64 { return n.clock.NowMs() }
 
 // Alone reports whether this node is the only member of its cluster.

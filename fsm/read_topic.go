@@ -15,7 +15,7 @@ type TopicStats struct {
 	// FilterRevision changes whenever a filter is added, changed or removed. It is 0 while no
 	// subscription has a filter.
 	FilterRevision uint64
-	IDs            IDSpace // turns the id of a publish into [Publication.StableID]
+	IDs            IDSpace // turns the id of a publish into its [Publication.StableID], which is unique across clusters
 
 	// QueryTopics leaves the following fields empty.
 	Metadata      Metadata           `json:",omitzero"`

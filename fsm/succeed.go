@@ -12,8 +12,9 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is the unit in which a restored cluster skips queue and message numbers. The old cluster
-// cannot have issued nearly that many numbers after the backup was taken.
+// successionGap is the least number of queue and message numbers that a restored cluster skips; [gapOf]
+// returns a multiple of it. The old cluster cannot have issued nearly that many numbers after the backup
+// was taken.
 const successionGap = 1_000_000_000
 
 // gapOf returns how many numbers a new cluster skips. The gap depends on the cluster's id, so that two
@@ -34,7 +35,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.receipts = newReceipts() // Forget the recent settlements and keyed receives, because their leases are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // The revision counts document changes. If it is 0, it must stay 0, because any other value needs a snapshot format that older nodes cannot read.
+	if m.revision > 0 { // The revision counts document changes. Keep a revision of 0, because a nonzero one requires snapshot format 2, which the oldest nodes cannot read.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {

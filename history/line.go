@@ -41,8 +41,8 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// line is the history of one queue or spool, with a point for each recorded change. The first
-// point holds the level at the start of the period.
+// line is the history of one queue or spool, with a point for each recorded change. The first point holds
+// the level at the start of the time span that the history covers.
 type line struct {
 	points []point
 	seenMs int64
@@ -55,8 +55,8 @@ type point struct {
 
 func (l *line) last() *point { return &l.points[len(l.points)-1] }
 
-// forget drops the points at or before fromMs. It keeps the last such point, because that point gives the
-// level at fromMs.
+// forget drops the points that are not needed to give the levels from fromMs on. Of the points at or
+// before fromMs, it keeps only the last, which gives the level at fromMs.
 func (l *line) forget(fromMs int64) {
 	over := 0
 	for over+1 < len(l.points) && l.points[over+1].atMs <= fromMs {
@@ -95,8 +95,9 @@ type reading struct {
 	Level
 }
 
-// note records the current level of every queue, or of every spool. It adds a point to at most limit
-// existing lines. If more lines have changed, it prefers those whose last point is oldest.
+// note records the level at atMs of every queue, or of every spool, and forgets the history before fromMs.
+// New lines always get their first point. Of the existing lines whose level has changed, at most limit get
+// a new point, starting with those whose last point is oldest.
 func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], limit int) {
 	type change struct {
 		*line

@@ -24,8 +24,8 @@ import (
 // repair and prepare the files that they open.
 type logReader interface {
 	bounds() (first, last uint64)
-	// scan yields the entries in an inclusive range of indexes. An error that is yielded for an index also
-	// applies to all following entries, up to the next index that is yielded.
+	// scan yields the entries from index from through index to. One error can stand for several unreadable
+	// entries: if scan yields an error for index 5 and then yields index 9, entries 5 to 8 are unreadable.
 	scan(from, to uint64, yield func(index uint64, l *raft.Log, err error) bool)
 	Close()
 }
@@ -65,7 +65,7 @@ func (r *boltReader) open(snapshot uint64) (err error) {
 	}
 	for at := min(snapshot, r.last); at > r.first; at-- {
 		if errors.Is(r.store.GetLog(at, new(raft.Log)), raft.ErrLogNotFound) {
-			r.first = at + 1 // Entries before a gap predate an installed snapshot and are unusable.
+			r.first = at + 1 // Installing a snapshot can leave a gap in the log. The usable log starts after the gap.
 			break
 		}
 	}

@@ -37,8 +37,9 @@ func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 
-		// Restored data in a subdirectory prevents a start in the parent directory only until a node has run on
-		// that data. After that, an operator may have moved the data aside deliberately.
+		// The start above failed because the operator probably meant to use the restored data in the subdirectory.
+		// Once a node has run on that data, a start in the parent directory must succeed, because the operator may
+		// have moved the data aside deliberately.
 		id, err := LoadIdentity(inside, "a")
 		if err != nil {
 			t.Fatal(err)

@@ -90,7 +90,7 @@ type server struct {
 func newServer(t *testing.T, change ...func(*httpapi.Config)) *server {
 	t.Helper()
 	s := unstarted(t, change...)
-	s.Listener = s.api.Listener(s.port, s.Config) // Most requests then bypass net/http's server, as in production.
+	s.Listener = s.api.Listener(s.port, s.Config) // As in production, this listener serves simple requests itself and passes only the others to net/http.
 	s.Start()
 	return s
 }

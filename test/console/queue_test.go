@@ -37,7 +37,7 @@ func TestQueueAndPayload(t *testing.T) {
 	b.replace("dedupWindowSeconds", "2h")
 	b.see("Forget all deduplication keys of orders")
 	b.screenshot("settings")
-	b.write("", kb.Enter) // The form is rejected until the checkbox is ticked.
+	b.write("", kb.Enter) // This submission is rejected, because the "forget" checkbox is not ticked yet.
 	b.click("[name=forget]")
 	b.press("Save")
 	b.see("Deduplication window 2h")
@@ -151,7 +151,7 @@ func TestFocus(t *testing.T) {
 	b.open("#/queues/orders", "Sign in to spoolraft")
 	b.write("", "dev"+kb.Enter)
 	b.press("Inspect")
-	b.write("", kb.Escape+kb.Tab+kb.Enter) // Tab moves from Inspect to Discard, because Recover is hidden.
+	b.write("", kb.Escape+kb.Tab+kb.Enter) // Tab moves from the Inspect button to Discard. It skips Recover, which is shown only for failed messages.
 	for _, message := range []string{"1-1", "1-2"} {
 		b.see("Discard visible message " + message)
 		do(b, "go back from Cancel to Discard", chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(chromedp.ModifierShift)))

@@ -185,8 +185,8 @@ func (s *site) awaitLines(prefix string, n int) {
 	})
 }
 
-// wantOnce checks that the output lines with the given prefix name each of the payloads once, and nothing
-// else.
+// wantOnce checks that the workers have printed the prefix followed by each payload exactly once, in any
+// order, and no other line with that prefix.
 func (s *site) wantOnce(prefix string, payloads ...string) {
 	s.t.Helper()
 	got, want := slices.Sorted(slices.Values(s.out.lines(prefix))), slices.Sorted(slices.Values(payloads))

@@ -62,8 +62,9 @@ func (a *Controller) weigh(items []*propose.Item) {
 }
 
 // copyBytes estimates the extra bytes that a publish stores because it copies its message to more than one
-// queue. It returns 0 for a duplicate. When a client repeats a partly accepted batch, the duplicates
-// therefore use little of the leader's command queue, which leaves capacity for the remaining messages.
+// queue. These bytes count against the size limit of the leader's command queue. A duplicate stores no
+// copies and counts as 0. When a client repeats a partly accepted batch, the duplicates therefore leave
+// capacity for the remaining messages.
 func (a *Controller) copyBytes(c *fsm.Command, subscriptions int) (bytes int) {
 	if c.Op == fsm.OpSendInOrder {
 		for i := range c.Sends() {
@@ -120,10 +121,13 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 }
 
 // rejectIfFull rejects the commands that would grow the state of a full cluster, and returns the other
-// commands. A retry of a send that is already stored must still be reported as a duplicate. A deposed
-// leader may not know that the send is stored, so this node confirms its leadership before it rejects a
-// command. It skips that check only for a send without a key, and for a bundle, which is one command that
-// carries many sends.
+// commands.
+//
+// A retry of a send that is already stored must be reported as a duplicate, and not rejected. If this node
+// has been deposed, a new leader may have stored the send without this node's knowledge. This node
+// therefore confirms its leadership before it rejects a command. It skips that check only for a send
+// without a key, which cannot be a duplicate, and for a bundle, which is one command that carries many
+// sends.
 func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {
@@ -155,10 +159,13 @@ func (a *Controller) rejectIfFull(items []*propose.Item) []*propose.Item {
 	})
 }
 
-// adds reports whether a command would grow the state. A command whose deduplication key is already in
-// flight or stored would not. A key moves from the batcher to the state, so adds checks them in that order
-// and cannot miss a key that is moving. An ack-and-send eventually frees capacity, so it counts as growth
-// only when a member has almost no memory left.
+// adds reports whether a command would grow the state. A send does not if it is a duplicate, that is, if
+// its deduplication key is in flight in the batcher or stored in the replica. The batcher forgets a key
+// after the replica has stored it, so adds asks the batcher first. In the opposite order, both checks
+// could miss the key.
+//
+// An ack-and-send removes one message as it adds another, so it counts as growth only when a member has
+// almost no memory left.
 func (a *Controller) adds(c *fsm.Command) bool {
 	return (c.Adds() || c.Op == fsm.OpAckAndSend && a.cfg.Capacity.Critical()) && !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c)
 }
@@ -172,7 +179,7 @@ func (a *Controller) ration(i *propose.Item) bool {
 	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
 	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
 		plain := *i.Command()
-		plain.NoFailedState = false // With this option, the receive could dead-letter too many messages at once. The leader moves them in the background instead, a limited number at a time.
+		plain.NoFailedState = false // If NoFailedState stayed set, the receive could dead-letter too many messages at once. The leader dead-letters them in the background instead, a limited number at a time.
 		i.Replace(&plain)
 	}
 	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {
@@ -185,9 +192,10 @@ func (a *Controller) ration(i *propose.Item) bool {
 
 // trimIfFull reduces commands to what a full cluster can still accept:
 //
-//   - It removes the reason text from a settlement, so that the settlement succeeds and frees capacity.
-//   - It truncates an ordered send before the first new message. The messages that an earlier attempt
-//     stored are then still reported as duplicates.
+//   - It removes the reason text from a settlement, because storing the text would grow the state. The
+//     settlement itself can then succeed and free capacity.
+//   - It truncates an ordered send before the first message that is not a duplicate. The messages that an
+//     earlier attempt stored are then still reported as duplicates.
 func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {

@@ -34,8 +34,8 @@ type FailoverConfig struct {
 	Log  *slog.Logger
 
 	// MaxSilence is how long a leader may send nothing before a follower considers it lost. It must exceed
-	// Raft's leader lease timeout. A leader that has been cut off from a quorum for MaxSilence is then already
-	// stepping down.
+	// Raft's leader lease timeout, so that a leader that is cut off from a quorum is already stepping down by
+	// the time its followers consider it lost.
 	MaxSilence time.Duration
 
 	DiskStalled   func() bool
@@ -104,7 +104,7 @@ func (f *Failover) hasExited(leader member.ID) bool {
 
 // Run watches the leader until stop is closed.
 func (f *Failover) Run(stop <-chan struct{}) {
-	var supported time.Time // when this node began to wait for its rivals while a quorum would elect it; otherwise zero
+	var supported time.Time // when this node began to wait for its rivals to start an election; reset to zero whenever no quorum would elect this node
 	for f.pause(stop) {
 		switch elected, rivals := f.canvass(stop); {
 		case !elected:
@@ -154,14 +154,14 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	return tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
 }
 
-// ask requests the voters' positions, and returns those that arrive within canvassTime. Voters that run an
-// earlier release do not support the request.
+// ask requests the voters' positions, and returns those that arrive within canvassTime. It skips voters
+// that have no link to this node, and voters whose release is too old to support the request.
 func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]position {
 	type response struct {
 		from  member.ID
 		frame peer.Frame
 	}
-	responses, open := make(chan response, 2*len(voters)), 0 // A closing link can call the callback a second time.
+	responses, open := make(chan response, 2*len(voters)), 0 // The buffer holds two responses per voter, because a closing link can call the callback below a second time.
 	for _, id := range voters {
 		if l := f.cfg.Mesh.Link(id); l != nil && l.Supports(peer.FrameCanvass) {
 			open++

@@ -12,8 +12,9 @@ import (
 const (
 	// MaxInitialMembers is the largest number of nodes that can bootstrap a cluster together.
 	MaxInitialMembers = 9
-	// maxSeen limits the search for the initial members of an existing cluster. The function [join] tries
-	// every subset of the discovered nodes, and skips that search if there are more than maxSeen nodes.
+	// maxSeen limits the search for the initial members of an existing cluster. The function [join] looks for
+	// a subset of the discovered nodes whose ids produce that cluster's id. It skips the search if there are
+	// more than maxSeen nodes.
 	maxSeen = 16
 )
 
@@ -42,7 +43,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		case p.Version != self.Version:
 			return verdict{why: "node " + p.NodeID + " uses another version of the peer protocol", warn: true}
 		case p.NodeID == self.NodeID && p.ClusterID != "":
-			clusters[p.ClusterID] = true // A member has this node's name. That member's cluster decides whether this node replaces it.
+			clusters[p.ClusterID] = true // A member already has this node's name. Ask to join its cluster, which decides whether this node replaces that member.
 			continue
 		case p.NodeID == self.NodeID:
 			return verdict{why: "another node has this node's id: give each its own", warn: true}

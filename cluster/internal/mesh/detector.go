@@ -46,7 +46,8 @@ type process struct {
 	start int64
 }
 
-// recordsDocument is the content of recordsFile. In this node's own record, only the field Applied is set.
+// recordsDocument is the content of recordsFile. It has a record for each other member. It also has one
+// for this node, which stores only the highest applied index, in the field Applied.
 type recordsDocument struct {
 	Members map[member.ID]stalecopy.Record `json:"members"`
 }

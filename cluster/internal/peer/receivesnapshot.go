@@ -15,7 +15,7 @@ var errSnapshotRejected = errors.New("the snapshot could replace the only copy o
 // SnapshotState describes this node's progress with the leader's latest snapshot.
 type SnapshotState struct {
 	Installing bool
-	Err        error // the error of the last attempt, unless the log has advanced since
+	Err        error // the error of the last attempt to install the snapshot; nil if the log has advanced since
 
 	lastIndex uint64 // the last log index at the end of that attempt
 }
@@ -86,9 +86,10 @@ func (i *inbox) ask(rpc raft.RPC) (response raft.RPCResponse, ok bool) {
 	}
 }
 
-// withoutCovered returns the request a without the entries that this node's snapshot covers. Raft looks up
-// a request's PrevLogEntry only in the log, and not in the snapshot. Raft would therefore reject the
-// original request, although that entry is committed. The caller must hold i.turn.
+// withoutCovered returns an AppendEntries request without the entries that this node's snapshot covers.
+// Raft looks up a request's PrevLogEntry only in the log, and not in the snapshot. If compaction has
+// removed that entry, Raft would reject the untrimmed request, although the entry is committed. The caller
+// must hold i.turn.
 //
 // A request that contradicts the snapshot is returned unchanged, so that Raft rejects it.
 func (i *inbox) withoutCovered(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {

@@ -45,7 +45,7 @@ type TransportConfig struct {
 	MayOutline func(member.ID) bool
 	// AwaitFsync returns once the whole local log is fsynced.
 	AwaitFsync func()
-	// FsyncedUpTo returns the last fsynced index that does not exceed the given one.
+	// FsyncedUpTo returns index, or the last fsynced index if that is lower.
 	FsyncedUpTo func(index uint64) uint64
 	// Log is the local log. A pipeline reads from it the entries that a follower lacks.
 	Log raft.LogStore
@@ -95,7 +95,8 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // AppendEntries implements raft.Transport. Raft limits the number of entries in a request but not their
 // size, so a request to a lagging follower could be too large ever to finish within its timeout.
-// AppendEntries therefore sends the request in parts, and does not resend a part that has arrived.
+// AppendEntries therefore sends the request in parts. After a network error it retries only the part that
+// failed.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
 		return t.NetworkTransport.AppendEntries(id, to, args, resp)
@@ -238,8 +239,8 @@ func (t *Transport) Disconnect(id member.ID) {
 }
 
 // CloseStalled closes each connection with a member on which a request has made no progress for the given
-// time. It is needed because Raft reads a snapshot in its main goroutine without a deadline, and cannot
-// vote until the read ends.
+// time. Raft reads an incoming snapshot in its main goroutine, without a deadline. If the sender hangs
+// midway, this node cannot vote until the connection is closed.
 func (t *Transport) CloseStalled(id member.ID, after time.Duration) {
 	since := time.Now().Add(-after).UnixNano()
 	t.stream.closeWhere(func(c *raftConn) bool {

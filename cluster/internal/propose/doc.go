@@ -11,10 +11,11 @@
 //     other failure is [fsm.ErrUnknown]. Only [Translate] interprets Raft's errors.
 //   - A frame is sent to the leader only once.
 //   - The commands of one call enter the log in their order.
-//   - A deduplication key counts as in flight only until its send has an outcome, and never after the
-//     leader that accepted the send has lost leadership.
-//   - A follower can apply an entry and respond to its client before the leader does (see [Noticed]). A
-//     leadership check succeeds only after this node has applied every such entry.
+//   - The leader tracks the deduplication key of each send that it has accepted as "in flight". A key
+//     stops being in flight when its send has an outcome, or when that leader loses leadership.
+//   - A follower can apply an entry and respond to its client before the leader has applied the entry (see
+//     [Noticed]). A leadership check succeeds only after the leader has applied every entry that a follower
+//     may already have applied.
 //
 // DESIGN.md gives the reasons.
 package propose

@@ -13,7 +13,9 @@ import (
 
 // These errors reject a command before it enters any log. The node returns them to the caller without
 // retrying, whereas it retries a command that got [fsm.ErrNoLeader] or a [VersionUndecided].
-// The exception is the end of a call that exceeds the leader's queue (see [call.again]).
+//
+// ErrBusy has one exception. A single call can carry more commands than fit in the leader's queue, so if
+// only the last commands of a call got ErrBusy, the node submits those again (see [call.again]).
 var (
 	ErrBusy        error = fsm.NotAppliedError("too many commands are waiting")
 	ErrDiskFull    error = fsm.NotAppliedError("the leader's disk is nearly full")

@@ -106,7 +106,7 @@ var separator = regexp.MustCompile(`^[-=*_|:,;]+$`)
 var notAKey = regexp.MustCompile(`(?i)` + strings.Join([]string{
 	separator.String(),
 	"^[][\"'`{}()<>]",                    // a quote, or the start of JSON, markup or a section
-	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // a list item, or columns
+	`^[\w.+/=-]+(:|[,;|][\w.+/=,;|-]*)$`, // a list item or columns, such as "keys:", "abc," or "abc;def"
 	glued.String(),
 	`^[a-z_]*key=[^=]`,     // a variable assignment
 	`.sha256:[0-9a-f]{64}`, // two joined lines

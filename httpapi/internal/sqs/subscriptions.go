@@ -22,8 +22,8 @@ const (
 	scopeBody       = "MessageBody"
 )
 
-// subscriptionSettings lists the writable attributes of a subscription. The first three are fields of the
-// native subscription, and the others have no effect.
+// subscriptionSettings lists the writable attributes of a subscription. The attributes attrRaw, attrFilter
+// and attrFilterScope set fields of [fsm.Subscription]. The others have no effect on delivery.
 var subscriptionSettings = map[string]syntax{
 	attrRaw:               boolean,
 	attrFilter:            anyText, // subscribeCommand validates the filter together with its scope.
@@ -55,8 +55,9 @@ func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
 	return all
 }
 
-// subscribeCommand returns a command that subscribes the call's queue to t, replacing all attributes of
-// any existing subscription. The command succeeds only if the subscription still has the given revision.
+// subscribeCommand returns a command that subscribes a queue to t, replacing all attributes of any
+// existing subscription. The queue is not set here; [Call.do] fills it in. The command succeeds only if
+// the subscription still has the given revision.
 func subscribeCommand(t topic, revision uint64, attributes map[string]string) (*fsm.Command, *wire.Error) {
 	s := &fsm.Subscription{Filter: attributes[attrFilter], FilterOnPayload: attributes[attrFilterScope] == scopeBody, SNSEnvelope: attributes[attrRaw] != "true"}
 	on := filter.OnAttributes

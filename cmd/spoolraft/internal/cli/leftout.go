@@ -67,8 +67,8 @@ func notePeekLeftOut(c *cobra.Command, api *client.Client, queue string, truncat
 	if c.Flags().Changed("state") {
 		return
 	}
-	// Ignore the error. This request needs the same scope as the listing of messages, which has just
-	// succeeded.
+	// Ignore the error, which would only omit the note. The API key has the required scope, since peek has
+	// just listed the messages with it.
 	q, _ := api.QueueCounts(c.Context(), queue)
 	q.Stats.Visible = 0
 	if left := describeStates(q.Stats.Stats); left != "" {

@@ -37,8 +37,9 @@ const (
 	targetPrefix = "AmazonSQS."
 )
 
-// ProtocolOf determines the protocol from the headers, so that a request can be rejected before
-// its body is read. It assumes that the request is for SQS. See [Protocol.For].
+// ProtocolOf determines the protocol from the headers, so that a request can be rejected before its body
+// is read. It assumes that the request is for SQS. For an SNS or STS request, [Protocol.For] corrects the
+// result.
 func ProtocolOf(r *http.Request) Protocol {
 	switch {
 	case isType(r.Header.Get("Content-Type"), typeJSON) && (r.Header[HeaderTarget] != nil || r.URL.RawQuery == ""):

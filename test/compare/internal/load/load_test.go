@@ -23,8 +23,8 @@ func TestClosedLoop(t *testing.T) {
 				const each = 10 * time.Millisecond
 				start := time.Now()
 				got := Run(t.Context(), Plan{Size: 10, Warmup: time.Second, Duration: 5 * time.Second, MaxBytes: maxBytes}, []Client{taking(each), taking(each)})
-				// Unless MaxBytes ends the run early, each of the two clients completes 600 operations, and starts one
-				// more at the last instant. That makes 1202.
+				// Unless MaxBytes ends the run early, it lasts 6 s including the warmup. Each of the two clients completes
+				// 600 operations of 10 ms, and starts one more at the last instant. That makes 1202.
 				if want := (Result{Succeeded: min(1202, int(maxBytes/10)), PerSecond: 200, P50: each, P99: each}); got != want {
 					t.Errorf("got %+v, want %+v", got, want)
 				}

@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	// maxSettleRequests is how many shared requests may be in flight before new settlements wait for one of
-	// those requests to end.
+	// maxSettleRequests is how many requests a [settler] may have in flight before new settlements wait for
+	// one of those requests to end.
 	maxSettleRequests = 4
 	// maxSettleWait limits how long new settlements wait for an earlier request to end, so that slow requests
 	// do not delay them further.
 	maxSettleWait = 20 * time.Millisecond
 )
 
-// settler lets a consumer's concurrent settlements share requests. It never waits for a batch to fill:
-// settlements accumulate only while earlier requests are in flight.
+// settler combines a consumer's concurrent settlements (operations on leases, such as acks and nacks) into
+// shared requests. It never waits for a batch to fill: settlements accumulate only while earlier requests
+// are in flight.
 //
 // Only first attempts share a request. A settlement that fails is retried alone and on its own schedule,
 // so it cannot delay the other settlements of the shared request.

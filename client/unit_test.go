@@ -135,8 +135,8 @@ func TestKeySpaces(t *testing.T) {
 	}
 }
 
-// The client must reject a delivery whose flags announce an unknown field. The payload is whatever follows
-// the known fields, so the unknown field would become part of the payload.
+// The client must reject a delivery that has an unknown flag, because the flag may stand for an additional
+// field. The payload is whatever follows the known fields, so that field would become part of the payload.
 func TestAnUnknownPartOfADeliveryIsRejected(t *testing.T) {
 	for flags, want := range map[byte]bool{0: true, deliveryTopic << 1: false} {
 		item := []byte{1, 1, 0, 0, 1, 'l', 0, flags, 'x'}

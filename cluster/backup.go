@@ -53,7 +53,7 @@ type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
 	locator *fsm.Locator // finds messages that have moved since the image was taken; created on demand
-	reached bool         // whether salvage has already dialed the members to which this node has no connection
+	reached bool         // whether [salvager.salvage] has already dialed the members to which this node has no connection
 }
 
 // A member that is further ahead in the log may already have moved a message to another queue, which

@@ -77,15 +77,16 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 }
 
 // TestLaggingLogTimeShortensNothing advances the wall clocks by two hours, but not the monotonic clock.
-// Log time, the clock by which messages expire, then lags behind. The cluster must reject a send until it
-// has determined the correct time. After accepting the send, it must keep the message and its
-// deduplication key for the full hour that the queue's settings require.
+// Log time, the clock by which messages expire, then lags behind until a quorum of the wall clocks agrees.
+// The cluster must reject a send while it lags, because the jump forward would expire the message. After
+// accepting the send, the cluster must keep the message and its deduplication key for the full hour that
+// the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
 	t.Parallel()
 	const gap = 2 * time.Hour
 	for title, x := range map[string]struct {
 		restart bool
-		errorB  time.Duration // the error of b's clock after the gap
+		errorB  time.Duration // how far the clock of node "b" is ahead of the correct time after the gap
 	}{
 		"sleep":                              {},
 		"sleep, clocks apart":                {errorB: 10 * time.Second},

@@ -28,9 +28,11 @@ func (p *pipelineCount) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// noticingCluster is a cluster whose leader, node a, sends a commit notice for every forwarded send. A
-// commit notice is an empty AppendEntries request that lets a follower commit an entry before the leader
-// has done so. The cluster's timeouts are so long that they never end a pipeline or a wait.
+// noticingCluster is a cluster whose leader, node "a", sends a commit notice for every forwarded send. A
+// commit notice is an empty AppendEntries request that tells a follower to commit an entry as soon as it
+// has stored it, because the leader and that follower form a quorum. The follower can thus commit before
+// the leader does. The timeouts for disk writes and for peers are so long that they do not expire during a
+// test.
 type noticingCluster struct {
 	*testCluster
 	disks map[string]*gatedFS
@@ -74,8 +76,9 @@ func (c *noticingCluster) sendAtB() (index uint64, outcome chan fsm.Outcome) {
 	return index, outcome
 }
 
-// answerAheadOfTheLeader makes follower b acknowledge a send that the leader cannot commit yet. The
-// responses of b do not reach the leader, and the fsync of node c hangs until release is called.
+// answerAheadOfTheLeader makes follower "b" report a send to its caller as successful while the leader
+// cannot commit that send yet. The responses of "b" do not reach the leader, and the fsync of node "c"
+// hangs until release is called.
 func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release func()) {
 	<-c.disks["b"].gate
 	<-c.disks["c"].gate
@@ -193,7 +196,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
 		c.logs[follower].full.Store(true)
 	}
-	c.logs["b"].pause.Lock() // Delay b's rejection of the entry until the leader has sent its commit notice.
+	c.logs["b"].pause.Lock() // Node "b" will reject the next entry, because its disk is full. Delay that until the leader has sent its commit notice.
 	index, outcome := c.sendAtB()
 	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
 	c.logs["b"].pause.Unlock()
@@ -207,7 +210,8 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	<-outcome
 }
 
-// The leader's fsync fails while the replication pipelines to both followers are waiting for it.
+// The leader sends a commit notice for an entry only after it has fsynced the entry. Here that fsync fails
+// while the replication pipelines to both followers are waiting to send their notices.
 func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)

@@ -18,7 +18,8 @@ func schedulerWithoutMinimum(n *Node) *snapshotter.Scheduler {
 	})
 }
 
-// TestSingleSendsCostNoMoreSnapshotsThanBatches counts the sends until a snapshot is due.
+// TestSingleSendsCostNoMoreSnapshotsThanBatches checks that at least about as many messages fit between
+// two snapshots when they are sent one at a time as when they are sent in batches.
 func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
 	t.Parallel()
 	const snapshotBytes = 64 << 10

@@ -28,7 +28,7 @@ func TestNoCommandEntersTheLogThatAMemberMayNotKnow(t *testing.T) {
 	old := map[string]bool{"c": true, "d": true}
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		cfg.tuning.leaderWait = 200 * time.Millisecond
-		cfg.tuning.version = fsm.BaseVersion // With a later version, the cluster would upgrade to that log version during the test.
+		cfg.tuning.version = fsm.BaseVersion // If the nodes supported a later log version, the cluster would switch to it during the test.
 		if old[name] {
 			cfg.tuning.version = 0 // The first release reports no version.
 		}
@@ -162,8 +162,8 @@ func TestAdoption(t *testing.T) {
 	c.leader()
 	wantBehind("with that node down")
 
-	// Upgrade the node, but put a directory in the way of its identity file, so that it cannot record the new
-	// version yet.
+	// Upgrade node "c", but keep it from recording the new version yet. A directory at the path of its
+	// temporary identity file makes the write fail.
 	old = false
 	c.fabric.isolate("c", "a", "b")
 	c.start("c")
@@ -228,9 +228,9 @@ func TestALinkSupportsOnlyWhatItsPeerReported(t *testing.T) {
 	})
 }
 
-// A node that is not a member connects to a member and announces a later log version. The member must not
-// record that version in its data directory, because an earlier release could then no longer start there.
-// Only a member can know which version the log needs.
+// An earlier release refuses to start on a data directory that records a later log version. Here a node
+// that is not a member connects to a member and announces such a version. The member must not record it,
+// because only other members can know which version the log needs.
 func TestANonMemberCannotPreventRollback(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.version = fsm.BaseVersion })
@@ -252,8 +252,9 @@ func TestANonMemberCannotPreventRollback(t *testing.T) {
 	}
 }
 
-// An older release starts on an older copy of a member's directory, so the member cannot read the log. The
-// status must count that member as unhealthy and mark it as outdated.
+// A member restarts with an earlier release, which cannot read the cluster's log. The release still
+// starts, because the test resets the log version that the data directory records, as restoring an old
+// copy would. The status must count that member as unhealthy and mark it as outdated.
 func TestAMemberThatCantReadTheLog(t *testing.T) {
 	t.Parallel()
 	old := false
@@ -320,8 +321,9 @@ func TestRequestsOfALaterVersion(t *testing.T) {
 	}
 }
 
-// Each new kind of request must declare the version that it needs, because nodes of earlier releases
-// silently ignore unknown fields.
+// Every administrative request and request field that was added after the first release must declare the
+// version that it needs, so that it is not sent to an older node. That node would silently ignore an
+// unknown field.
 func TestEachRequestNeedsItsVersion(t *testing.T) {
 	released := []adminOp{adminOverview, adminFind, adminRemove, adminTransfer}
 	for op, v := range adminOps {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// receiveWork limits how many expired messages and leases the receives of one batch clean up while they
-// search for a message, so that receives cannot stall all other commands. Once the limit is reached, the
-// batch's receives return no further messages. Before log version [SparingSweeps], the limit applies to
-// each receive separately.
+// receiveWork limits how many expired messages and leases the receives in one log entry (a [Batch]) clean
+// up while they search for a message, so that receives cannot stall all other commands. Once the limit is
+// reached, the receives in that entry return no further messages. Before log version [SparingSweeps], the
+// limit applies to each receive separately.
 const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
@@ -41,8 +41,8 @@ func (m *Machine) receiveMany(sp *spool, c *Command) Result {
 }
 
 // grant leases at most count messages and appends the deliveries to the slice all, which must be empty. If
-// an earlier receive had the same receive key, grant instead appends the leases from that receive that are
-// still active. If grant appends nothing, the result says why.
+// the command repeats an earlier receive (it has the same [Command.ReceiveKey]), grant instead appends the
+// leases from that receive that are still active. If grant appends nothing, the result says why.
 func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Delivery, Result) {
 	q, ok := m.find(sp, c.Queue)
 	if !ok {
@@ -95,7 +95,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
-		untilMs = 0 // Set the deadlines only after the batch is complete. Otherwise a lease could expire at once, and the batch could contain a message twice.
+		untilMs = 0 // A lease of 0 seconds expires at once, so the loop below could deliver its message again. Set the deadlines only after the loop.
 	}
 	var number uint64
 	var x message
@@ -180,8 +180,8 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	return d
 }
 
-// deliverable counts the visible messages that are first in their group or have no group. It ignores the
-// lease limit per tenant.
+// deliverable counts the visible messages that are first in their group or have no group. It also counts
+// the messages of tenants that already hold as many leases as they may.
 func (q *queue) deliverable(nowMs int64) int {
 	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
 }
@@ -253,11 +253,11 @@ func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
 type Prospect struct {
 	Code     Code   // CodeOK if a message can be leased, CodeEmpty if none can, or the reason for a rejection
 	Visible  int    // roughly how many receives could succeed; may include expired messages that are not removed yet
-	WakeAtMs int64  // CodeEmpty: when the outcome can change without another command, or 0 for never
+	WakeAtMs int64  // with CodeEmpty, the time when the outcome can change without another command, or 0 for never
 	Queue    uint64 // the queue's number, or 0 if it does not exist
 
-	RetryAfterMs int64 // CodeRateLimited: the wait for the next token
-	Failures     bool  // CodeEmpty: a receive with [Command.NoFailedState] would dead-letter or retry failed messages
+	RetryAfterMs int64 // with CodeRateLimited, the wait for the next token
+	Failures     bool  // with CodeEmpty, whether a receive with [Command.NoFailedState] would still change the state, by dead-lettering or retrying failed messages
 }
 
 // Receivable predicts what a receive would find at nowMs, without changing anything.

@@ -86,8 +86,9 @@ func releasedBounds() (bounds []bound) {
 	return bounds
 }
 
-// A cluster that has never upgraded its log version rejects the same commands as the first release. The
-// proposer can detect such a command before proposing it.
+// A cluster that has never upgraded its log version has the same limits as the first release. If the
+// latest version accepts a command beyond one of those limits, Command.Needs must report that the command
+// needs a later version.
 func TestReleasedBounds(t *testing.T) {
 	try := func(c fsm.Command, v fsm.Version) fsm.Code {
 		r := newRig(t)
@@ -209,8 +210,8 @@ func TestReleasedLimits(t *testing.T) {
 	}
 }
 
-// TestGoldenSweep pins how many overdue expiries a batch processes. Nodes that processed different numbers
-// would temporarily have different states.
+// TestGoldenSweep pins how many expired messages the machine removes with each batch of commands. Nodes
+// that removed different numbers would temporarily have different states.
 func TestGoldenSweep(t *testing.T) {
 	m := fsm.New()
 	apply := func(nowMs int64, cs ...fsm.Command) {
@@ -228,8 +229,8 @@ func TestGoldenSweep(t *testing.T) {
 	golden(t, "sweep.golden", lines)
 }
 
-// TestGoldenBacklog pins how many overdue expiries a command processes itself, in addition to the sweep
-// that runs with every batch.
+// TestGoldenBacklog pins how many expired messages a command removes itself, in addition to those that the
+// machine removes with each batch (see TestGoldenSweep).
 func TestGoldenBacklog(t *testing.T) {
 	m := fsm.New()
 	apply := func(nowMs int64, cs ...fsm.Command) {
@@ -263,7 +264,8 @@ func TestGoldenSession(t *testing.T) { golden(t, "session.golden", session(t, 0)
 // pauses and trace contexts, and pins the encoded results.
 func TestGoldenSession26(t *testing.T) { golden(t, "session26.golden", session(t, 26)) }
 
-// TestGoldenSession27 adds the options of version 27.
+// TestGoldenSession27 is like TestGoldenSession26, for version 27. It also covers the features of
+// [fsm.DeliveryOptions].
 func TestGoldenSession27(t *testing.T) { golden(t, "session27.golden", session(t, 27)) }
 
 // TestGoldenSession28 adds dead-lettering at expiry.

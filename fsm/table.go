@@ -33,7 +33,7 @@ type page[R row, V comparable] struct {
 // part is the entry for a page in a table, or for a leaf in a page. No part is empty, except for the last leaf
 // of an empty table.
 type part[T any] struct {
-	from rowKey // a lower bound of the part's keys; not meaningful for the first part of a list
+	from rowKey // a lower bound of the part's keys; not meaningful for a table's first page or a page's first leaf
 	rows int
 	to   *T
 }
@@ -279,7 +279,7 @@ func (t *table[R, V]) remove(k rowKey) {
 	case from.len() == 0 && t.rows > 0:
 		t.dropLeaf(p, l)
 		return
-	case from.wastes(from.len()) && p+l > 0: // Do not shrink the table's first leaf, because its remaining rows are usually removed soon.
+	case from.wastes(from.len()) && p+l > 0: // Do not shrink the table's first leaf. Rows are usually removed from the front, so that leaf will soon be empty.
 		from.resize(from.len())
 	}
 	t.bytes += from.bytes()

@@ -2,14 +2,14 @@ package fsm
 
 import "math/bits"
 
-// touched holds those messages of a queue that have been delayed or received. It is indexed by message
-// number.
+// touched holds those messages of a queue that have been delayed or received. The key of a row is the
+// message's sequence number in the queue.
 type touched struct {
 	table[messageRow, *Fingerprint]
 }
 
-// messageRow encodes a message and its number as a row of a [table]. Its fields are small, or similar to those
-// of neighboring messages, so that they compress well.
+// messageRow encodes a message and its number as a row of a [table]. The encoding keeps each value small,
+// or close to the same value in neighboring rows, so that the rows compress well.
 type messageRow [maxColumns]uint64
 
 // since encodes the time atMs as its distance from the message's creation time. It encodes the time 0 as

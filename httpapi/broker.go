@@ -7,8 +7,8 @@ import (
 	"github.com/spoolraft/spoolraft/history"
 )
 
-// Broker is the node behind the handlers. Each error that it returns matches exactly one of
-// [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], and may be wrapped.
+// Broker is the cluster node that executes the handlers' commands and queries. Each error that it returns
+// matches exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed], and may be wrapped.
 type Broker interface {
 	// Do proposes one command and waits for its result.
 	Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
@@ -22,9 +22,9 @@ type Broker interface {
 	// maxBytes, but the first message is delivered whatever its size.
 	ReceiveMany(ctx context.Context, spool, queue string, count, maxBytes uint32) (fsm.Result, error)
 	// Await registers a long poll. It calls wake, possibly more than once, when a Receive on the queue may
-	// find a message. Waiters are woken in the order in which they registered. The caller must call the
-	// returned function when it stops waiting. After a wake-up, it must first try its Receive and then call
-	// that function.
+	// find a message. Waiters are woken in the order in which they registered. The caller must call leave when
+	// it stops waiting. After a wake-up, the caller must try its Receive before it calls leave, because
+	// leaving may wake another waiter for the same message.
 	Await(spool, queue string, wake func()) (leave func())
 	// Read runs a linearizable query.
 	Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
@@ -42,8 +42,8 @@ type Broker interface {
 	// NowMs returns this node's estimate of log time, which is the clock that lease deadlines refer to. It can
 	// differ from the node's own clock.
 	NowMs() int64
-	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. A rejection is
-	// always up to date, but fsm.CodeOK may be stale.
+	// SpoolState returns fsm.CodeOK, or the reason why a spool cannot be used. fsm.CodeOK may be stale, but
+	// any other code is up to date.
 	SpoolState(spool string) fsm.Code
 	// Ready returns nil if a leader is known and this node has caught up. Otherwise the error
 	// explains why in plain words, and contains no addresses.
@@ -54,10 +54,11 @@ type Broker interface {
 // through Do, and /v1/features lists no features.
 type DeliveryBroker interface {
 	// ReceiveWith is like Receive, but takes a complete [fsm.OpReceive] or [fsm.OpReceiveMany] command. Like
-	// Receive, it releases the new leases if ctx has ended. The exception is a command with a receive key,
-	// because the client's retry with the same key gets those leases.
+	// Receive, it releases the new leases if ctx has ended. The exception is a command with an idempotency key
+	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// AwaitKey is like Await, but also calls wake when messages are leased under the receive key.
+	// AwaitKey is like Await, but also calls wake when another receive with the same [fsm.Command.ReceiveKey]
+	// leases messages.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
 	// Rules returns the log version that the cluster has adopted, according to this node's own state.
 	Rules() fsm.Version

@@ -45,8 +45,8 @@ func newRequest(method, target, body string, h header) *http.Request {
 	return r
 }
 
-// serve passes one request to the handler. If the test binary includes the validator, it also
-// checks the response against the OpenAPI document.
+// serve passes one request to the handler. It also checks the response against the OpenAPI document,
+// except in builds with the race detector.
 func serve(s http.Handler, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, r)

@@ -224,8 +224,8 @@ func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
 	wantProblem(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 500, "operation_unconfirmed")
 }
 
-// revokingBackup is a fake cluster that revokes the client's API key after it has written the first piece
-// of a backup.
+// revokingBackup is a fake cluster whose backup writes one piece, calls revoke to revoke the client's API
+// key, and then writes a second piece.
 type revokingBackup struct {
 	fakeCluster
 	revoke func()

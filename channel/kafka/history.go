@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// keepInHistory checks whether Kafka has truncated the partition's log below the given read position. If
-// so, it returns the position of the truncation. New records reuse the lost offsets, so continuing at the
-// old position would skip those records. Otherwise it returns the position unchanged.
+// keepInHistory returns the given read position, unless Kafka has lost the tail of the partition's log
+// from an earlier offset on. In that case it returns the position at which the loss began, or [nowhere] if
+// that is unknown. New records reuse the lost offsets, so continuing at the old position would skip them.
 func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
 	if at.Offset <= 0 || at.Epoch < 0 || log.leaderEpoch < 0 {
 		return at, nil
@@ -19,7 +19,7 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	if err != nil || end.Offset < 0 || end.Offset >= at.Offset {
 		return at, err
 	}
-	if at.Epoch == log.leaderEpoch { // For the current epoch, end is just the log's current end. The truncation may have happened at an earlier offset.
+	if at.Epoch == log.leaderEpoch { // For the current epoch, end is just the log's current end. The log may have grown again since it was truncated, so end is not a safe place to continue.
 		return i.restart(log, at), nil
 	}
 	i.warn(fmt.Errorf("%v was truncated from offset %d or later to %d", log.at, at.Offset, end.Offset),

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// quorumTimeout is how long a node keeps its partitions without reaching a quorum. It is
-	// longer than an ordinary election.
+	// quorumTimeout is how long a node keeps its Kafka partitions while it cannot reach a quorum of the
+	// spoolraft cluster. It is longer than an ordinary Raft election.
 	quorumTimeout = 10 * time.Second
 	// probeEvery is the pause between two checks for a quorum, and probeTimeout bounds each
 	// check.
@@ -41,8 +41,9 @@ func (i *ingress) awaitQuorum() bool {
 	}
 }
 
-// watchQuorum ends the session when this node is cut off from its spoolraft cluster. The node must leave
-// the group itself, because Kafka never reassigns the partitions of a member that still sends heartbeats.
+// watchQuorum ends the session when this node is cut off from its spoolraft cluster, so that other nodes
+// can take over its Kafka partitions. The node must leave the consumer group itself, because Kafka never
+// reassigns the partitions of a member that still sends heartbeats.
 func (s *session) watchQuorum() {
 	for reached := time.Now(); sleep.For(s.active, probeEvery); {
 		err := s.probe(s.active)

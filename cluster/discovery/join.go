@@ -52,8 +52,8 @@ func (g *Gossip) keepJoining() {
 	}
 }
 
-// locate resolves the join addresses, so that [Gossip.Peers] can set [Peer.Seed] for the nodes at those
-// addresses.
+// locate resolves the join addresses and remembers the results. [Gossip.Peers] uses them to mark the nodes
+// that are at a join address ([Peer.Seed]).
 func (g *Gossip) locate(seeds []string) {
 	for _, s := range seeds {
 		host, port, err := SplitAddress(s, DefaultPort)

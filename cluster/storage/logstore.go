@@ -43,7 +43,7 @@ type checkedLog struct {
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
-	abandoned                      atomic.Uint64                     // the last entry of the files that may be damaged
+	abandoned                      atomic.Uint64                     // the index of the last entry in the log files that may be damaged, or 0
 	standIn                        atomic.Pointer[raft.Log]          // replaces a damaged last entry until Raft has started; see GetLog
 	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
 	writeFailure                   atomic.Pointer[error]             // the error of the last write, if the disk was full
@@ -52,7 +52,7 @@ type checkedLog struct {
 	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
 	deletionsBegun, deletionsEnded atomic.Uint64                     // count the calls of the store's DeleteRange; see [checkedLog.readEntry]
 
-	Bytes   atomic.Int64 // the size of the entries after the snapshot from which this process started
+	Bytes   atomic.Int64 // the total size of the entries after the snapshot that was loaded at startup; later snapshots do not reduce it
 	Entries atomic.Int64
 	sizes   logSizes
 }
@@ -110,8 +110,9 @@ func (s *checkedLog) abandon() {
 	s.abandoned.Store(last)
 }
 
-// sealIfAbandoned seals the last segment if [checkedLog.abandon] has requested it. Sealing is a write too,
-// and only one write may be unsynced at a time. StoreLogs therefore calls this method between two writes.
+// sealIfAbandoned seals the last segment if [checkedLog.abandon] has requested it. Sealing writes to the
+// log, and only one write may be unsynced at a time. StoreLogs therefore calls this method after the
+// previous write has been fsynced, and before it begins the next.
 func (s *checkedLog) sealIfAbandoned() {
 	if !s.mustSeal.Load() {
 		return
@@ -151,7 +152,8 @@ func (s *checkedLog) refused(logs []*raft.Log, err error) error {
 	return err
 }
 
-// WriteFailure returns the error of the last write, or nil if that succeeded.
+// WriteFailure returns the error of the last write if that write was rejected for lack of disk space, and
+// nil otherwise.
 func (s *checkedLog) WriteFailure() error {
 	if err := s.writeFailure.Load(); err != nil {
 		return *err
@@ -321,9 +323,10 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	}
 	toEnd := maxIndex >= last
 	base := s.base.Load()
-	// Ignore a request to delete the whole log if the log contains the snapshot's last entry, because the
-	// later entries are then still valid. Check the first index too: the WAL can still read removed entries of
-	// its last segment, so continuesFrom may find an entry that is no longer in the log.
+	// Raft deletes the whole log after it installs a snapshot. Ignore that request if the log contains the
+	// last entry that the snapshot covers, because the later entries are then still valid. Check the first
+	// index too: the WAL can still read removed entries of its last segment, so continuesFrom may find an
+	// entry that is no longer in the log.
 	if toEnd && minIndex <= first && first <= base.Index && s.continuesFrom(base) {
 		return nil // The deletion would remove entries that this node has acknowledged.
 	}
@@ -344,9 +347,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.deletionsEnded.Add(1)
 	done()
 	if err != nil && toEnd {
-		// Stop the node instead of allowing a retry. After a failed attempt, the WAL believes that its last
-		// segment is sealed, although the segment has no index. A second attempt would record the segment as
-		// sealed, which would make its entries unreadable.
+		// Stop the node instead of allowing a retry. Sealing a segment appends a table of entry offsets to its
+		// file. After a failed attempt, the WAL believes that its last segment is sealed, although that table is
+		// missing. A second attempt would record the segment as sealed, which would make its entries unreadable.
 		s.fault.hold(DiskError{s.Path, true, err})
 	}
 	if err != nil {
@@ -368,9 +371,9 @@ func (s *checkedLog) continuesFrom(from *raft.SnapshotMeta) bool {
 var ErrStaleLog = errors.New("the leader sent a snapshot that replaces uncommitted entries, " +
 	"and Raft can load it only at startup: start the node again")
 
-// Replaced records a new snapshot. If the log has a different entry at the snapshot's index,
-// the whole log is obsolete and the node stops. Raft would otherwise remember the old last
-// entry and reject all new ones.
+// Replaced records a new snapshot. If the log has a different entry at the snapshot's index, the whole log
+// is obsolete and the node stops. Raft would otherwise keep comparing the leader's requests with the last
+// entry of the obsolete log, and would reject them all.
 func (s *checkedLog) Replaced(by *raft.SnapshotMeta) {
 	s.base.Store(by)
 	if s.contradicts(by) {
@@ -438,7 +441,8 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 		return DamagedError{s.Path, fmt.Sprintf("it begins with entry %d, but the newest snapshot ends with %d", first, newest.Index), nil}
 	}
 	if s.contradicts(newest) || last > 0 && last < newest.Index {
-		// The process ended before Raft deleted the obsolete log.
+		// The log conflicts with the snapshot or ends before it, so it is obsolete. The previous process stored
+		// the snapshot, but ended before Raft deleted the log.
 		if err := s.mark.lower(max(first, 1) - 1); err != nil {
 			return DiskError{s.mark.f.Name(), true, err}
 		}

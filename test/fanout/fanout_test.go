@@ -27,8 +27,8 @@ const (
 )
 
 // filters maps each subscribed queue to its filter. Only one queue has a filter, and that filter matches
-// every message. Its purpose is to make the nodes evaluate a filter during leader changes, when their
-// state may be out of date.
+// every message. A node evaluates filters against its own state, which may be out of date during a leader
+// change. The filter makes the test cover that case.
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {

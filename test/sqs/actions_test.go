@@ -277,7 +277,7 @@ func TestAMessageOutlivesItsDeadLetterQueue(t *testing.T) {
 func TestWithoutARedrivePolicyAMessageIsRetriedForever(t *testing.T) {
 	q := connect(t).standard()
 	q.send("again")
-	q.exhaust("again", 12) // This exceeds the default retry limit of the native API.
+	q.exhaust("again", 12) // The native API's default limit of 10 retries must not apply.
 	equal(t, "receive count", q.next("again").Attributes["ApproximateReceiveCount"], "13")
 }
 
@@ -285,7 +285,7 @@ func TestAMoveTaskCanBeCancelled(t *testing.T) {
 	s := connect(t)
 	dead := s.standard()
 	q := s.standard("RedrivePolicy", dead.policy(1))
-	const backlog = 1000 // At one message per second, the task outlasts the test.
+	const backlog = 1000 // At one message per second, the move task is still running when the test cancels it.
 	s.node.v1(t, "POST", dead.nativePath()+"/send-batch", toJSON(object{"items": slices.Repeat(list{object{"payload": "m"}}, backlog)}), "Content-Type", "application/json")
 	start := &sqs.StartMessageMoveTaskInput{SourceArn: dead.arn(), DestinationArn: q.arn(), MaxNumberOfMessagesPerSecond: new(int32(1))}
 	handle := do(t, s.StartMessageMoveTask, start).TaskHandle

@@ -12,8 +12,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// neededAfterStall applies after the leader has failed to commit entries in time. For this long, a
-// follower assumes that the quorum needs it, and therefore accepts entries even if its disk is nearly
+// neededAfterStall is how long a follower assumes that the quorum needs it, after the leader has failed to
+// commit entries in time. During that period, the follower accepts entries even if its disk is nearly
 // full.
 const neededAfterStall = time.Minute
 

@@ -33,9 +33,9 @@ type Status struct {
 	LastFrame peer.FrameType `json:",omitempty"`       // the highest frame type that the sender supports
 	LogTimeMs int64          `json:",omitempty"`       // the time with which the sender would stamp log entries, or 0 if it does not trust that time
 	Version   string         `json:",omitempty"`
-	API       string         `json:",omitempty"` // API and Gossip are listen addresses; if the host is empty, use the host of the sender's peer address
+	API       string         `json:",omitempty"` // API and Gossip are the sender's listen addresses. An empty host stands for the host of its peer address.
 	Gossip    string         `json:",omitempty"`
-	Note      string         `json:",omitempty"` // see Config.Note in package cluster
+	Note      string         `json:",omitempty"` // a short text that the sender shares with the other members; see Config.Note in package cluster
 }
 
 func (v *Status) process() peer.Process {
@@ -61,8 +61,8 @@ type PayloadStatus struct {
 	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
 }
 
-// StrandedVoter is a voter that the leader cannot bring up to date. The voter runs an earlier release
-// and needs a snapshot with all payloads, but the leader cannot read one of them.
+// StrandedVoter is a voter that the leader cannot bring up to date. The voter runs an earlier release and
+// needs a snapshot that includes every payload, but the leader has a payload that it cannot read.
 type StrandedVoter struct {
 	Name        string
 	StopsWrites bool `json:",omitempty"` // whether writes stop, because the other voters are too few for a quorum
@@ -80,7 +80,7 @@ type View struct {
 	At      time.Time     // when the status arrived
 	RTT     time.Duration // the ping's round-trip time
 	Lag     uint64        // how many entries the peer is behind this node
-	Behind  Obstacle      // why the peer does not keep up with the log
+	Behind  Obstacle      // why the peer does not keep up with the log, as this node judges it; Status.Obstacle is the peer's own report
 	Offset  time.Duration // how far the peer's clock is ahead of this node's
 	Differs bool          // whether the peer's state differs from this node's at the same index
 }
@@ -94,7 +94,8 @@ func (v View) Lags() bool { return v.Lag > MaxLag || v.Behind.Reason != "" }
 // Now estimates the current time on the peer's wall clock.
 func (v *View) Now() time.Time { return time.UnixMilli(v.ClockMs).Add(v.RTT/2 + time.Since(v.At)) }
 
-// LogTime estimates the peer's current log time. It returns zero if the peer reported none.
+// LogTime estimates the time with which the peer would stamp a log entry now. It returns zero if the peer
+// reported no such time.
 func (v *View) LogTime() time.Time {
 	if v.LogTimeMs == 0 {
 		return time.Time{}

@@ -56,7 +56,7 @@ func TestFrameWriterKeepsOrder(t *testing.T) {
 					}
 				})
 			}
-			putting.Wait() // the writers must finish although nothing has been read yet
+			putting.Wait() // Every put must return although nothing has been read yet.
 			r, next := bufio.NewReader(to), [callers]uint32{}
 			for range callers * frames {
 				f, err := ReadFrame(r)

@@ -115,9 +115,10 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 	}
 }
 
-// TestADeposedLeaderSendsNoNotice sends a request of an earlier term after this node has followed another
-// leader. The set of voters may have shrunk since that term, so the node cannot prove that the entry
-// reached a quorum. It must therefore send no commit notice.
+// TestADeposedLeaderSendsNoNotice sends a request of term 3 while this node is already in term 4. The
+// node's configuration may now be that of a later leader, with fewer voters. This node and the follower
+// could form a quorum of that configuration without having been one in term 3. The node must therefore
+// send no commit notice.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))
@@ -144,7 +145,7 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s.respond(true)
 	s.mustSend(t, awaitedAfter(7))
 	s.respond(false)
-	s.t.notices.add(s.pipeline, 3, 9) // The sender may not have seen the rejection yet.
+	s.t.notices.add(s.pipeline, 3, 9) // The leader may try to add another notice concurrently with the rejection. That notice must not count either.
 	if got := s.t.Noticed(3); got != 7 {
 		t.Errorf("the follower may have applied up to %d, want 7", got)
 	}
@@ -190,7 +191,7 @@ func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	for prev := uint64(10); prev < 100; prev += 10 { // These requests cannot be merged, so the follower must read and discard them.
+	for prev := uint64(10); prev < 100; prev += 10 { // The gaps keep the follower from merging these requests into one, so its buffer fills up unless it discards them.
 		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
 			t.Fatal(err)
 		}

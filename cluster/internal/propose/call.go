@@ -16,7 +16,7 @@ type call struct {
 	late  func(fsm.Result)
 
 	mu        sync.Mutex
-	left      int           // the number of offered items that are not settled yet
+	left      int           // how many items of the current round have no outcome yet
 	done      chan struct{} // closed when c.left reaches 0
 	abandoned bool          // whether the caller has given up; results then go to the callback c.late
 
@@ -28,7 +28,7 @@ type call struct {
 // errPending is the placeholder for a command that has no outcome yet.
 var errPending = errors.New("no outcome yet")
 
-// newCall returns a call with n items, whose commands the caller must set. The callback receives any
+// newCall returns a call with n items, whose commands the caller must set. The function late receives any
 // result that arrives after the caller has given up.
 func newCall(n int, late func(fsm.Result)) *call {
 	c := &call{late: late}
@@ -39,8 +39,8 @@ func newCall(n int, late func(fsm.Result)) *call {
 	return c
 }
 
-// begin returns the items to offer. It leaves out malformed commands, and sets their result to
-// [fsm.CodeInvalidCommand].
+// begin returns the items to offer to the leader. It leaves out malformed commands, and sets their result
+// to [fsm.CodeInvalidCommand].
 func (c *call) begin(id callID) []*Item {
 	open := c.open[:0]
 	if len(c.items) > 1 {
@@ -108,14 +108,16 @@ func (c *call) wait(ctx context.Context) {
 	}
 }
 
-// again returns the items to offer in the next round. It overwrites the given slice, which held the items
-// of the last round.
+// again returns the rejected items to offer in the next round. It overwrites the given slice, which held
+// the items of the last round.
 //
-// Only the end of the call is offered again. A follower splits a call into frames, so the leader may have
-// accepted an item after it rejected an earlier one, and a retry of the earlier one would reorder them.
+// It returns only the rejected items that come after the last accepted one. A follower forwards a call in
+// several frames, so the leader may reject one item and accept a later one. Retrying the earlier item
+// would then reorder the two.
 //
-// overflow reports that all the returned items found no room in the leader's queue, which a call can
-// exceed by itself. If none of the last round found room, others have filled the queue and the call ends.
+// overflow reports that every returned item was rejected because the leader's queue was full. A large call
+// can fill that queue by itself, and then needs several rounds. If the queue had no space for any item of
+// the last round, other calls have filled it, and again returns no items.
 func (c *call) again(items []*Item) (open []*Item, overflow bool) {
 	open, overflow = items[:0], true
 	for slot := len(c.items) - 1; slot >= 0; slot-- {

@@ -41,7 +41,7 @@ type Config struct {
 
 	HandOver func(context.Context, mesh.Eligibility) error // transfers leadership
 	Propose  func(context.Context, []fsm.Command) []fsm.Outcome
-	Ready    func() error // returns nil once the node has applied the log
+	Ready    func() error // returns nil once the node has caught up with the log and can serve requests
 }
 
 // Repairer keeps this node's payload files complete. It scrubs them, fetches what is missing or
@@ -129,8 +129,9 @@ func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 }
 
 // hasSpace reports whether the disk has space for fetched payloads. A node keeps some disk space free (the
-// reserve) for the log, snapshots and compaction. Fetching may use half of that reserve. If the other
-// members have disks of the same size, their payloads fit on this disk without using the reserve.
+// reserve) for the log, snapshots and compaction. Fetching may use half of that reserve. That limit leaves
+// enough space if the other members have disks of the same size, because they hold the same payloads and
+// keep the same reserve.
 func (r *Repairer) hasSpace() bool {
 	free, err := r.cfg.Disk.MeasureFree()
 	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {

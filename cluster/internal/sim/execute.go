@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// Each run has a process of its own. A node's panic then ends only that run, and the goroutines that
-// Raft leaves behind do not matter.
+// Each simulation runs in a process of its own. A node's panic then ends only that simulation, and the
+// goroutines that Raft leaves behind do not matter.
 
 // dirVariable is the environment variable that tells a process to simulate the schedule on its standard
 // input. Its value is the directory for the run.

@@ -30,8 +30,8 @@ func (w *window) Queues() []Queue {
 	return []Queue{{Name: w.queue, Settings: settings(3, 1000, windows[0])}}
 }
 
-// Unit implements Workload. One unit in ten changes the queue, unless another unit is already
-// doing so.
+// Unit implements Workload. It sends, consumes or, one time in ten, changes the queue. It skips the change
+// if another client is already making one.
 func (w *window) Unit(ctx context.Context, s *Session) {
 	switch s.Dice.Weighted(70, 20, 10) {
 	case 0:

@@ -19,7 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
-// savedContext is a context: a named set of connection settings for one cluster.
+// savedContext is a named set of connection settings for one cluster. The CLI calls such a set a context.
 type savedContext struct {
 	API   string `json:"api"`
 	Key   string `json:"key,omitempty"`

@@ -94,8 +94,8 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 	}
 }
 
-// Earlier releases ignored some mistakes in queue files. Such a mistake keeps a new node from starting,
-// but a node that already has data still starts.
+// Earlier releases ignored some mistakes in queue files. Such a mistake keeps a new node from starting. A
+// node that already has data must still start, because the mistake would otherwise block its upgrade.
 func TestQueueFilesDoNotBlockAnUpgrade(t *testing.T) {
 	for _, files := range []map[string]string{
 		{"compose.yml": "services: {}\n"},

@@ -27,10 +27,10 @@ const (
 
 const (
 	repairWorkers = 4 // how many files are repaired concurrently, so that network and disk I/O overlap
-	// Each round of repairs scans all extents of the state, and then repairs up to roundFiles files. An extent
-	// is a sequence of one queue's payloads in a file. In a large state a round repairs more: one file for
-	// every extentsPerFile extents. Fewer rounds are then needed, which keeps the total time of the scans
-	// linear in the size of the state.
+	// Each round of repairs first scans all extents of the state. An extent is a sequence of one queue's
+	// payloads in a file. The round then repairs up to roundFiles files, or one file for every extentsPerFile
+	// extents if that is more. A longer scan is thus shared by more files, which keeps the total time of the
+	// scans linear in the size of the state.
 	roundFiles     = 8 * repairWorkers
 	extentsPerFile = 1 << 15
 	// A file that is being filled from other nodes is fsynced after every syncBytes bytes, so that an fsync of
@@ -46,7 +46,7 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Pending     Outcome = iota // Try again: a request or a read failed, or a member that is ahead of this node no longer has the message.
+	Pending     Outcome = iota // Try again later: a request or a read failed, or a member has already removed the message and this node has yet to apply that removal.
 	Found                      // A member sent a copy with the right length and checksum.
 	Unavailable                // No reachable member has a good copy, but another member may.
 	Lost                       // Every member has reported that it has no good copy, not even in its log.
@@ -120,7 +120,7 @@ const (
 // round attempts to repair some of the files that are due.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
-		runtime.GC() // A snapshot has replaced the state. A payload file is deleted when its handle is collected, so this frees the files that only the old state needed.
+		runtime.GC() // A snapshot has replaced the state. A payload file is deleted when its *file value is garbage collected, so this deletes the files that only the old state used.
 	}
 	unsound, extents := r.Store.survey(r.Image)
 	if len(unsound) == 0 {

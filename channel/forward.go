@@ -71,7 +71,7 @@ func (ch *Channel) newLoad(d *Delivery, key string) *load {
 	for _, name := range ch.config.ForwardHeaders {
 		l.setHeader(name, d.Header[name])
 	}
-	if l.fromRecord && d.Record.Whole != nil { // the body is a JSON envelope, and Content-Encoding describes only the value inside it
+	if l.fromRecord && d.Record.Whole != nil { // The body is JSON that wraps the record's value. Content-Encoding describes only that value, so drop the header.
 		l.setEncoding(nil)
 	} else {
 		l.setEncoding(d.Header[contentEncoding])
@@ -166,8 +166,8 @@ func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)
 	// Queues cannot store attributes until the cluster has upgraded to log version [fsm.ChannelOptions], so
-	// until then the message gets none. A delivery can have headers before then, because a webhook channel
-	// forwards headers by default.
+	// until then the message gets none. The version check is needed even if the channel's configuration lists
+	// no headers to forward, because a webhook channel forwards some by default.
 	if len(l.headers) == 0 && l.group == "" && tenant == "" && !keepType || !ch.adopted(fsm.ChannelOptions) {
 		return m, nil
 	}

@@ -53,7 +53,8 @@ func (e *StepError) Error() string { return fmt.Sprintf("step %d: %v", e.Step+1,
 
 func (e *StepError) Unwrap() error { return e.Err }
 
-// temporaryError marks a step failure that is temporary and would affect any delivery.
+// temporaryError marks a step failure that is temporary and not the fault of the delivery, such as an
+// unreachable server or a full spool.
 type temporaryError struct{ error }
 
 func (e temporaryError) Unwrap() error { return e.error }
@@ -89,8 +90,9 @@ func NotFound() *Refusal {
 	}
 }
 
-// duplicate returns the refusal for a key whose delivery has already completed. Its status is 200 for
-// webhooks, because providers treat 409 as a failure and retry until they disable the endpoint.
+// duplicate returns the refusal for a key whose delivery has already completed. Its status is 409, or 200
+// if the channel verifies webhook signatures. Webhook senders treat 409 as a failure, and retry until they
+// disable the endpoint.
 func (ch *Channel) duplicate() *Refusal {
 	status := 409
 	if ch.config.Signature != nil {

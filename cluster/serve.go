@@ -130,7 +130,7 @@ func (s *server) query(f peer.Frame) error {
 			a := s.n.readState(q)
 			switch {
 			case ctx.Err() != nil:
-				s.Respond(f.ID, peer.FrameAnswer, nil) // An empty response means that this node is not the leader.
+				s.Respond(f.ID, peer.FrameAnswer, nil) // The query timed out. The peer treats an empty response as [fsm.ErrNoLeader].
 			case s.n.repair.Load(&a) != nil:
 				s.Respond(f.ID, peer.FrameAnswer, []byte{answerUnread})
 			default:
@@ -217,8 +217,8 @@ func readRequest(data []byte, to any) (known bool, err error) {
 // answerLater is the response to a query that needs a later version than this node runs.
 const answerLater = 1
 
-// answerUnread is the response if no reachable node has a good copy of the payload. Earlier
-// versions treat it as malformed, and repeat the query.
+// answerUnread is the response to a query for a message's payload if no reachable node has a good copy. A
+// peer that runs an earlier version treats this response as malformed, and repeats the query.
 const answerUnread = 2
 
 var errLaterRequest = errors.New("the leader does not know the request")

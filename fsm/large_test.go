@@ -46,8 +46,8 @@ func (r *rig) unswept(queue string) fsm.Stats {
 	return a.Queues[0].Stats
 }
 
-// Deleting a large queue removes all of its contribution to the spool's sums and to the hash. It does not
-// affect other queues.
+// Deleting a large queue subtracts all of it from the spool's quota usage and from the state hash. Other
+// queues are not affected.
 func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	r := newRig(t)
 	r.create("other", nil)
@@ -78,9 +78,9 @@ func TestALargeQueueIsRemovedAtOnce(t *testing.T) {
 	}
 }
 
-// The machine does no work when many messages become visible together. If many leases and keys expire
-// together, it processes a few with each batch (the sweep). Commands meanwhile treat all of them as
-// expired.
+// When the delays of many messages end together, the messages become visible without any work per message.
+// When many leases and deduplication keys expire together, the machine's sweep processes only a few with
+// each batch. Commands must treat the rest as expired too.
 func TestManySimultaneousExpiries(t *testing.T) {
 	r := newRig(t)
 	fillLarge(r, "q", 10)

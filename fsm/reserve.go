@@ -40,7 +40,7 @@ func (q *queue) reserve() int64 {
 // receive that lets a client repeat the request safely (see [receipts]).
 const (
 	spareReceipts = 50_000
-	spareMessages = 10_000 // the allowance for moved messages, leases under a receive key, and the groups and tenants of ack-and-sends; shared by all queues
+	spareMessages = 10_000 // All queues share this allowance. It limits moved messages, leases under a receive key, and the groups and tenants that ack-and-sends add.
 	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
@@ -64,7 +64,8 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
-	// An ack-and-send to several queues needs no check here, because [Machine.Grows] already rejects it.
+	// An ack-and-send to several queues needs no check here. [Machine.Grows] reports true for it, so a node
+	// that is short of memory already rejects it.
 	receivers, q := m.receivers(c, nowMs)
 	if receivers == 0 {
 		return MaxReceiveCount

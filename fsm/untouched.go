@@ -10,7 +10,7 @@ package fsm
 type untouched struct {
 	epoch uint64
 	count int
-	full  ascending[chunk] // all chunks but the last, keyed by their base numbers
+	full  ascending[chunk] // all chunks but the last, keyed by [chunk.number], the lowest message number that each can hold
 	last  *chunk           // the only chunk that can be empty
 }
 
@@ -34,7 +34,7 @@ func (u *untouched) fork(epoch uint64) untouched {
 // push adds a message after all others.
 func (u *untouched) push(number uint64, x *message) {
 	k := u.last
-	room := min(max(2*k.len(), minCapacity), chunkMessages) // Double the capacity. If k is full, its successor thus starts at the maximum capacity.
+	room := min(max(2*k.len(), minCapacity), chunkMessages) // The capacity to use if a chunk must be allocated: twice the length of k, within limits. The chunk that follows a full one thus starts at the maximum.
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
 		u.full.set(k.number, k)
@@ -132,8 +132,8 @@ func (u *untouched) ceiling(from uint64) (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// merge is like [untouched.ascend], but also yields the messages of the iterator rest, all in number
-// order. That iterator must also start at the message number from.
+// merge is like [untouched.ascend], but interleaves the messages of u with those of a second iterator
+// (rest), in number order. The second iterator must yield only numbers >= from.
 func (u *untouched) merge(from uint64, yield func(uint64, message) bool, rest func(func(uint64, message) bool) bool) bool {
 	next, y, more := u.ceiling(from)
 	on := rest(func(number uint64, x message) bool {

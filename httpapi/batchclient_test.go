@@ -45,7 +45,7 @@ type settledItem struct {
 	leaseSeconds uint64
 }
 
-// gotItem is the result of an item, or a delivery.
+// gotItem is one item of a batch response: either the result of a request's item, or a received message.
 type gotItem struct {
 	Status            int            `json:"status"`
 	ID                string         `json:"id"`

@@ -350,8 +350,9 @@ func TestStatsShowWaitingReceives(t *testing.T) {
 	}
 }
 
-// TestJobTakesOnlyWhatWasCounted opens a job with the asOf value from the queue's statistics. The job must
-// skip a message that failed after the statistics were read, even within the same millisecond.
+// TestJobTakesOnlyWhatWasCounted opens a job that discards failed messages. It passes the asOf value of
+// the queue's statistics, which marks the moment at which they were read. The job must skip a message that
+// failed after that moment, even within the same millisecond.
 func TestJobTakesOnlyWhatWasCounted(t *testing.T) {
 	s, b := newDeliveryServer(t, "")
 	counted, later := leaseOne(t, s), leaseOne(t, s)

@@ -34,10 +34,10 @@ var channelSeed = maphash.MakeSeed()
 
 func channelOwner(name string) uint64 { return maphash.String(channelSeed, name) }
 
-// unverified returns the id to which a request's memory is charged while the request has named an API key
-// or a channel, but has not yet proved that it knows the secret. The parameter named is the id of that key
-// or channel. Each client address gets a separate id, so that a client without the secret cannot use up
-// the share of a client that has the secret.
+// unverified returns the id to which a request's memory is charged while the client has named an API key
+// or a channel, but has not yet proved that it knows the secret. It combines the id of that key or channel
+// (named) with the client's address. A client without the secret therefore cannot use up the share of a
+// client at another address that has the secret.
 func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
 
 // chargeTo sets the owner of the request's memory.
@@ -85,14 +85,14 @@ func (c *request) holdWhileWriting(length int) {
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
-	if c.bodyMemory.Bytes() > pieceBytes { // Skipping small bodies saves the fast path from taking the pool's lock.
+	if c.bodyMemory.Bytes() > pieceBytes { // A small body's memory is not made reclaimable, because that would take the pool's lock on the fast path.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 }
 
 // reserveEncoded raises the response reservation of a receive to the given number of bytes, which is the
-// size of the encoded messages. The parameter allowed is the size up to which the reservation may grow
-// without waiting. Above that size, reserveEncoded waits for memory, and reports false if it gets none.
+// size of the encoded messages. If bytes <= allowed, the reservation grows without waiting. To grow beyond
+// that, reserveEncoded waits for memory, and reports false if it gets none.
 func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	held := c.responseMemory.Bytes()
 	if bytes > max(held, allowed) {
@@ -102,10 +102,10 @@ func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	return true
 }
 
-// rejectGranted responds to a receive that has leased messages but has no memory to encode them.
-// [request.releaseLeases] normally releases such leases afterward, so the response can say that nothing
-// was changed. It does not release them if the receive has a receive key, with which a retry gets the same
-// leases. The response then reports an unknown outcome.
+// rejectGranted responds to a receive that has leased messages but has no memory to encode them. Without a
+// receive key, [request.releaseLeases] releases the leases afterward, so the response says that nothing
+// was changed. With a receive key, the leases are kept so that a retry can get them, and the response
+// reports an unknown outcome.
 func (c *request) rejectGranted() error {
 	if c.hasReceiveKey() {
 		c.reject(problemUnconfirmed)

@@ -87,7 +87,7 @@ func serveMetrics(c *request) *problem {
 	if encoding := response.header.Get("Content-Encoding"); encoding != "" {
 		c.set("Content-Encoding", encoding)
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(metricsTimeout)) // A test recorder does not support deadlines.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(metricsTimeout)) // The error is ignored because some writers, such as httptest.ResponseRecorder, do not support deadlines.
 	_ = c.respondBody(response.status, response.header.Get("Content-Type"), response.body.String())
 	return nil
 }

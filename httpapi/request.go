@@ -37,7 +37,7 @@ type request struct {
 	start  time.Time
 	id     string
 	span   trace.Span // nil if the request is not traced
-	resume func()     // continues a parked long poll, whose connection was taken from net/http to save memory while it waits
+	resume func()     // continues a parked long poll: one that has hijacked its connection from net/http, to use less memory while it waits
 	sqs    *sqs.Call  // nil unless the request is for the SQS API
 
 	key      *apikey.Key // nil until the request's API key has been found
@@ -49,7 +49,7 @@ type request struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // the send options from the headers; an ack or other settlement uses only the delay, and a message search only the key
+	send         input.Send // the send options from the headers; also holds the delay of a settlement such as a nack, and the deduplication key of a message search
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none

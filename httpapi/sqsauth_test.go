@@ -102,8 +102,8 @@ func TestSQSReadsNoBodyWithoutCredentials(t *testing.T) {
 func TestSQSCredentialsNeedMasterKeys(t *testing.T) {
 	r := newSQSRig(t, withKeys(t))
 	wantProblem(t, do(r.Server, "GET", "/v1/key/sqs", "", asAdmin...), 404, "sqs_keys_disabled")
-	// A server that accepts any API key issues AWS credentials even without the master key from which they are
-	// normally derived. The server under test must reject those credentials.
+	// The second rig accepts any API key, so it issues AWS credentials even without the master key from which
+	// they are normally derived. The first rig, r, checks API keys and must reject those credentials.
 	r.want("InvalidClientTokenId", r.serve(signedSend(newSQSRig(t).credentials("all-key"), time.Now())))
 }
 

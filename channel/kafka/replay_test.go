@@ -57,7 +57,7 @@ func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	i, _ := w.consume(m.deliver)
 	w.produce(0, "good")
 	w.awaitCommitted(0, 1)
-	m.replays(t, i, "0 0 0 0 false") // the dead-letter topic does not exist yet
+	m.replays(t, i, "0 0 0 0 false") // processed, repeats, failed, remaining, stopped; the dead-letter topic does not exist yet
 	w.create(w.config.DeadLetterOf(w.topic), 1, nil)
 	w.produce(0, "a", "b", "c")
 	w.awaitCommitted(0, 4)
@@ -94,7 +94,8 @@ func TestADeadLetterWithoutItsBodyIsNotReplayed(t *testing.T) {
 	}
 }
 
-// Both groups use the same dead-letter topic.
+// Two consumer groups share one dead-letter topic. A replay must process only its own group's dead
+// letters.
 func TestAReplaySkipsTheLettersOfAnotherGroup(t *testing.T) {
 	w := newWorld(t, 1)
 	w.config.DeadLetter = w.topic + ".shared"

@@ -11,8 +11,9 @@ import (
 	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
 )
 
-// Every partition has a failing record. The broker restarts during the test, so for a while no broker can
-// accept the dead letters.
+// Every partition has a failing record, which needs a dead letter. The only broker restarts during the
+// test, so for a while the dead letters cannot be written. Every partition must still be consumed to its
+// end.
 func TestARestartOfTheBrokerStopsNoPartition(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)

@@ -27,8 +27,8 @@ func TestSplitAddress(t *testing.T) {
 	}
 }
 
-// memberlist holds its own locks while it reports changes, so calling it while Gossip.mu is held would
-// deadlock.
+// memberlist holds its own locks while it calls methods such as NotifyLeave, which lock Gossip.mu. Gossip
+// would therefore risk a deadlock if it called memberlist while holding Gossip.mu.
 func TestGossipDoesNotDeadlockWithMemberlist(t *testing.T) {
 	t.Parallel()
 	self := testPeer("a", func(p *Peer) { p.Address = ":7000" })

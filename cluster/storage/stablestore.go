@@ -44,8 +44,8 @@ func (s *checkedStable) verify() error {
 	return nil
 }
 
-// Forgot reports whether the store has lost a term or a vote. The argument noted is an earlier result of
-// [checkedStable.Latest] to compare with.
+// Forgot reports whether the store has lost a term or a vote. It compares the store with noted, an earlier
+// result of [checkedStable.Latest].
 func (s *checkedStable) Forgot(noted []byte) bool {
 	if noted == nil {
 		return false

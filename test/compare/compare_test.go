@@ -65,9 +65,8 @@ func TestBadSelections(t *testing.T) {
 	}
 }
 
-// The report must show the median of the per-round ratios. The rates in this test are chosen so that this
-// median, 0.5, differs from the ratio of the medians.
-// A write to a closed socket raises SIGPIPE. The comparison must continue until the user stops it.
+// A write to a closed socket raises SIGPIPE. That signal must not interrupt the comparison, but SIGTERM
+// must.
 func TestABrokenPipeIsNoInterruption(t *testing.T) {
 	ctx, stop := untilInterrupted()
 	defer stop()

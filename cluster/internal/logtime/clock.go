@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Clock is the source of log time, which is the time that stamps log entries. An error in either direction
-// makes messages, keys and leases expire early. If log time runs ahead, those that are already stored
+// Clock is the source of log time, which is the time that stamps log entries. Messages, keys and leases
+// expire early if log time is wrong in either direction. If it runs ahead, those that are already stored
 // expire at once. If it lags, new ones get old timestamps and expire when log time catches up.
 //
 // Log time therefore follows the wall clocks if a quorum of the voters agrees on the time. Without such a
@@ -34,7 +34,7 @@ type comparison struct {
 	offset time.Duration // how far the quorum's clocks are ahead of this node's
 	basis  basis
 
-	behind  bool     // the wall clocks suggest that log time has fallen behind
+	behind  bool     // log time may be lagging: no voter's wall clock agrees with it, and at least one is ahead of it
 	dispute *Dispute // set if a quorum of voters has reported the time, but their clocks disagree
 }
 
@@ -168,7 +168,7 @@ func (d *Dispute) Error() string {
 
 // agreement finds the largest group of offsets that differ from each other by at most limit. If that group
 // is a quorum, agreement returns its median. If there are several such groups, it returns the median that
-// is closest to the previous offset, which the caller passes as the last argument.
+// is closest to the previous offset (before).
 func agreement(offsets []time.Duration, quorum int, limit, before time.Duration) (offset time.Duration, ok bool) {
 	offsets = slices.Sorted(slices.Values(offsets))
 	for size := len(offsets); size >= quorum && !ok; size-- {

@@ -40,7 +40,7 @@ type Config struct {
 	WallClock    func() time.Time
 	Applied      func() uint64                  // returns this node's applied index
 	Status       func() Status                  // returns this node's status
-	OnStatus     func(member.ID, View)          // receives each status from a peer that passed the [Checker], and must call [Mesh.SetView]
+	OnStatus     func(member.ID, View)          // receives the status of each peer that the [Checker] accepts; the function must pass it on to [Mesh.SetView]
 	CloseStalled func(member.ID, time.Duration) // see [peer.Transport.CloseStalled]
 	Disconnect   func(member.ID)                // closes the Raft connections with a member
 }
@@ -75,7 +75,7 @@ type Contact struct {
 	Heard   time.Time   // when the member last sent anything
 	since   time.Time   // when this node first saw the member in the configuration
 	Knows   fsm.Version // the latest log version that the member reported supporting, or 0
-	Partial bool        // whether the member last reported an incomplete payload file
+	Partial bool        // whether the member last reported that it still has to fetch payloads for an incomplete file
 	Failure error       // the error of the last dial
 
 	calledBack time.Time // when [Mesh.CallBack] last dialed the member
@@ -84,9 +84,9 @@ type Contact struct {
 const (
 	// DialTimeout bounds one attempt to connect to a peer.
 	DialTimeout = time.Second
-	// firstPongTimeout is the timeout of the first ping on a link. Before the peer responds, it may dial the
-	// address of this node's previous process to check whether that process still runs. The timeout allows for
-	// that dial.
+	// firstPongTimeout is the timeout of the first ping on a link. If this node has restarted, the peer may
+	// first dial the address of this node's previous process, to rule out that two processes run as the same
+	// member. The timeout allows for that dial.
 	firstPongTimeout = 3 * DialTimeout
 )
 
@@ -219,7 +219,7 @@ func (m *Mesh) dial(id member.ID, lost bool) {
 	m.mu.Unlock()
 	m.cfg.Log.Info("linked to a peer", "peer", id)
 	m.cfg.OnStatus(id, view)
-	m.Ping(l) // Ping again to measure the clock offset, because the peer's check of this node may have delayed the first pong.
+	m.Ping(l) // Measure the clock offset again. The measurement assumes equal delays in both directions, but the peer may have delayed the first pong to check this node.
 	m.cfg.Raft.NotifyChange()
 	m.wg.Add(1)
 	go func() {

@@ -80,9 +80,9 @@ func (m *metadata) set(attributes map[string]string) {
 	maps.DeleteFunc(m.Attributes, func(_, value string) bool { return value == "" })
 }
 
-// firstDifference returns the name of the first attribute whose value in the map given differs from its
-// current value, or "" if there is none. It ignores empty values in that map, because clients send them
-// for attributes that they leave unset.
+// firstDifference compares the given attributes with the current ones. It returns the name of the first
+// that differs, or "" if none does. It ignores a given attribute whose value is empty, because clients
+// send empty values for attributes that they leave unset.
 func firstDifference(given, current map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		now := cmp.Or(current[name], topicDefaults[name])

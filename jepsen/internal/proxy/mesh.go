@@ -133,8 +133,8 @@ func (m *Mesh) condition(l Link) (c Condition, changed <-chan struct{}, closed b
 	return c, m.changed, m.closed
 }
 
-// passable waits until none of the links is cut. It returns false if the mesh is closed, or the channel
-// named gone is closed, before that happens.
+// passable waits until none of the links is cut, and returns true. It gives up and returns false if the
+// mesh or the gone channel is closed first.
 func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 	for {
 		open := true

@@ -146,8 +146,9 @@ func TestReceiveKeyAndRepeatableSettlements(t *testing.T) {
 	s.holds("q", "c")
 }
 
-// The node applies the first attempt of each receive and each ack, but drops the response. The CLI
-// must still print and ack every message once, without a nack or a release.
+// The node applies the first attempt of each receive and each ack, but drops the response. The CLI's
+// retries must get the same results, so that it prints and acks every message once and returns none to the
+// queue.
 func TestLostResponses(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

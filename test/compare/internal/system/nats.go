@@ -67,7 +67,8 @@ type jetStream struct{ site *Site }
 
 const (
 	consumerName = "workers"
-	// resendTimeout is short because NATS never responds to a publish that went to a dead leader.
+	// NATS never responds to a publish that went to a dead leader, so the client can retry only after a
+	// timeout. resendTimeout is short, so that the client retries soon.
 	resendTimeout = 100 * time.Millisecond
 )
 
@@ -147,8 +148,8 @@ func (c jetStream) Delete(ctx context.Context, q Queue) error {
 	return js.DeleteStream(ctx, q.Name)
 }
 
-// natsClient is one client of the NATS cluster. It derives its contexts from context.Background, because
-// clients would contend for the lock of a shared parent context.
+// natsClient is one client of the NATS cluster. It derives its contexts from context.Background, which has
+// no lock. With a shared cancelable parent, all clients would contend for that parent's lock.
 type natsClient struct {
 	js       jetstream.JetStream
 	q        Queue

@@ -7,11 +7,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Every key store saves a 16-byte owner value with each deduplication key, and returns that value if
-// another delivery tries to claim the key. The response to a repeated HTTP delivery depends on the first
-// delivery's body digest and final status. A status is final if a step lists it in final_statuses, so that
-// it ends the workflow. Digest and status are encoded in the owner, so that the stores need no extra
-// field. The layout of an owner is:
+// An owner is a 16-byte value that identifies the delivery which claimed a deduplication key. Every key
+// store saves the owner with the key, and returns it if another delivery tries to claim that key.
+//
+// The response to a repeated HTTP delivery depends on the first delivery's body digest and final status. A
+// final status is one that a step lists in final_statuses, and it ends the workflow. Digest and status are
+// encoded in the owner, so that the stores need no extra field. The layout of an owner is:
 //
 //	bytes 0-5    random; with markFinal, the first two hold the final status
 //	bytes 6-9    markBody or markFinal, which distinguishes this layout from an entirely random owner
@@ -77,9 +78,10 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	return refusal
 }
 
-// completed returns the claim to settle after a workflow has completed. If the workflow ended with a final
-// 4xx status, the claim stores that status, so that a repeated delivery gets the same status. Otherwise
-// the repeat would get the ordinary response to a duplicate, which the client would mistake for a success.
+// completed prepares the claim c for settlement after a workflow has completed. If the workflow ended with
+// a final 4xx status, the returned claim stores that status, so that a repeated delivery gets the same
+// status. Otherwise the repeat would get the ordinary response to a duplicate, which the client would
+// mistake for a success.
 func (l *load) completed(c Claim) Claim {
 	if l.final && l.answer.Status >= 400 {
 		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)

@@ -156,8 +156,8 @@ func TestANewReadingReplacesThePreviousOne(t *testing.T) {
 	}
 }
 
-// A channel processes each Kafka record exactly once only if all effects of the record fit in one log
-// entry.
+// For a channel to process Kafka records exactly once, a record's message and deduplication key must be
+// stored in one log entry. The test checks which configurations allow that.
 func TestWhichChannelsReadOnce(t *testing.T) {
 	m := newMachine(t, newClock())
 	beside, elsewhere := channel.NewReplicatedStore(m), channel.NewMemoryStore(m.clock.Now)

@@ -105,19 +105,19 @@ type SQSQueue struct {
 	Tags       map[string]string `json:"tags,omitempty"`
 }
 
-// Counts extends [Stats] with timestamps and consumer activity. An older server leaves the
-// added fields zero.
+// Counts extends [Stats] with timestamps and consumer activity. A field is zero if the server's release
+// predates it.
 type Counts struct {
 	Stats
 	OldestCreatedAt time.Time `json:"oldestCreatedAt"` // when the oldest message was created; zero if the queue is empty
 	SampledAt       time.Time `json:"sampledAt"`
-	StartedAt       time.Time `json:"startedAt"` // when the totals started counting
+	StartedAt       time.Time `json:"startedAt"` // when the totals in Stats started counting, which is when the queue was created
 	AsOf            string    `json:"asOf"`      // a value for [Job.AsOf], which makes a job skip the messages that arrived or changed after these counts
 
 	WaitingReceives  int64     `json:"waitingReceives,omitempty"` // long polls that are waiting now
 	LastReceiveAt    time.Time `json:"lastReceiveAt,omitzero"`    // zero if there was no receive since the current leader took over
 	DeliverableSince time.Time `json:"deliverableSince,omitzero"` // when the longest-waiting deliverable message became ready
-	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // when the first failed message expires
+	FailedExpiresAt  time.Time `json:"failedExpiresAt,omitzero"`  // the earliest time at which retention deletes a failed message
 
 	// QuietSince is the time since which some tenant has had a deliverable message but no leased message. If
 	// that time is long ago, the queue has too few consumers. QuietSince is zero if no message in the queue
@@ -200,8 +200,8 @@ func (c *Client) CreateQueue(ctx context.Context, queue string, s Settings) (Que
 	return fetch[Queue](ctx, c, call{effect: everyTime, method: http.MethodPut, path: c.queuePath(queue)}.withJSON(s.body()))
 }
 
-// UpdateQueue changes the given settings, of which there must be at least one. Changing the
-// deduplication window makes the queue forget all its keys.
+// UpdateQueue changes the given settings, of which there must be at least one. Changing the deduplication
+// window makes the queue forget all its deduplication keys.
 func (c *Client) UpdateQueue(ctx context.Context, queue string, s Settings) (Queue, error) {
 	return c.UpdateQueueByUID(ctx, queue, "", s)
 }
@@ -224,8 +224,8 @@ func (c *Client) QueueCounts(ctx context.Context, queue string) (QueueCounts, er
 	return fetch[QueueCounts](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue)})
 }
 
-// DeleteQueue removes a queue with its messages and keys. If uid is not empty, the queue must
-// have that uid, so that the request cannot delete a newer queue with the same name.
+// DeleteQueue removes a queue with its messages and deduplication keys. If uid is not empty, the queue
+// must have that uid, so that the request cannot delete a newer queue with the same name.
 func (c *Client) DeleteQueue(ctx context.Context, queue, uid string) error {
 	return c.deleteQueue(ctx, queue, uid, "force")
 }
@@ -244,8 +244,8 @@ func (c *Client) deleteQueue(ctx context.Context, queue, uid, mode string) error
 }
 
 // onceWith classifies a deletion request as idempotent or not. The argument is the unique id of the
-// target, or "" if the request has none. A deletion is idempotent only if it names its target by an id
-// that is never reused.
+// target, such as a queue's uid, or "" if the request has none. Without that id the deletion is not
+// idempotent, because a retry could delete a newer target with the same name.
 func onceWith(name string) effect {
 	if name == "" {
 		return everyTime
@@ -253,12 +253,12 @@ func onceWith(name string) effect {
 	return once
 }
 
-// Queues lists queues by name.
+// Queues lists queues, sorted by name.
 func (c *Client) Queues(ctx context.Context, l List) (Page[Queue], error) {
 	return fetch[Page[Queue]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/queues"), query: l.query()})
 }
 
-// QueuesCounts lists queues by name, with their counts.
+// QueuesCounts lists queues with their counts, sorted by name.
 func (c *Client) QueuesCounts(ctx context.Context, l List) (Page[QueueCounts], error) {
 	return fetch[Page[QueueCounts]](ctx, c, call{method: http.MethodGet, path: c.inSpool("/queues"), query: l.query()})
 }

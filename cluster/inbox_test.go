@@ -10,8 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Once a leader has responded to the heartbeat of a newer leader, it must append nothing more to its log.
-// If it did, Raft would label the entry with the newer leader's term.
+// Once the old leader has responded to a heartbeat from a later term, it must append nothing more to its
+// log. The heartbeat has raised its current term, so Raft would label such an entry with the new leader's
+// term.
 func TestAHeartbeatEndsALeadership(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
@@ -74,8 +75,8 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 	}
 }
 
-// TestQuorumWithAnOutdatedConfiguration grows the cluster while node c is down, and then leaves only c and
-// the two new voters running. Node c must vote for a candidate that is not in its own configuration.
+// TestQuorumWithAnOutdatedConfiguration grows the cluster while node "c" is down, and then leaves only "c"
+// and the two new voters running. Node "c" must vote for a candidate that is not in its own configuration.
 func TestQuorumWithAnOutdatedConfiguration(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A read that its caller has abandoned must stop before it examines the next name, because matching names
-// can be expensive.
+// A listing of queues or spools must stop as soon as its caller has abandoned it, because matching the
+// remaining names against a pattern can be expensive.
 func TestAbandonedReadsStop(t *testing.T) {
 	m := fsm.New()
 	m.Apply(1, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}, {Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"}}})

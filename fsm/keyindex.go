@@ -4,8 +4,8 @@ import "encoding/binary"
 
 // places maps each deduplication key of a [claimLog] to its position in that log. It is a hash table with
 // linear probing. A slot holds a 32-bit hash of the key, which the code calls a "part", and the lower 32
-// bits of the position. A lookup thus costs one cache miss. That matters most when a node restores
-// millions of keys.
+// bits of the position. Probing compares only the hashes in adjacent slots, so it usually costs one cache
+// miss. That matters most when a node restores millions of keys.
 type places struct {
 	shards []shard // a small index has one shard; a large one has manyShards, so that resizing a shard stays fast
 	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.
@@ -66,8 +66,8 @@ func (s *shard) probe(part uint32) (found *slot, i int) {
 	return nil, 0
 }
 
-// prefetch loads the slots of keys that are about to be added into the processor's cache. The reads do not
-// depend on each other, so their cache misses overlap.
+// prefetch warms the processor's cache with the slots of keys that the caller is about to add. The reads
+// do not depend on each other, so their cache misses overlap.
 func (p *places) prefetch(keys ...Fingerprint) {
 	for i := range keys {
 		part := partOf(keys[i])

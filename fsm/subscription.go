@@ -38,8 +38,8 @@ func validSubscriptionMetadata(text string) bool {
 type SubscriptionRecord struct {
 	Subscription
 	Queue    string // The subscription refers to the queue by name, so it survives the queue's deletion.
-	Number   uint64 // identifies the subscription; it is the Revision that the subscription had when it was created
-	Revision uint64 // Every write gets a revision that the topic has not used before.
+	Number   uint64 // identifies the subscription; equal to its first Revision
+	Revision uint64 // Each OpSubscribe that writes the subscription gives it a revision that the topic has not used before.
 	Metadata string // a text that a protocol adapter keeps with the subscription
 
 	Copied   uint64

@@ -177,7 +177,8 @@ func TestWebhooks(t *testing.T) {
 	wantProblem(t, do(c, "POST", testDelivery, body+"!", "Authorization", "", signature, good), 413, "payload_too_large")
 	wantProblem(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "Sec-Fetch-Site", "cross-site"), 403, "cross_origin")
 	wantStatus(t, do(c, "PUT", testChannel, strings.Replace(config, "{", `{"deduplication": {"header": "X-GitHub-Delivery"}, `, 1), "Authorization", "Bearer admin-key"), 200)
-	// A repeated delivery must get 200, because a webhook provider would retry a 409 for days.
+	// A repeated delivery must get 200 instead of the usual 409 for a duplicate, because a webhook provider
+	// would retry a 409 for days.
 	for range 2 {
 		wantStatus(t, do(c, "POST", testDelivery, body, "Authorization", "", signature, good, "X-GitHub-Delivery", "1"), 200)
 	}

@@ -102,7 +102,7 @@ func validNode(name string) bool {
 	return name != "" && len(name) <= maxNodeBytes
 }
 
-// readNode checks the name of a node in the path.
+// readNode validates the node name in the request's URL path, and stores it in c.node.
 func (c *request) readNode() *problem {
 	if c.s.cluster == nil {
 		return problemPathNotFound

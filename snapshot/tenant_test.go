@@ -6,9 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// withTenants adds a queue that limits each tenant's concurrent leases to m, which must be on log version
-// 28. The queue has delivered one message of the tenant "acme" and one message without a tenant. It also
-// has a job that discards messages of "acme".
+// withTenants adds a queue to m, which must be on log version 28. The queue limits each tenant's
+// concurrent leases. It has delivered one message of the tenant "acme" and one message without a tenant.
+// It also has a job that discards messages of "acme".
 func withTenants(t testing.TB, m *fsm.Machine) *fsm.Machine {
 	f := &feeder{t: t, m: m, index: m.AppliedIndex(), nowMs: m.NowMs()}
 	s := fsm.DefaultSettings()

@@ -10,11 +10,12 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// switchGrace is how long a newly loaded channel delays deliveries, if it has recently switched to another
-// store for its deduplication keys. Another node may not have seen the switch yet, and may be about to
-// claim a key in the old store. The delay lets this node's lookup in the old store find that claim.
+// switchGrace is how long a channel delays deliveries after this node loads it, if the channel has
+// recently switched to another store for its deduplication keys. Another node may not have seen the switch
+// yet, and may be about to claim a key in the old store. The delay lets this node's lookup in the old
+// store find that claim.
 //
-// The delay applies only with the deny policy, under which a channel rejects a delivery rather than
+// The delay applies only if Deduplication.Deny is set, which makes a channel reject a delivery rather than
 // process it without checking its key.
 const switchGrace = 500 * time.Millisecond
 
@@ -27,8 +28,8 @@ type previousStore struct {
 	link  *link // the connection to an external store; nil for the replicated store, which is the Raft state machine
 }
 
-// connectPrevious returns the previous stores in a history whose keys have not expired. It starts a link
-// for each external store that has none, and adds the stores' links to inUse.
+// connectPrevious returns the stores in history.Previous that may still hold unexpired keys. For each
+// external store among them, it starts a link unless one exists, and adds the link to inUse.
 func (h *Host) connectPrevious(history storeHistory, inUse map[location]*link) (stores []previousStore) {
 	for _, s := range history.Previous {
 		open := h.config.Stores[s.Backend]
@@ -139,7 +140,7 @@ func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (
 		d, err := unclaimed, error(nil)
 		switch {
 		case !time.Now().Before(s.until):
-		case s.link == nil && !x.config.Deduplication.Deny: // with the deny policy, the Cluster lookup has already read the replicated store
+		case s.link == nil && !x.config.Deduplication.Deny: // With Deny set, OtherStores.Cluster has already read the replicated store.
 			d, _ = h.lookUpInCluster(ctx, x, c)
 		case s.link == nil:
 		case x.requires(s):

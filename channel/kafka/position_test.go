@@ -21,9 +21,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// eachKind runs a test in four variants. If steps is false, each record is stored exactly once. If steps
-// is true, records are delivered one by one, as for a channel that is not exactly-once. Both modes run
-// with and without a backlog of Kafka records that wait to be stored (see [queue.hold]).
+// eachKind runs a test in four variants. If steps is false, the channel is exactly-once. If steps is true,
+// it is not, and it gets its records one by one. Both modes run with and without a backlog of Kafka
+// records that wait to be stored (see [queue.hold]).
 func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {
@@ -69,9 +69,10 @@ func (q *queue) awaitCapacity(ctx context.Context) {
 	}
 }
 
-// awaitBegun waits for the first records to be stored. If backlog is true, it waits until the queue holds
-// "a b". Otherwise it waits until both Kafka's committed offset and the cluster's stored position (the
-// mark) are past all four records.
+// awaitBegun waits until the consumer has got as far as it can with the records "a" to "d", which the test
+// has produced. If backlog is true, [queue.hold] lets only "a" and "b" be stored. Otherwise awaitBegun
+// waits until both Kafka's committed offset and the cluster's stored position (the mark) are past all four
+// records.
 func (q *queue) awaitBegun(backlog bool) {
 	q.Helper()
 	if backlog {
@@ -155,8 +156,8 @@ func TestARecreatedTopicIsReadFromItsBeginning(t *testing.T) {
 }
 
 // An offset that was committed for a deleted topic must not apply to a new topic of the same name. The
-// test writes such a commit directly to the broker, because the Kafka client rejects some of these commits
-// before it sends them.
+// test writes the outdated commit directly to the broker, because a consumer's Kafka client might reject
+// it without sending it.
 func TestACommitForAnEarlierTopicIsIgnored(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)
@@ -228,7 +229,8 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 		b.crash(true, "1", "2", "3", "4", "5")
 		release()
 		await.Until(b, "the last record", func() bool { return slices.Contains(b.stored(), "5") })
-		// The broker has lost the records c and d. Whether they were stored depends on when the node noticed that.
+		// The broker has lost the records "c" and "d". The node may have stored them in the queue before it
+		// noticed the loss.
 		if got := strings.Join(b.stored(), " "); !slices.Contains([]string{"a b 1 2 3 4 5", "a b c 1 2 3 4 5", "a b c d 1 2 3 4 5"}, got) {
 			t.Errorf("the queue holds %s; status %+v", got, i.Status())
 		}
@@ -307,8 +309,9 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	restored.awaitStored("a b c d")
 }
 
-// The previous release recognizes only its own commit metadata. If it found a commit with other metadata,
-// it would store some records a second time.
+// During an upgrade, this release must accept the Kafka commits of spoolraft's previous release, and must
+// write the same commit metadata. The previous release recognizes only its own metadata. If it found a
+// commit with other metadata, it would store some records a second time.
 func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	const released = "spoolraft: the cluster's log has the position"
@@ -410,9 +413,10 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })
 }
 
-// A topic is added to the configuration while a consumer with the previous configuration is still in the
-// consumer group. The new consumer cannot commit the added topic's start offset before it joins the group,
-// because Kafka rejects commits from non-members while a group has members.
+// With Newest set, a topic that is added to the configuration must be read from its end. In this test, a
+// consumer with the previous configuration is still in the consumer group. The new consumer therefore
+// cannot commit the added topic's start offset before it joins the group, because Kafka rejects commits
+// from non-members while a group has members.
 func TestAnAddedTopicBeginsAtItsEnd(t *testing.T) {
 	t.Parallel()
 	q, _ := fakeQueue(t, 1)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// startGossip starts discovery without a node.
+// startGossip starts gossip on its own, without the rest of a cluster node.
 func startGossip(t *testing.T, dir string, self Peer, join ...string) *Gossip {
 	t.Helper()
 	g := NewGossip(GossipConfig{Listen: "127.0.0.1:0", Join: join}, "127.0.0.1", dir, slog.New(slog.DiscardHandler))

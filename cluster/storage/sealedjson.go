@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-// sumMember is the JSON member that holds the checksum of everything before it. It comes last.
-// Older versions ignore it, and drop it when they rewrite the document.
+// sumMember is the last member of a sealed JSON object, and holds the checksum of everything before it.
+// Releases that predate the checksum ignore this member, and drop it when they rewrite the document.
 const sumMember = `"sum":`
 
 // SealJSON adds the checksum to a non-empty JSON object.
@@ -36,7 +36,7 @@ func UnsealJSON(path string, data []byte, into any) error {
 	return nil
 }
 
-// sealJSONFile adds the checksum to the document in a file that has none.
+// sealJSONFile adds a checksum to the JSON document at path, unless the document already has one.
 func sealJSONFile(path string) error {
 	data, err := os.ReadFile(path)
 	if err != nil || bytes.Contains(data, []byte(sumMember)) {

@@ -25,7 +25,7 @@ type leader struct {
 	t          *testing.T
 	dispatcher *propose.Dispatcher
 	fill       func() // makes the node report low disk space
-	rounds     *int   // counts the dispatcher's offers
+	rounds     *int   // how often the dispatcher has passed commands to the admission controller
 }
 
 func newLeader(t *testing.T) *leader {
@@ -126,8 +126,9 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 	}
 }
 
-// Each message of the batch is copied to many queues, so the whole batch exceeds the leader's command
-// queue. Duplicates make no copies, so a repetition of the batch fits at once.
+// The copies that a publish stores in subscribed queues count against the size limit of the leader's
+// command queue. The copies of this batch exceed that limit, so the batch takes several rounds. When the
+// batch is repeated, its messages are duplicates and make no copies, so it takes one round.
 func TestOnlyNewPublishesAreChargedForTheirCopies(t *testing.T) {
 	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})

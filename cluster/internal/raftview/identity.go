@@ -70,7 +70,8 @@ func (i *Identity) OnRemoved(by member.ID) {
 	}
 }
 
-// Retire stops the node to protect the cluster's data.
+// Retire marks the data directory as retired and halts the node, because the node could harm the cluster's
+// data. For example, it may be running on an outdated copy of its directory.
 func (i *Identity) Retire(why storage.Retirement, by member.ID) {
 	i.leave(why, by, func(id *storage.Identity) { id.Retired = why })
 }

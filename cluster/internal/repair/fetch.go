@@ -29,7 +29,7 @@ const (
 	copyGone    = 2 // the member has applied at least as much of the log as the requester, and the message no longer exists
 	copyUnknown = 3 // the member's log is behind the requester's, so it may not have applied the message yet
 	copyFailed  = 4 // the member has met an I/O error
-	copyGuessed = 5 // bytes follow that have the right checksum but may belong to another message (see [backlog.Reread]); sent only if the requester supports log version [fsm.PayloadIdentity]
+	copyGuessed = 5 // a guess follows: bytes that have the right checksum but may belong to another message (see [backlog.Reread]); sent only if the requester supports log version [fsm.PayloadIdentity]
 )
 
 const (
@@ -181,7 +181,7 @@ type fetcher struct {
 	raft    *raftview.View
 	mesh    *mesh.Mesh
 	applied func() uint64
-	spares  func([]fsm.Stored) []copyResponse // looks for the payloads in this node's log; see [Repairer.spares]
+	spares  func([]fsm.Stored) []copyResponse // looks for other copies of the payloads on this node, mainly in its Raft log; see [Repairer.spares]
 
 	mu    sync.Mutex
 	links map[member.ID]*peer.Link // nil once closed
@@ -203,16 +203,16 @@ func (f *fetcher) Fetch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 }
 
 // fetchBatch asks one member after another for the payloads that are still missing, and then looks in this
-// node's log. A payload is lost only if every member has a bad copy and no member can offer a guess. A
-// guess consists of bytes that have the right length and checksum but are not known to belong to the
-// message.
+// node's Raft log. If every member reports that it has no good copy of a payload, fetchBatch returns a
+// guess if one was offered, and otherwise declares the payload lost. A guess consists of bytes that have
+// the right length and checksum but are not known to belong to the message.
 func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.Copy {
 	copies, open := make([]backlog.Copy, len(want)), make([]int, len(want))
 	guesses, gone := make(map[int][]byte), make(map[int]bool)
 	leader := f.raft.LeaderID()
-	// Declare a payload lost only if the member list is plausible. This node's Raft configuration may come
-	// from an old snapshot, and list members that have all been replaced since. A configuration without the
-	// leader is certainly outdated, so the responses of its members prove nothing.
+	// Declare a payload lost only if this node's Raft configuration includes the current leader. The
+	// configuration may come from an old snapshot, and list members that have all been replaced since. One
+	// without the leader is certainly outdated, so the responses of its members prove nothing.
 	knowsMembers := slices.Contains(f.raft.Members(), leader)
 	for i := range want {
 		open[i] = i
@@ -240,7 +240,7 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			case err == nil && responses[j].code == copyBad, c.Outcome == backlog.Pending:
 			case err == nil && responses[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
 				c.Outcome = backlog.Unavailable
-			default: // This includes an unreachable leader, which suggests that this node is the one that is cut off.
+			default: // Try again later. That applies to an unreachable leader too, because this node may be the one that is cut off.
 				c.Outcome = backlog.Pending
 			}
 		}
@@ -249,8 +249,8 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 	for _, id := range f.sources(leader) {
 		consult(id, func(ask []fsm.Stored) ([]copyResponse, error) { return f.ask(ctx, id, ask) })
 	}
-	// Do not restore the payload of a message that no longer exists, because a node with a full
-	// disk may have freed it on purpose.
+	// If a member has reported that a message no longer exists, do not restore its payload from this node's
+	// log. This node may have freed the payload on purpose, because its disk was full.
 	open = slices.DeleteFunc(open, func(i int) bool { return gone[i] })
 	consult(f.raft.Self(), func(ask []fsm.Stored) ([]copyResponse, error) { return f.spares(ask), nil })
 	for i, guess := range guesses {
@@ -359,9 +359,9 @@ func (f *fetcher) close() {
 	f.links = nil
 }
 
-// held looks up payloads in the state machine. It returns a complete response for each payload that is
-// absent or in memory, and a location for each payload that must be read from disk. The first argument is
-// the index of the last entry that the requester has applied.
+// held looks up payloads in the state machine, and returns a response for each. If a payload is on disk,
+// held also returns its location, and the caller must read the bytes into the response. The first argument
+// is the index of the last entry that the requester has applied.
 func (r *Repairer) held(applied uint64, want []fsm.Stored) ([]copyResponse, []*fsm.Placed) {
 	responses, places := make([]copyResponse, len(want)), make([]*fsm.Placed, len(want))
 	payloads, index := r.cfg.Replica.FindPayloads(want)

@@ -15,8 +15,8 @@ import (
 type quorumSurvey struct {
 	quorum        int
 	working       int  // the number of voters that are reachable and keep up with the log
-	complete      int  // the number of voters that have not reported an incomplete payload file
-	allReachable  bool // if set, the leader can fetch any payloads that it lacks from the other voters
+	complete      int  // the number of voters that have not reported that they still lack payloads
+	allReachable  bool // whether the leader can reach all these voters, and can thus ask each for the payloads that it lacks
 	leaderPartial bool
 }
 
@@ -44,10 +44,12 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 
 // outlinesOldVoter reports whether the leader may send an outline to a voter whose release predates log
 // version [fsm.PayloadIdentity]. That is risky, because such a voter then discards the copies of payloads
-// in its log, and the outline does not replace them. The leader therefore sends an outline only if both
-// conditions hold:
-//   - Nothing can be committed without that voter.
-//   - A leader that ran the voter's release would also send an outline.
+// in its log, and the outline does not replace them.
+//
+// The leader takes that risk only if nothing can be committed without the voter. It then follows the rule
+// of the voter's own release, which sends an outline in two cases:
+//   - Even without that voter, a quorum has all payloads.
+//   - The leader lacks payloads, so it cannot send the whole state, and it can reach all other voters.
 func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }

@@ -50,7 +50,7 @@ type proc struct {
 	guard     *Guard
 	base      uint64
 	hasLeader bool
-	early     bool // The process was up before any stale process.
+	early     bool // The process is not stale, and no stale process had started before it.
 }
 
 func (p *proc) id() member.ID { return members[p.member] }
@@ -107,7 +107,7 @@ func (w world) key() string {
 		for _, id := range members {
 			peer, record := g.peers[id], g.records[id]
 			if g.standing == Established {
-				peer.reply = 0 // Leave the reply out of the key, because it no longer affects an established node.
+				peer.reply = 0 // Leave the peer's reply out of the key, because the guard ignores it once this node is Established.
 			}
 			b = append(b, byte(peer.start), byte(peer.reply), byte(peer.told), byte(record.Start), byte(record.Applied))
 		}
@@ -184,8 +184,9 @@ func (w world) ping(i, j int) (_ world, accepted bool) {
 	return w, verdict == Accept
 }
 
-// dial makes process i look for the member of process j, as the mesh does. The address of j serves as the
-// address from discovery.
+// dial makes process i connect to the member that process j runs as. Like the mesh, it pings each address
+// that the guard suggests until it accepts a process. The model assumes that discovery reports j's address
+// for that member.
 func (w world) dial(i, j int) world {
 	for _, address := range w.procs[i].guard.Addresses(w.procs[j].id(), w.procs[j].address) {
 		k := w.at(address)

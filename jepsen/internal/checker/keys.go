@@ -80,15 +80,15 @@ func checkTwice(x *index, r *report, k *key, a, b claimed) {
 	}
 }
 
-// mayBeCleared reports whether a change of the window may have cleared the keys between the two
-// times.
+// mayBeCleared reports whether the queue may have forgotten its deduplication keys between the two times,
+// because an update changed its deduplication window.
 func (q *queue) mayBeCleared(after, before int64) bool {
 	return slices.ContainsFunc(q.updates, func(o *history.Op) bool {
 		return o.Start < before && latestEffect(o) > after && q.effect(o) != keeps
 	})
 }
 
-// These are the possible effects of a queue update on the remembered keys.
+// These are the possible effects of a queue update on the deduplication keys that the queue remembers.
 const (
 	keeps = iota
 	mayClear
@@ -168,12 +168,12 @@ func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	}
 }
 
-// windowStart returns the latest time at which the deduplication window of the key in c may have started.
+// windowStart returns the latest time at which the deduplication window of c's message may have started.
 //
-// The window normally starts when the key is claimed. After an outage, however, the leader restarts the
-// windows of the entries that were in flight, because their clients may have received no response. An
-// outage lasts until the cluster stores an entry again, which can be long after the fault was healed. If
-// another fault follows at once, the leader restarts the same windows again.
+// The window normally starts when the message is appended. After an outage, however, the leader restarts
+// the windows of the sends that were in flight, because their clients may have received no response. An
+// outage lasts until the cluster stores a log entry again, which can be long after the fault was healed.
+// If another fault follows at once, the leader restarts the same windows again.
 func (x *index) windowStart(c claimed, hit *history.Op) int64 {
 	start := c.by
 	for _, f := range x.faults {
@@ -185,7 +185,9 @@ func (x *index) windowStart(c claimed, hit *history.Op) int64 {
 }
 
 // newerEntryBy returns a time by which the log had an entry that is more than maxOverlap newer than start.
-// A later outage cannot restart a window that began at start. The result is at most the end of hit.
+// The result is at most the end of hit. An outage after that time cannot restart a deduplication window
+// that began at start, because the leader restarts only the windows from the last maxOverlap before an
+// outage.
 func (x *index) newerEntryBy(start int64, hit *history.Op) int64 {
 	by := hit.End
 	for _, o := range x.h.Ops {

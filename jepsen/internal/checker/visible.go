@@ -55,8 +55,8 @@ type visibility struct {
 	longest []int
 }
 
-// visibilities returns the visibility of each queue. The key is the queue's generation, a number that
-// changes when the queue is recreated.
+// visibilities returns the visibility of each queue. The key is the generation of the queue's messages,
+// which is the queue's number. A recreated queue gets a new number.
 func (x *index) visibilities() map[int]*visibility {
 	all := map[int]*visibility{}
 	for _, m := range x.inLogOrder() {
@@ -100,8 +100,8 @@ func (q *queue) steady() bool {
 }
 
 // emptyAfter is how long a message must have been visible before an empty receive counts as a violation.
-// The server holds a new message back for the long poll that it woke, so another receive may briefly find
-// nothing.
+// The server wakes only one long poll for a new message, and gives that poll some time to receive it.
+// Meanwhile, another long poll may end with no message.
 const emptyAfter = int64(5 * time.Second)
 
 // checkOrder verifies that receives return visible messages, oldest first.

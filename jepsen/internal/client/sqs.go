@@ -77,9 +77,9 @@ func readSQSError(o *history.Op, body []byte, h http.Header) {
 // the native /v1 API instead.
 func sqsName(queue string) string { return strings.Replace(queue, ":", ".", 1) }
 
-// nativeID converts an SQS MessageId to the form of a native message id. The two numbers in the result
-// differ from the real queue and message numbers by a constant, so the converted ids sort in the same
-// order as the real ids.
+// nativeID converts an SQS MessageId to the form of a native message id, "queue-message". The server adds
+// a fixed offset to each of the two numbers when it builds a MessageId. The converted ids therefore differ
+// from the real ids, but sort in the same order.
 func nativeID(uuid string) (string, error) {
 	digits := strings.ReplaceAll(uuid, "-", "")
 	if len(digits) == 32 && digits[12] == '8' {
@@ -161,7 +161,7 @@ func (c *Client) sqsEach(ctx context.Context, at Attempt, action string, entries
 // sqsAttribute is a message attribute of the type String.
 type sqsAttribute struct{ DataType, StringValue string }
 
-// SQSSend sends messages to one queue. A key becomes the MessageDeduplicationId.
+// SQSSend sends messages to one queue. A request's Key is sent as the MessageDeduplicationId.
 func (c *Client) SQSSend(ctx context.Context, at Attempt, list ...SendRequest) (ops []*history.Op) {
 	var entries []members
 	for _, r := range list {
@@ -213,7 +213,7 @@ func (m sqsMessage) delivery() (d history.Delivery, err error) {
 	return d, checkMD5(m.Body, m.MD5OfBody)
 }
 
-// SQSReceive receives up to r.Max messages. A key becomes the ReceiveRequestAttemptId.
+// SQSReceive receives up to r.Max messages. If r.Key is set, it is sent as the ReceiveRequestAttemptId.
 func (c *Client) SQSReceive(ctx context.Context, at Attempt, r KeyedRecvRequest) *history.Op {
 	o := &history.Op{Kind: history.KeyedRecv, Queue: r.Queue, Key: r.Key, PerGroup: r.Max, LeaseSeconds: r.LeaseSeconds, WaitSeconds: r.WaitSeconds}
 	all := []string{"All"}

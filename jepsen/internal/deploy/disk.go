@@ -16,8 +16,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 )
 
-// mountDisk mounts the disk on the node's data directory. No child process may start during the mount,
-// because go-fuse opens a file without O_CLOEXEC. A child would inherit that file and keep the disk busy.
+// mountDisk mounts the disk on the node's data directory. It mounts on the thread that starts all child
+// processes, so that none can start meanwhile. go-fuse opens a file without O_CLOEXEC during the mount,
+// and a child would inherit that file and keep the disk busy.
 func (n *process) mountDisk() error {
 	return onStarterThread(func() (err error) {
 		if n.mount, err = n.disk.Mount(n.dataDir); err != nil {
@@ -114,7 +115,7 @@ func (p *Process) LeaveFree(node string, bytes int64) error {
 	return nil
 }
 
-// payloadDir holds the payloads that do not fit in a node's memory.
+// payloadDir is the subdirectory of a node's data directory for the payloads that do not fit in memory.
 const payloadDir = "backlog/"
 
 // RotPayloads implements Disked.
@@ -200,7 +201,7 @@ func (p *Process) FlipBit(node string, path *regexp.Regexp, d dice.Dice) (where 
 	return where, err
 }
 
-// files lists the data directory's regular files in order.
+// files lists the data directory's regular files in lexical order.
 func (n *process) files() ([]string, error) {
 	if n.disk != nil {
 		return n.disk.Files(), nil

@@ -119,8 +119,8 @@ func (p *Plan) Run(ctx context.Context) {
 	loops.Wait()
 }
 
-// loop injects one fault repeatedly. The interval grows with the number of faults in the plan,
-// so that the overall rate of faults stays the same.
+// loop injects the fault f repeatedly. Each fault of the plan has its own loop, so the mean pause is
+// p.Every times the number of faults. Together, the loops then inject a fault about once per p.Every.
 func (p *Plan) loop(ctx context.Context, f Fault, e *env) {
 	mean := p.Every * time.Duration(len(p.Faults))
 	for {
@@ -169,8 +169,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // anyRunning returns a random running node.
 func (e *env) anyRunning() (string, error) {
-	// Draw from all nodes, so that the random stream does not depend on which nodes are
-	// running.
+	// Draw from all nodes, so that the same seed gives the same draws whichever nodes are running.
 	nodes := e.cluster.Nodes()
 	first := e.dice.IntN(len(nodes))
 	for i := range nodes {

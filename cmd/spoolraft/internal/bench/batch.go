@@ -81,7 +81,7 @@ var storedInJSON = []byte(`{"status":201,`)
 
 // countJSONResults returns the number of stored items, and calls failed for each other item. To save time,
 // it first counts the occurrences of storedInJSON, and parses the JSON only if that count differs from the
-// number of items. storedInJSON contains quotes, so it cannot match inside a JSON string.
+// number of items. storedInJSON cannot match inside a JSON string, where its quotes would be escaped.
 func countJSONResults(body []byte, items int, failed func(status int, kind string)) (stored int) {
 	if stored = bytes.Count(body, storedInJSON); stored == items {
 		return stored

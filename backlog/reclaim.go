@@ -36,8 +36,8 @@ func (n neededBlocks) add(p *fsm.Placed) {
 // to a freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
 	// Do nothing if this node's state is newer than the snapshot. Also do nothing if that state is still at
-	// the base log version (Rules is 0). The messages are not passed to Place in that case, so it is unknown
-	// which payloads are needed.
+	// log version 0 (Rules is 0), because the snapshot may then be at version 0 too. The messages of such a
+	// snapshot are never passed to Place, so in.needed would lack payloads that are still needed.
 	if have := in.have.Header(); have.Index > index || have.Rules == 0 {
 		return
 	}
@@ -48,9 +48,10 @@ func (in *Intake) Reclaim(index uint64) {
 	}
 }
 
-// Reclaim frees the disk space of the payloads in f that a later state no longer needs. A node calls it if
-// its disk is too full to write the snapshot that would release the files. The argument later must not be
-// older than the snapshot that refers to f.
+// Reclaim frees the disk space of the payloads in f that the state "later" no longer needs. Files are
+// normally deleted once a newer snapshot no longer refers to them. A node calls Reclaim if its disk is too
+// full to write that newer snapshot. The state "later" must not be older than the snapshot that refers to
+// f.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {

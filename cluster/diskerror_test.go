@@ -199,8 +199,9 @@ func TestNoSpaceForAnotherSegment(t *testing.T) {
 	c.settled()
 }
 
-// If a write fails for lack of space right after a truncation, the node stops, because Raft would still
-// assume that the truncated entries exist. If there was no truncation, Raft may retry the write.
+// If a write fails for lack of space right after a truncation, the node stops. Raft updates its last index
+// only after a successful write, so it would assume that the truncated entries still exist. If there was
+// no truncation, Raft may retry the write.
 func TestNoSpaceAfterALogTruncation(t *testing.T) {
 	t.Parallel()
 	full := error(syscall.ENOSPC)

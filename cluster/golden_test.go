@@ -15,10 +15,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This version must read the frames of earlier versions, because they run together during an upgrade. A
-// frame's JSON document may gain fields, but any other change needs a new frame type (see
+// This version must read the frames of earlier versions, because old and new nodes run together during an
+// upgrade. A frame's JSON document may gain fields, but any other change needs a new frame type (see
 // [peer.Link.Supports]). The golden file has one frame of each type, as the release that introduced the
-// type wrote it. Its existing lines never change.
+// type wrote it. Existing lines of that file never change.
 func TestFramesOfEarlierVersions(t *testing.T) {
 	data, err := os.ReadFile("testdata/frames.golden")
 	if err != nil {

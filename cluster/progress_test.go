@@ -9,9 +9,11 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestAStuckFollowerIsKnownAtOnce checks that the status reports a stuck follower even if the leader has
-// no earlier samples of its own progress to compare that follower with. The test covers two such leaders:
-// one that has just started, and one that runs an earlier release.
+// TestAStuckFollowerIsKnownAtOnce checks that a stuck follower is reported right after the other nodes
+// restart. A node normally detects such a follower by comparing it with the leader's applied index of a
+// few seconds ago, but a restarted node has no such sample yet. The test also checks that a healthy
+// follower adds the stuck one to the overview if the leader runs an earlier release that does not report
+// it.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
 	log := new(refusingLog)

@@ -11,9 +11,10 @@ import (
 // pile is an in-memory stand-in for a payload file.
 type pile struct{ strings.Reader }
 
-// moveOut imitates a node that spills payloads from memory to files, and compacts those files. It works on
-// runs, which are groups of consecutive payloads. It first moves every nth spilled run to a new file. It
-// then spills the runs that are still in memory, except for every nth run.
+// moveOut imitates a node that spills payloads from memory to files, and compacts those files. It handles
+// payloads in runs, which are groups of consecutive payloads. To imitate compaction, it moves every nth of
+// the already spilled runs to a new file. It then spills the runs that are in memory, but skips every nth
+// one, so that some payloads stay in memory.
 func moveOut(m *fsm.Machine, nth int) {
 	i, image := 0, m.Image()
 	for run := range image.Placed() {
@@ -87,7 +88,7 @@ func TestPayloadSizes(t *testing.T) {
 		}
 	}
 	want(601, 0)
-	moveOut(r.m, 2) // This spills every second run of payloads. Oldest first, the runs have 256, 256, 88 and 1 messages.
+	moveOut(r.m, 2) // Oldest first, the runs of payloads have 256, 256, 88 and 1 messages. This spills the first and the third.
 	want(257, 344)
 	for range 256 {
 		r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))

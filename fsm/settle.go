@@ -78,7 +78,8 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	case code == CodeOK && x.state != StatePending:
 		code = CodeStaleToken
 	case c.options()&optLate != 0 && q != nil && m.acceptsLate(c, &x):
-		// A late renewal starts a new lease if the message has none, so it must respect the tenant's lease limit.
+		// Renewing a lease that has already ended starts a new lease, unless the message is currently leased. The
+		// tenant needs a free slot for that new lease.
 		if code = CodeStaleToken; c.Op == OpAck || x.state == StatePending || m.hasFreeSlot(sp, q, x.tenant) {
 			code = CodeOK
 		}
@@ -97,8 +98,8 @@ func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	case c.Op == OpAck, x.state == StatePending:
 		return true
 	}
-	// A late renewal cannot lease a grouped message again, because the message could then overtake an earlier
-	// message of its group.
+	// The command is a renewal that would start a new lease. Refuse it for a grouped message, because a lease
+	// that bypasses a receive could put the message ahead of an earlier message of its group.
 	return x.group == nil && (x.state == StateVisible || x.failure() == FailedByLease)
 }
 

@@ -2,8 +2,11 @@ package fsm
 
 import "encoding/binary"
 
-// appendChannelFields appends the fields of commands that act on configuration documents, on a channel's
-// claims of deduplication keys, or on a channel's positions in its sources (marks).
+// appendChannelFields appends the fields of the commands that act on one of these:
+//
+//   - a configuration document
+//   - a claim, which reserves a deduplication key while a channel processes it
+//   - a mark, which records how far a channel has read a source
 func appendChannelFields(dst []byte, c *Command, has fieldSet) []byte {
 	if has&hasDocument != 0 {
 		dst = append(dst, byte(c.Kind))

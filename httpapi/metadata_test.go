@@ -123,8 +123,9 @@ func TestReasonsAreRepaired(t *testing.T) {
 	}
 }
 
-// TestLargeAttributes checks that attributes which fit the request header also fit the response header.
-// For larger attributes, the response only flags that they were omitted, but a batch receive returns them.
+// TestLargeAttributes checks that attributes which fit the request header also fit the response header. If
+// the attributes are larger, a single receive omits them and says so in a header. A batch receive still
+// returns them in its body.
 func TestLargeAttributes(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		s, _ := newDeliveryServer(t, "")

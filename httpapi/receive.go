@@ -83,10 +83,11 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	conn := plain.Of(c.r)
 	closed := c.clientGone()
 	switch {
-	// The client may have closed only its sending side and still be reading. Only a plain.Conn can tell, by
-	// checking for a TCP reset after the write. Without one, respond as if there were no message, and release
-	// the leases below. A receive with a receive key is the exception, because a 204 would wrongly say that
-	// the key is still unused.
+	// A client that appears to have disconnected may have closed only its sending side and still be reading.
+	// On a plain.Conn, a TCP reset after the write shows that the client is really gone. Other connections
+	// offer no such check, so respond as if there were no message, and release the leases below. A receive
+	// with a receive key gets its messages anyway, because a 204 would wrongly say that the key is still
+	// unused.
 	case closed && conn == nil && !c.hasReceiveKey():
 		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
@@ -133,9 +134,9 @@ func (c *request) setLeaseEnd(r *fsm.Result) {
 	}
 }
 
-// setLeaseRemaining sets the header with the time that remains until endMs. Lease deadlines refer to log
-// time, the clock that timestamps log entries. The header counts from this node's estimate of log time, or
-// from the result's timestamp if that is later.
+// setLeaseRemaining sets the header with the time that remains until endMs. Lease deadlines are in log
+// time, the clock that timestamps log entries, so the current time must be in log time too.
+// setLeaseRemaining uses this node's estimate of that clock, or the result's timestamp if that is later.
 func (c *request) setLeaseRemaining(r *fsm.Result, endMs int64) {
 	nowMs := max(c.s.broker.NowMs(), r.AtMs)
 	c.set(headerLeaseRemaining, strconv.FormatInt(max(endMs-nowMs, 0), 10))

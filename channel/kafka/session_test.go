@@ -85,7 +85,7 @@ func TestCommitsPassTransactionMarkers(t *testing.T) {
 	}
 	got, deliver := bodies()
 	w.consume(deliver)
-	w.awaitCommitted(0, 4) // Offset 4 follows two records and their transaction markers. A broker may write a marker after it responds.
+	w.awaitCommitted(0, 4) // Offset 4 follows two records and their two transaction markers. Wait for it, because a broker may write a marker after EndTransaction has returned.
 	w.expect(got, fmt.Sprint(kgo.TryCommit))
 	if len(got) > 0 {
 		t.Errorf("processed %q too", <-got)

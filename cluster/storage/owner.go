@@ -43,8 +43,8 @@ func (o owner) take(dir, name string) error {
 	if err != nil {
 		return err
 	}
-	// Change the owner of each directory only after that of its contents, so that the new owner cannot replace
-	// those contents in the meantime.
+	// Transfer each directory after its contents. Otherwise the new owner could replace files in the directory
+	// while this loop is still working on them.
 	for _, path := range slices.Backward(paths) {
 		// In a container without CAP_CHOWN, root cannot change the owner, so the files stay as they
 		// are.

@@ -39,8 +39,9 @@ func walEntries(from, to uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// logOfEarlierVersion writes log entries as the first release does. If the segment fills up, it stops
-// before the WAL's metadata records the segment as sealed. It returns the path of the segment.
+// logOfEarlierVersion writes log entries as the first release does, and returns the path of the segment.
+// If the entries fill the segment, logOfEarlierVersion simulates a crash before the WAL's metadata records
+// the segment as sealed.
 func logOfEarlierVersion(t *testing.T, dir string, entries uint64) string {
 	t.Helper()
 	storeAsEarlierVersion(t, dir, walEntries(1, entries)...)

@@ -40,8 +40,7 @@ func onFullDisk(t *testing.T, env []string, dir string, args ...string) (r ran, 
 	return ran{code: cmd.ProcessState.ExitCode(), stderr: stderr.String()}, string(data)
 }
 
-// savedCluster starts a node, stores a deduplication key and a megabyte of payload, and backs
-// the node up.
+// savedCluster starts a node, stores a deduplication key and 600 KiB of payloads, and backs the node up.
 func savedCluster(t *testing.T) (env []string, file string) {
 	t.Helper()
 	env = exports(devStarted(t, nil))

@@ -84,14 +84,14 @@ type rule struct {
 	matched     uint64             // requests that matched the rule
 	injected    uint64             // requests into which the rule injected its fault
 	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
-	longestWait time.Duration      // the longest delay that the client of a send waited through
+	longestWait time.Duration      // the longest injected delay during which the client of a send neither disconnected nor retried
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }
 
 // newRule returns the rule for a spec. The seed of the rule's random generator combines s.Seed with the
 // fault, its timing, the operation and the queue or topic. Otherwise two rules with the same s.Seed would
-// draw the same numbers, so whenever one rule fired, the other would fire next. The seed does not include
-// the spool, so that a rule behaves the same when the CLI adds a spool to it.
+// draw the same numbers, and would not fire independently. The seed leaves out the spool, so that a rule
+// draws the same numbers whether or not it names a spool.
 func newRule(id uint64, s spec) *rule {
 	if op := operationNamed(s.Operation); op != nil && !op.inSpool() {
 		s.Spool = "" // This operation belongs to no spool, so a rule that named a spool would never match it.
@@ -101,9 +101,12 @@ func newRule(id uint64, s spec) *rule {
 	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[attempt]uint64)}
 }
 
-// match reports whether the rule's operation covers the request t, or at least one item of it if t is a
-// batch. It also returns the attempts that count toward FirstOfKey. These are the receives or settlements
-// in t that the rule selects, or else a single attempt with t's deduplication key.
+// match reports whether r.Operation selects the request t, or at least one item of t if t is a batch. For
+// example, "ack" selects a settle-batch that contains an ack.
+//
+// match also returns the attempts that count toward FirstOfKey. If r.Operation is empty, or names t's
+// operation and that operation takes a deduplication key, it returns one attempt with t's deduplication
+// key. Otherwise it returns those of t.attempts that r.Operation selects.
 func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	switch {
 	case r.Operation == "", r.Operation == t.operation.name && t.operation.keyed():
@@ -120,8 +123,8 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
 // awaitsResponse reports whether the rule must see the response to t before it decides whether to fire.
-// This is the case for a rule that spoils the responses of "receives", because it fires only if the
-// receive returned a message.
+// This is the case if the rule's operation is setReceives and its fault drops, cuts or replaces the
+// response. Such a rule fires only if the receive returned a message.
 func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }

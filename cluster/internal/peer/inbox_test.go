@@ -107,8 +107,9 @@ func (f *follower) sendSnapshot(index uint64) (installed bool, err error) {
 	return r.Response.(*raft.InstallSnapshotResponse).Success && body.Len() == 0, r.Error
 }
 
-// A follower must not install a snapshot whose entries are already in its log, because that would undo a
-// later configuration change.
+// A follower must not install a snapshot whose entries are already in its log. The log may hold a
+// configuration change after the snapshot's last entry, and installing the snapshot would undo that
+// change.
 func TestASnapshotOfEntriesInTheLogChangesNothing(t *testing.T) {
 	f, entries := newFollower(t), appendAfter(0, 5)
 	entries.Entries[4].Type, entries.Entries[4].Data = raft.LogConfiguration, membersNamed("a/1", "b/1", "c/1")

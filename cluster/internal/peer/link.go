@@ -39,10 +39,11 @@ type Link struct {
 	pending map[uint64]ResponseFunc
 }
 
-// Process is what the process at the other end has reported about itself. It is valid only for this
-// link, because the member may restart with an older version.
+// Process describes the peer's running process, as the peer has reported it over a link. The description
+// is valid only for that link, because the peer may restart with an older version before the next link
+// opens.
 type Process struct {
-	Started    int64 // identifies the process, and grows with every start
+	Started    int64 // a number that identifies this start of the peer; each restart has a higher one
 	LastFrame  FrameType
 	LogVersion fsm.Version
 }
@@ -81,8 +82,8 @@ func (l *Link) Request(typ FrameType, payload []byte, respond ResponseFunc) (id 
 	l.nextID++
 	id = l.nextID
 	l.pending[id] = respond
-	// Queue the frame before unlocking. Otherwise Close could find a pending request whose frame is neither
-	// queued nor written.
+	// Queue the frame before unlocking. Close reports ErrNotSent only for frames that it finds in the queue,
+	// so it could otherwise report ErrBroken for a request that was never sent.
 	l.w.put(Frame{typ, id, payload})
 	l.mu.Unlock()
 	return id

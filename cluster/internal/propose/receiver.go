@@ -120,7 +120,7 @@ func (fw *forwarded) respond() {
 	if fw.from.cfg.PeerVersion() < ExplainedRefusals {
 		for i := range fw.outs {
 			if o := &fw.outs[i]; codeOf(o.Err) >= outcomeFirstCause {
-				o.Err = ErrUnexplained // An older peer would treat the more specific code as an unknown outcome.
+				o.Err = ErrUnexplained // Leave out the cause of the refusal. An older peer lacks the codes for causes, and would treat the outcome as unknown.
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 type sentFrame struct {
 	batch          // An item is set to nil once it has its result.
 	id      uint64 // guarded by the forwarder's lock
-	leaders int    // the forwarder's count of leader changes when the frame was sent
+	leaders int    // the forwarder's count of leader changes when the frame was sent; shows whether the leader has changed since
 	payload []byte
 
 	mu   sync.Mutex

@@ -21,9 +21,10 @@ func (r *Repairer) NeedsEntries(first, last uint64) bool {
 	return needed
 }
 
-// spares looks for a local replacement for each payload that this node could not read from its file.
-// It prefers a copy in the log. Otherwise it may return a guess: bytes that match the payload's length
-// and checksum, but are not known to belong to the message.
+// spares looks for a local replacement for each payload that this node could not read from its file. It
+// prefers a copy in the log, and otherwise reads the file again. The file may hold only a guess: bytes
+// that match the payload's length and checksum, but are not known to belong to the message. spares returns
+// such bytes with the code copyGuessed.
 func (r *Repairer) spares(want []fsm.Stored) []copyResponse {
 	state, identities := r.cfg.Replica.Shared().Image(), make([]backlog.Identity, len(want))
 	responses := make([]copyResponse, len(want))

@@ -15,7 +15,7 @@ import (
 const (
 	largeEntryBytes   = 64 << 10
 	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
-	largeEntryTimeout = 5 * time.Second // the longest delay of a read; needed because entries without commands do not advance the applied index
+	largeEntryTimeout = 5 * time.Second // the longest delay of a read; entries without commands do not advance the applied index, so a read could otherwise wait forever
 )
 
 // readAhead is the log store that Raft reads. It delays the read of a large entry until the state
@@ -34,8 +34,8 @@ func (r *Replica) ThrottleLog(log *storage.Cache, committed func() uint64) raft.
 	return &readAhead{log, committed, r.AppliedIndex, &r.moved, r.cfg.Stop}
 }
 
-// GetLog implements raft.LogStore. It never delays an uncommitted entry, because followers must
-// receive that entry before anything more can be applied.
+// GetLog implements raft.LogStore. It never delays an uncommitted entry. The leader reads such an entry to
+// replicate it, and the state machine cannot advance to the entry until it is replicated and committed.
 func (r *readAhead) GetLog(index uint64, l *raft.Log) error {
 	if err := r.Cache.GetLog(index, l); err != nil || len(l.Data) < largeEntryBytes || !r.early(index) {
 		return err

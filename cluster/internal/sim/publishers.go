@@ -25,7 +25,8 @@ var steadyQueues = []string{"a", "b", "c"}
 
 var subscribers = append(slices.Clip(steadyQueues), filteredQueue, sometimesQueue)
 
-// ensureTopic creates the topic and its subscribers during the first check.
+// ensureTopic creates the topic and its subscribers. It does so only the first time that the run pauses to
+// check the cluster.
 func (r *run) ensureTopic() error {
 	if r.Publishers == 0 || r.checks > 0 {
 		return nil

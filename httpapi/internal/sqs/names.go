@@ -39,7 +39,8 @@ func nativeName(name string) string {
 	return name
 }
 
-// awsName returns the name that AWS clients use for a native queue or topic. It may be invalid.
+// awsName returns the name that AWS clients use for a native queue or topic. It does not check that the
+// result is a valid AWS name.
 func awsName(native string) string {
 	if base, fifo := strings.CutSuffix(native, nativeFIFOSuffix); fifo {
 		return base + fifoSuffix
@@ -74,7 +75,8 @@ func (c *Call) queueURL(native string) string {
 	return base + "/" + spool + "/" + awsName(native)
 }
 
-// parseQueueURL reads a URL, a path or a bare name. The spool is "" if there is none.
+// parseQueueURL extracts the spool and the queue name from a queue URL, a path or a bare name. The spool
+// is "" if the text names only a queue.
 func parseQueueURL(text string) (spool, name string, ok bool) {
 	if _, rest, found := strings.Cut(text, "://"); found {
 		_, text, _ = strings.Cut(rest, "/")

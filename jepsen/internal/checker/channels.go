@@ -8,25 +8,27 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is a lower bound on how long a channel's claim on a deduplication key lasts after the
-// channel has started to process the key, even if the claiming node dies. A claim lasts for the channel's
-// timeout plus a margin, and channelLapse equals that margin.
+// channelLapse is the minimum time for which a channel's claim on a deduplication key lasts once
+// processing has started, even if the claiming node dies. A claim lasts for the channel's timeout plus a
+// margin. Processing starts within the timeout, so at least the margin remains, and channelLapse equals
+// that margin.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.
 type channelKey struct {
 	key      string
 	requests []*history.Op          // the deliveries, sorted by start time
-	runs     []*history.Op          // the runs of the channel's step, sorted by start time
+	runs     []*history.Op          // the channel's requests to the harness's backend, each of which processes the key; sorted by start time
 	attempts map[string]*history.Op // deliveries by payload
 }
 
-// checkChannels verifies that a completed key is not processed again, that a rejected delivery
-// is not processed, that no key is processed twice at the same time, and that only processed
-// keys are reported as completed.
+// checkChannels verifies that a completed key is not processed again, that a rejected delivery is not
+// processed, that no key is processed twice at the same time, and that only processed keys are reported as
+// completed.
 //
-// A key that succeeds twice is not a violation in itself. If a node dies after the backend
-// responds but before it settles the key, the cluster never learns of the first success.
+// A key that succeeds twice is not a violation in itself. A node can die after the backend has reported
+// success, but before the node has recorded the key as completed. The cluster then never learns of the
+// first success.
 func checkChannels(x *index, r *report) {
 	keys := channelKeys(x.h)
 	r.Checked = len(keys)
@@ -86,8 +88,8 @@ func checkDone(r *report, k *channelKey) {
 }
 
 // checkNoOverlap verifies that no other run of the key starts while the given run is in progress and its
-// claim cannot have lapsed yet. It skips a run that sent no response, because the channel may have stopped
-// waiting for that run before it ended.
+// claim cannot have lapsed yet. It skips a run in which the backend sent no response, because the channel
+// may have given up on that run before the backend recorded its end.
 func checkNoOverlap(x *index, r *report, k *channelKey, run *history.Op, later []*history.Op) {
 	if run.Status == 0 {
 		return

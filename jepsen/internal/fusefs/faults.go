@@ -43,8 +43,8 @@ func (d *Disk) ResumeSyncs() {
 	}
 }
 
-// AbandonSyncs makes all blocked fsyncs fail without making anything durable. A process that
-// was killed during an fsync cannot exit until the fsync returns.
+// AbandonSyncs makes all blocked fsyncs fail without making anything durable. Call it after killing a
+// process, because the process cannot exit while it is blocked in an fsync.
 func (d *Disk) AbandonSyncs() {
 	d.mu.Lock()
 	d.losses++ // A blocked fsync fails when it sees that the count has changed.

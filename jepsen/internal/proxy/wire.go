@@ -14,8 +14,9 @@ type chunk struct {
 	due  time.Time
 }
 
-// wire holds the chunks in transit in one direction of a connection. The buffer limit applies only while
-// the oldest chunk is overdue, so simulated latency does not limit bandwidth.
+// wire holds the chunks in transit in one direction of a connection. The limit bufferBytes applies only
+// while the oldest chunk is overdue. If it also applied while chunks merely wait out the simulated
+// latency, a high latency would reduce the bandwidth.
 type wire struct {
 	mu      sync.Mutex
 	changed sync.Cond

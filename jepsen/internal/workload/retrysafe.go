@@ -12,14 +12,14 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// RetrySafe reports whether a workload uses receive keys and repeatable settlements, which make receives
-// and settlements safe to retry. Its clients repeat every request until they know the outcome, even after
-// the run has ended.
+// RetrySafe reports whether a workload makes its receives and settlements safe to retry, by using receive
+// keys and [client.RepeatableLease]. The clients of such a workload repeat every request until they know
+// the outcome, even after the run has ended.
 func RetrySafe(name string) bool { return name == Delivery || name == OrderedPipeline }
 
-// resolveWithin is the timeout of one unit of work in a retry-safe workload. It is shorter than the 120
-// seconds for which the server remembers receive keys and repeatable settlements, so that the server
-// recognizes every retry.
+// resolveWithin is how long a resolver keeps retrying, in total for all its requests. It is shorter than
+// the 120 seconds for which the server remembers receive keys and the results of repeatable settlements,
+// so that the server recognizes every retry.
 const resolveWithin = 100 * time.Second
 
 // resolver repeats the requests of one unit of work until their outcomes are known.
@@ -88,7 +88,8 @@ func (s resolver) forward(got *history.Op, d history.Delivery, queue string, key
 	})
 }
 
-// message returns a keyed send request with unique attributes and a unique trace context.
+// message returns a send request that uses the payload as its deduplication key. At random, it adds
+// attributes and a trace context that are unique to the message.
 func (s resolver) message(queue, group, payload string) client.SendRequest {
 	r := client.SendRequest{Queue: queue, Key: payload, Payload: payload, Envelope: history.Envelope{Group: group}}
 	if s.Dice.Chance(0.5) {
@@ -100,9 +101,10 @@ func (s resolver) message(queue, group, payload string) client.SendRequest {
 	return r
 }
 
-// receiveKeys holds the keyed receives that returned no messages. An attempt that a client abandoned can
-// still reach the server and lease messages under its key. Clients therefore reuse these keys, so that
-// they receive those messages.
+// receiveKeys holds the keyed receives that returned no messages. An earlier attempt of such a receive may
+// have been delayed, and can still reach the server and lease messages under the receive's key. Clients
+// therefore reuse these keys, because a receive with the same key returns any messages that were leased in
+// that way.
 type receiveKeys struct {
 	mu     sync.Mutex
 	unused []client.KeyedRecvRequest

@@ -30,7 +30,7 @@ type Result struct {
 	Operations          int64            `json:"operations"`                // successful operations
 	OperationsPerSecond float64          `json:"operationsPerSecond"`
 	Failures            map[string]int64 `json:"failures"` // counts by kind of failure
-	Missed              int64            `json:"missed"`   // operations that were scheduled but never started, or messages that were sent but never received
+	Missed              int64            `json:"missed"`   // scheduled operations that never started; in ModeWait, sent messages that were never received
 	Latencies           []Latency        `json:"latencies"`
 	Timeline            []Point          `json:"timeline"`
 }

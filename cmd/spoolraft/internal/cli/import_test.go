@@ -87,8 +87,8 @@ func TestSendMany(t *testing.T) {
 	}
 }
 
-// No matter how the file is edited between two runs, each line of the final file is stored
-// once.
+// If a file is edited and imported again, the second import stores only the lines that the edit added,
+// wherever the other lines have moved. A further copy of an existing line counts as an added line.
 func TestEditedImport(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
@@ -119,7 +119,8 @@ func TestImportThatCannotBeComparedIsRejected(t *testing.T) {
 	s.holds("q", "b")
 }
 
-// If the input has a legacy encoding, the error suggests --raw and says that the import can be repeated.
+// If a line is not valid UTF-8, the error suggests --raw. Repeating the import with --raw does not store
+// the earlier lines again.
 func TestImportRepeatedWithRaw(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -49,7 +49,7 @@ type Config struct {
 	Security
 
 	private   bool     // whether to listen for peers on loopback only; see [cluster.Config.Private]
-	ignored   string   // the path of the configuration file, if some of its settings are ignored
+	ignored   string   // the path of the configuration file, if it has settings after a "---" line, which are ignored
 	ignoredAt string   // the first ignored setting
 	emptied   []string // security settings that were given an empty value
 	misspelt  []string // environment variables that look like settings but match none

@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// These shutdown timeouts add up to less than 30 s. A running channel delivery can extend the shutdown by
-	// the delivery's timeout, so the files in deploy/ allow 90 s. By default, Docker kills a node after 10 s,
-	// but by then the node has already transferred leadership.
+	// The shutdown timeouts below add up to less than 30 s. A running channel delivery can extend the shutdown
+	// by the delivery's timeout, so the files in deploy/ give a node 90 s to stop. Docker's default is only
+	// 10 s, but resignTimeout is shorter, so the node transfers leadership before Docker kills it.
 	resignTimeout = 4 * time.Second
 	// drainTimeout bounds how long requests other than channel deliveries may take to end.
 	drainTimeout = 10 * time.Second

@@ -85,6 +85,8 @@ func TestABrokenPipeIsNoInterruption(t *testing.T) {
 	}
 }
 
+// The report must show the median of the per-round ratios. The rates in this test are chosen so that this
+// median, 0.5, differs from the ratio of the medians.
 func TestReport(t *testing.T) {
 	measured, unmeasured := trials(send, near, 16<<10, 256)[0], trials(send, far, 256, 1)[0]
 	failover := trials(kill, loopback, 256, 2)[0]

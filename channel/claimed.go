@@ -15,8 +15,8 @@ const (
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxPendingEnds limits how many requests to settle or release a claimed key may wait for a channel's
-	// store to recover. Further requests are dropped, so their claims expire and the store forgets their keys.
+	// maxPendingEnds limits the settlements and releases that a channel queues while its store is failing.
+	// Further ones are dropped. Their claims then expire, and the store forgets their keys.
 	maxPendingEnds  = 10_000
 	maxRetryWorkers = 8 // the number of goroutines per channel that retry pending settlements and releases
 )
@@ -77,8 +77,9 @@ func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, 
 }
 
 // claim claims the delivery's key in the store. If the outcome is unknown, usually because a leader has
-// just died, it tries once more. The retry is safe because it has the same owner id, so it cannot conflict
-// with the first attempt. After an error, mayHold reports whether the store may have recorded the claim.
+// just died, it tries once more. The retry is safe even if the first attempt succeeded, because both have
+// the same c.Owner and the store lets an owner claim its own key again. After an error, mayHold reports
+// whether the store may have recorded the claim.
 func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -132,7 +133,7 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			ch.endLater(c, as)
 			return nil
 		}
-		if errors.Is(err, ErrClaimLost) { // A repeated delivery holds the key now, and may release it.
+		if errors.Is(err, ErrClaimLost) { // A repeated delivery holds the key now. Retry in the background, in case it fails and releases the key.
 			ch.endLater(c, as)
 			return err
 		}
@@ -185,9 +186,9 @@ type pendingEnd struct {
 	until time.Time // after this time, the claim or key would have expired anyway
 }
 
-// endLater retries a settlement or release in the background. It does not retry the release of a Kafka
-// record's claim. Every attempt to deliver a record claims the key with the same owner id, so a late
-// release would cancel the claim of the next attempt.
+// endLater retries a settlement or release in the background. It does not retry a release if c.recurs is
+// set, as it is for a Kafka record. The next attempt to deliver the record claims the key with the same
+// c.Owner, so a late release would cancel that attempt's claim.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return

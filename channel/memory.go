@@ -39,8 +39,7 @@ func (c memoryClaim) expired(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
-// decide returns the decision for the new claim in other. The receiver c is the existing, unexpired claim
-// on the same key.
+// decide returns the decision on a new claim, other, whose key already has the unexpired claim c.
 func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	switch {
 	case c.settled:

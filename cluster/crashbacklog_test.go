@@ -17,8 +17,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// worker is the name of the node whose disk operations backlogLife divides into [episode] values. That
-// node compacts payload files, repairs payloads and receives a backlog from the other nodes.
+// worker is the name of the node under test. In backlogLife, it compacts payload files, repairs payloads
+// and receives a backlog from the other nodes. Each of these activities is one [episode].
 const worker = "c"
 
 // episode is a range of operations on a recorded disk during which the worker did one thing.
@@ -26,7 +26,7 @@ type episode struct {
 	name     string
 	from, to int
 	messages int  // the number of messages in the queue "q"
-	damaged  int  // how many payloads may be damaged even in a payload file that is completely written
+	damaged  int  // how many payloads the test damaged on purpose; a crash may leave them unrepaired
 	filling  bool // whether payload files may be absent or partial
 }
 

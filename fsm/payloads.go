@@ -83,8 +83,8 @@ type run struct {
 	ends  []uint32 // the offset at which each payload ends, relative to the start of the run
 }
 
-// noRun is the empty run that all queues share. No machine has its epoch, so a machine always copies it
-// instead of changing it.
+// noRun is the empty run that all queues share. Its epoch is 0 and a machine's epochs start at 1, so
+// [payloads.own] always copies it before a change.
 var noRun = new(run)
 
 // textOverhead is the approximate overhead of a payload in memory.
@@ -161,9 +161,9 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 	}
 }
 
-// thinned returns a copy of r without the entries of removed messages. Otherwise one long-lived message
-// would keep the entries of all its removed neighbors in memory, and the memory estimate of
-// [Machine.Reserve] does not include such entries.
+// thinned returns a copy of r whose slices have no elements for removed messages. Without thinning, one
+// long-lived message would keep the slices of its whole run in memory. [Machine.Reserve] would then
+// underestimate the memory in use, because it does not count the elements of removed messages.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil

@@ -13,7 +13,7 @@ import (
 var topicFields = []string{"dedupWindowSeconds", "requireMatch"}
 
 // ParseTopicSettings parses the body of a request that creates or updates a topic. The error states only
-// what is wrong. It lacks the advice to the client that an HTTP error response would append.
+// what is wrong, without advice such as "send it again", so it also suits settings that come from a file.
 func ParseTopicSettings(body string) (fsm.TopicPatch, error) {
 	var patch fsm.TopicPatch
 	err := input.Body(body, topicFields, func(field int, value string) error {
@@ -35,8 +35,8 @@ const (
 
 var subscriptionFields = []string{"filter", "filterOn", "snsEnvelope"}
 
-// ParseSubscription parses the body of a request that subscribes a queue to a topic. The error
-// states only what is wrong, without the advice that a response adds.
+// ParseSubscription parses the body of a request that subscribes a queue to a topic. The error states only
+// what is wrong, without advice such as "send it again", so it also suits settings that come from a file.
 func ParseSubscription(body string) (fsm.Subscription, error) {
 	var s fsm.Subscription
 	policy := "null"

@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// failureLasts is how long a store counts as failing after an error, unless a claim succeeds
-// sooner.
+// failureLasts is how long a channel's store of deduplication keys counts as failing after an error. The
+// period ends sooner if a delivery succeeds in claiming a key.
 const failureLasts = time.Minute
 
 // failure is the latest error of a channel's store.

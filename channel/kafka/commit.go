@@ -19,9 +19,9 @@ import (
 // after a node dies.
 const commitEvery = time.Second
 
-// position is the offset of the next record to process, with the leader epoch of the record
-// before it. The epoch identifies the log history that the offset belongs to, and is
-// [noEpoch] if it is unknown.
+// position is the offset of the next record to process, with the Kafka leader epoch of the record before
+// it. Kafka reuses offsets after it truncates a partition, and the epoch tells the old records from the
+// new ones. The epoch is [noEpoch] if it is unknown.
 type position = kgo.EpochOffset
 
 const noEpoch = -1
@@ -37,9 +37,10 @@ func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch
 const (
 	// tagPrefix is followed by [ingress.clusterTag] and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag names neither a cluster nor a topic. Nodes that do not support log version [fsm.ChannelOptions]
-	// recognize only this form. They treat a commit with any other metadata as an operator's reset, and move
-	// the read position in the Raft log (the [mark]) back to that commit.
+	// plainTag names neither a cluster nor a topic. It exists for nodes that predate log version
+	// [fsm.ChannelOptions], which recognize only this form. Such a node would mistake a commit with any other
+	// metadata for an operator's reset, and move the read position in the Raft log (the [mark]) back to that
+	// commit.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 

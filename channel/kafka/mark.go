@@ -52,9 +52,9 @@ func set(ctx context.Context, r *channel.Reading, value int64) error {
 // to Kafka, it is part of every spoolraft backup.
 type mark struct {
 	offset *channel.Reading
-	// origin records which cluster and which Kafka leader epoch the offset belongs to. Its upper 31 bits
-	// identify the spoolraft cluster that last read the partition, and its lower 32 bits are the leader epoch
-	// plus one. In both parts, zero means unknown.
+	// origin packs two values into one counter. Its upper 31 bits identify the spoolraft cluster that last
+	// read the partition. Its lower 32 bits are the offset's Kafka leader epoch plus one. In both parts, zero
+	// means unknown.
 	origin *channel.Reading
 	// self is the value that identifies this cluster in origin.
 	self int64
@@ -73,9 +73,10 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// Always acquire and write the origin counter before the offset counter. If another node then acquires the
-	// origin counter, this node can no longer record a new epoch. It can move the offset only within the epoch
-	// that it has already recorded, so the offset and the epoch stay consistent.
+	// Take the origin counter, which holds the epoch, before the offset counter. Between the two steps, the
+	// previous reader can still move the offset, but can no longer record a new epoch. A reader always records
+	// an epoch before it moves the offset into that epoch (see [mark.enter]). The offset that this node gets
+	// therefore belongs to the epoch that it got.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -88,8 +89,8 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// If the mark already has an epoch, the cluster must have upgraded to log version epochsSince, even if
-		// this node has not applied the log entry of that upgrade yet.
+		// Rules can be out of date, because this node may not have applied the upgrade to epochsSince yet. An
+		// epoch in the mark also proves the upgrade, because no node stores an epoch before it.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }

@@ -19,8 +19,9 @@ func (p Progress) tell(stage string, done, total int64) {
 	}
 }
 
-// checkPayloads reads every payload that a state has in a file, and returns the messages whose
-// payloads are damaged or missing. It notes the files that return an I/O error as unreadable.
+// checkPayloads reads every payload that m keeps in a payload file, and returns the messages whose
+// payloads are damaged or missing. If a file returns an I/O error, checkPayloads records the file as
+// unreadable.
 func (i *Inspection) checkPayloads(m *fsm.Machine) (lost snapshot.Losses) {
 	var from fsm.PlaceReader
 	unreadable := make(map[string]bool)

@@ -98,9 +98,10 @@ func TestALeaderWithoutSpaceForAConfigurationStops(t *testing.T) {
 	}
 }
 
-// A node with a nearly full disk may remove all entries that its snapshot covers, so its log begins after
-// the snapshot. If the remaining entries then conflict with the leader's, removing them must leave the log
-// empty.
+// A node with a nearly full disk may remove all entries that its snapshot covers. Here those are entries 1
+// to 4, so only entry 5 remains. If that entry conflicts with the leader's log, Raft deletes everything
+// that is left. Unlike Raft's request to clear the log after a snapshot, this deletion must not be
+// ignored.
 func TestAConflictRemovesALogThatBeginsAfterTheSnapshot(t *testing.T) {
 	cfg := Config{NodeID: "a", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
 	dir, err := Open(&cfg, Hooks{Fsync: func(time.Duration) {}, Leads: func() bool { return false }}, hclog.NewNullLogger())
@@ -126,7 +127,7 @@ type undeletableStore struct{ LogStore }
 func (undeletableStore) DeleteRange(_, _ uint64) error { return syscall.EIO }
 
 // Open removes the log entries that are left over from before a snapshot. If the disk fails at that point,
-// Open must return the error instead of stopping the node, because the node does not exist yet.
+// Open must return the error. It must not call Hooks.Fatal, because there is no running node to stop yet.
 func TestOpenReturnsTheErrorOfRemovingOldEntries(t *testing.T) {
 	for name, c := range map[string]struct {
 		store    string

@@ -151,8 +151,9 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	return s, errors.Join(err, ctx.Err())
 }
 
-// runSingle measures operations on single messages, and then deletes the measurement's queues. The last
-// argument is the result at full load. The halfLoad workload runs at half of that rate.
+// runSingle measures operations on single messages, and then deletes the measurement's queues. Only the
+// halfLoad workload uses the argument full, an earlier result at full load. It runs at half of that
+// result's rate.
 func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {

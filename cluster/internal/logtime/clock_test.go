@@ -24,7 +24,7 @@ func TestAgreement(t *testing.T) {
 		{s(0, 1, -1), 2, 0, 0, true},
 		{s(0, 3600, 3601), 2, 0, 3600, true}, // This node's clock is wrong.
 		{s(0, 3600), 2, 0, 0, false},         // One of two clocks is wrong.
-		{s(0, 3600), 2, 3600, 0, false},      // The previous offset does not break the tie.
+		{s(0, 3600), 2, 3600, 0, false},      // The offset that was agreed before does not decide which of the two is right.
 		{s(0, 4), 2, 5, 4, true},
 		{s(0, 10, 20), 2, 0, 0, false},
 		{s(0, 1, 60, 61), 3, 0, 0, false},     // Neither pair is a quorum.

@@ -79,8 +79,8 @@ func (w *frameWriter) wake() {
 	}
 }
 
-// take moves the next queued frames into w.buf, and reports whether there were any. The argument names the
-// function that will write them. The caller holds the lock.
+// take moves the next queued frames into w.buf, and reports whether there were any. If so, it records in
+// w.by which function will write them. The caller holds the lock.
 func (w *frameWriter) take(by writer) bool {
 	size, n := 0, 0
 	for n < len(w.queue) && (n == 0 || size+len(w.queue[n].Payload) <= coalesceBytes) {

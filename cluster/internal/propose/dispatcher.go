@@ -17,10 +17,10 @@ type DispatcherConfig struct {
 	Requests   *lifecycle.Requests
 	LeaderWait time.Duration // how long a command waits for a leader before it is refused
 
-	MayBundle func() bool // reports whether the cluster has adopted [fsm.Bundles]
+	MayBundle func() bool // reports whether the cluster has upgraded to log version [fsm.Bundles]
 
-	// Offer passes items to package admission on the leader or to the [Forwarder] on a follower, or refuses
-	// them. It may overwrite the slice.
+	// Offer hands items on to be proposed, or refuses them. On the leader they go to the admission package,
+	// and on a follower to the [Forwarder]. Offer may overwrite the slice.
 	Offer func(context.Context, []*Item)
 	// Explain adds the likely cause to the error with which a command's last attempt failed.
 	Explain func(error) error
@@ -44,7 +44,7 @@ func (d *Dispatcher) Do(ctx context.Context, cmd *fsm.Command, late func(fsm.Res
 	return &c.outs[0]
 }
 
-// DoAll returns the outcomes of several commands, which keep their order and may share a
+// DoAll proposes several commands in the given order, and returns their outcomes. The commands may share a
 // deduplication key.
 func (d *Dispatcher) DoAll(ctx context.Context, cmds []fsm.Command) []fsm.Outcome {
 	if outs, ok := d.doBundled(ctx, cmds); ok {
@@ -87,8 +87,9 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 
 // dispatch offers the commands of a call until each has an outcome.
 //
-// It retries a command as long as the command is provably in no log, so that a leader change
-// causes a delay instead of errors. A call that exceeds the leader's queue takes several rounds.
+// It retries a command as long as the command is provably in no log, so that a leader change causes a
+// delay instead of errors. If only some of the commands fit into the leader's queue, dispatch offers the
+// rest in further rounds.
 func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 	items := c.begin(id)
 	again := raftview.NewBackoff()
@@ -123,8 +124,10 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call, id callID) {
 	}
 }
 
-// hasTimeForAnother reports whether a round that takes twice as long as the last would end in time. A round that
-// times out leaves the outcome of its commands unknown, which is worse than rejecting them.
+// hasTimeForAnother reports whether another round of [Dispatcher.dispatch] would end before the deadline
+// of ctx, even if it took twice as long as the last. Without that margin it is better to stop: the
+// remaining commands are then known to be rejected, whereas a round that times out leaves their outcome
+// unknown.
 func hasTimeForAnother(ctx context.Context, lastRound time.Duration) bool {
 	deadline, ok := ctx.Deadline()
 	return ctx.Err() == nil && (!ok || time.Until(deadline) > 2*lastRound)

@@ -78,9 +78,10 @@ type heldKeys struct {
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
 // enter records the item's keys as in flight, and reports whether it did. It fails if an item from another
-// call has one of the keys in flight. It skips that check if the second argument is true. It also skips
-// the check for an ordered send or a repeatable ack-and-send, because only the state machine can tell
-// which of their messages are already stored.
+// call has one of the keys in flight, unless the "always" argument is true.
+//
+// It also never fails for an ordered send or a repeatable ack-and-send. The response to such a command
+// must say which of its messages are already stored, and only the state machine knows that.
 func (s *keySet) enter(i *Item, always bool) bool {
 	keys := appendKeys(i.held.single[:0], i.cmd)
 	if len(keys) == 0 {

@@ -255,13 +255,13 @@ func (r *run) transfer(to *machine) {
 		})
 	default:
 		_, err := p.Transfer(context.Background(), to.name)
-		// Allow a refusal if the target has damaged payloads. Such a node may begin its repair at any time, and
-		// cannot lead until the repair has finished.
+		// Allow a refusal if the simulation has damaged a payload on the target's disk. The target may notice the
+		// damage at any time, and then cannot lead until it has repaired the payload.
 		refusal, refused := errors.AsType[*cluster.Refusal](err)
 		repairing := refused && refusal.Reason == cluster.RefusedBehind && to.damaged
 		if err != nil && !repairing || time.Since(begun) > r.maxTransferTime() {
 			r.violate(ruleTransfer, "without any fault, the transfer to %s took %v (error: %v)", to.name, time.Since(begun), err)
 		}
-		r.calm = false // The other nodes need a moment to learn of the new leader.
+		r.calm = false // Treat the transfer like a fault, because the other nodes need a moment to learn of the new leader.
 	}
 }

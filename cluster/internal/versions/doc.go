@@ -3,9 +3,10 @@
 //
 // Invariants:
 //
-//   - No command enters the log unless every member knows its version.
-//   - Every member has recorded a version in its data directory before the leader proposes to adopt it.
-//   - A recorded version never decreases, and a node that is not a member cannot raise it.
+//   - No command enters the log unless every member supports the log version that the command needs.
+//   - The leader proposes to adopt a version only after every member has recorded that version in its data
+//     directory, which keeps older binaries from starting there.
+//   - The version in a data directory never decreases, and a node that is not a member cannot raise it.
 //
 // DESIGN.md gives the reasons.
 package versions

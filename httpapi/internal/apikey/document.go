@@ -19,7 +19,7 @@ type Document struct {
 	Spools       []string `json:"spools,omitempty"` // empty if the key may use all spools
 	CreatedAtMs  int64    `json:"createdAtMs"`
 	LastUsedAtMs int64    `json:"lastUsedAtMs,omitempty"`
-	InFile       bool     `json:"inFile,omitempty"` // The key is revoked, but a node's key file still lists it, so this document must be kept.
+	InFile       bool     `json:"inFile,omitempty"` // The key is revoked, but a node's key file still lists it. Without this document, that node would accept the key again.
 }
 
 // storedKey is one version of a key's document.

@@ -195,7 +195,7 @@ func (item *Settlement) readJSON(text string) error {
 				}
 			}
 		case "reason":
-			var reason string // Unlike jsonscan, encoding/json repairs malformed Unicode instead of rejecting it.
+			var reason string // Malformed Unicode must not fail the item, so use encoding/json, which repairs it. jsonscan would reject it.
 			if value[0] != '"' || json.Unmarshal([]byte(value), &reason) != nil {
 				return input.Errorf("The field reason of the item must be a string")
 			}

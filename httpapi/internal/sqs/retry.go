@@ -11,10 +11,10 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
-// retryDomain is the first field of the input that is hashed into a retry key, the deduplication key that
-// identifies an SDK's retries of one send. The /v1 API derives its deduplication keys by hashing a
-// client's string, which may not contain zero bytes. This field's length prefix does contain zero bytes,
-// so the two kinds of key never collide.
+// retryDomain is the first field of the hash input for a retry key, the deduplication key that all
+// attempts of one SDK send share. It keeps retry keys from colliding with the deduplication keys of the
+// /v1 API. That API hashes a client's string, which may not contain zero bytes. The input for a retry key
+// always begins with zero bytes, because appendField writes this field's length as four big-endian bytes.
 const retryDomain = "sqs retry"
 
 // invocationOf returns the id that an SDK gives to all attempts of a call, and the number of
@@ -39,9 +39,10 @@ func invocationOf(h http.Header) (id string, attempt uint8) {
 // markAttempt sets a retry key and an attempt number in each command, so that the state machine can
 // recognize an SDK's retry of a send to a standard queue or topic. It reports whether it set them.
 //
-// Two different calls can have the same invocation id, and neither may be dropped as a duplicate. The
-// retry key therefore also covers the API key and the whole request. In addition, the state machine treats
-// a repeated attempt number as a new call and stores its message.
+// Two different calls can have the same invocation id, for example in processes that were restored from
+// one snapshot. Neither call may be dropped as a duplicate, so the retry key also covers the API key and
+// the whole request. In addition, an SDK uses each attempt number only once per call. If a number repeats
+// under one retry key, the state machine therefore assumes a second call and stores its message.
 func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	id, attempt := invocationOf(c.HTTP.Header)
 	if attempt == 0 || !c.adapter.RetryDedup {

@@ -138,7 +138,8 @@ func (x *index) mayRemove(o *history.Op) bool {
 	if o.Kind != history.AckAndSend || o.Outcome == history.OK {
 		return true
 	}
-	// An ack-and-send with an unknown outcome removed the old message only if it also appended
-	// the new one.
+	// An ack-and-send with an unknown outcome removed the old message only if it also appended the new one.
+	// That is possible if the new message was seen, or if its queue may have been deleted before a client saw
+	// the message.
 	return len(x.attempts[o.Payload].found) > 0 || x.queue(o.Queue).mayBeDeleted(o.Start)
 }

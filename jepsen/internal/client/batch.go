@@ -23,10 +23,11 @@ type outcome struct {
 	LeaseExpiresAt time.Time      `json:"leaseExpiresAt"`
 }
 
-// batch sends one request for the operations in list, and records each operation separately. Each
-// operation gets the outcome of its own item. If the whole request failed, every operation gets the
-// request's outcome instead. After a successful receive, only the operations that got a message are
-// recorded. If none got a message, the first operation is recorded to represent the empty receive.
+// batch sends one request for the operations in list, and records each operation separately in the
+// history. The i-th operation gets the outcome of the i-th item in the response. If the whole request
+// failed, every operation gets the request's outcome instead. After a successful receive, only the
+// operations that got a message are recorded. If none got a message, the first operation is recorded to
+// represent the empty receive.
 func (c *Client) batch(ctx context.Context, at Target, list []*history.Op, r request, item func(i int, raw json.RawMessage) error) {
 	for _, o := range list {
 		o.Node = at.Node

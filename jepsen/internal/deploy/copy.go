@@ -50,8 +50,8 @@ func syncAll(dir string) error {
 	})
 }
 
-// Clone implements Clonable. The proxies attribute the clone's outgoing connections to the
-// original node.
+// Clone implements Clonable. The clone has the original node's name, so the proxies that inject network
+// faults treat its outgoing connections as the original's.
 func (p *Process) Clone(node string) (ready func(context.Context) error, end func() error, err error) {
 	n := p.node(node)
 	dir := filepath.Join(p.opts.Dir, node, "clone")

@@ -27,7 +27,8 @@ func TestMain(m *testing.M) {
 }
 
 // stub runs a minimal server and never returns. The server responds to the harness's requests, and dials
-// peers on request. It counts its starts in two files, and fsyncs only one of them.
+// peers on request. It counts its starts in two files and fsyncs only one of them, so that a test can
+// check that a power cut loses the other file's data.
 func stub(args []string) {
 	flags := map[string]string{}
 	for i := 0; i+1 < len(args); i++ {

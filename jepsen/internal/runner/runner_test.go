@@ -21,7 +21,7 @@ type trial struct {
 	bug      fake.Bug
 	length   time.Duration
 	faults   []string
-	finder   string // the checker that must report a violation; if empty, the run is not repeated
+	finder   string // the checker that must report a violation; if empty, runUntilFound stops after one run
 }
 
 // tries limits the number of runs for one bug. Each run is twice as long as the previous one,

@@ -134,8 +134,8 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 	if intervalMicros > 0 {
 		l.Burst = 2 * bulkItems
 	}
-	// Read the queue's settings before the update. The checkers compare the deduplication window in the two
-	// responses to learn that the update did not change it.
+	// Read the queue's settings before the update. A change of the deduplication window makes a queue forget
+	// its keys. The checkers rule that out by comparing the window in the two responses.
 	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
 	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }

@@ -153,7 +153,7 @@ func (c *conn) read() (res response, err error) {
 		return res, errNotHTTP
 	}
 	if res.status, err = strconv.Atoi(string(line[len(version) : len(version)+3])); err != nil || res.status < 200 {
-		return res, errNotHTTP // The requests never ask for a 1xx response.
+		return res, errNotHTTP // A 1xx status is an error too, because no request has an Expect or Upgrade header.
 	}
 	length, chunked, closing := int64(-1), false, false
 	for {

@@ -28,7 +28,8 @@ func ServiceNamed(name string) Service {
 // serviceOfVersion maps the parameter Version to a service. Any other value selects SQS.
 var serviceOfVersion = map[string]Service{"2010-03-31": SNS, "2011-06-15": STS}
 
-// For returns the protocol in which the service s responds to a request that used the protocol p.
+// For returns the protocol of the response to a request that was sent to the service s in the protocol p.
+// JSON stays JSON, and each service has its own variant of the query protocol.
 func (p Protocol) For(s Service) Protocol {
 	if p == JSON {
 		return p
@@ -94,7 +95,8 @@ func (d *decoder) snsEntry(e *Entry, name string, v value) {
 	}
 }
 
-// The errors that only SNS has. They have no Shape, because SNS has no JSON protocol.
+// The errors that only SNS has. Their first field, [Kind.Shape], is empty, because it names an error in
+// the JSON protocol, which SNS lacks.
 var (
 	NotFound                  = &Kind{"", "NotFound", 404, "topic_not_found"}
 	SubscriptionNotFound      = &Kind{"", "NotFound", 404, "subscription_not_found"}

@@ -34,7 +34,7 @@ type KafkaIngress struct {
 	Topics     []string
 	Group      string
 	Newest     bool   // a new group starts after the last record instead of at the first
-	HeaderOnly bool   // take the deduplication key only from a header, and never fall back to the record's Kafka key
+	HeaderOnly bool   // never use the record's Kafka key for deduplication, even if the record lacks the key header
 	Envelope   bool   // steps receive the whole record as JSON, instead of only the record's value
 	KeyAsGroup bool   // the record's Kafka key becomes the group of the messages that steps enqueue
 	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic

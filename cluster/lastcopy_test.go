@@ -286,9 +286,9 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 	awaitWrites(t, c.start("a"))
 }
 
-// Node "c" runs an earlier release, so it can install only a snapshot that contains all payloads. The
-// leader lacks a payload and cannot bring "c" up to date, so writes fail. The status and the errors must
-// name "c", and upgrading it ends the outage.
+// Node "c" runs an earlier release and needs a snapshot. The leader lacks payloads, so it cannot send the
+// whole state. While "b" is down, it may not send "c" an outline (a snapshot without payloads) either, so
+// writes fail. The status and the errors must name "c", and upgrading it ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
 	t.Parallel()
 	c, file := behindOldVoter(t)
@@ -311,9 +311,9 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 	awaitWrites(t, a)
 }
 
-// A voter that runs a release before log version [fsm.PayloadIdentity] needs a snapshot with all payloads,
-// not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its release, so
-// it must assume an old one until the cluster has upgraded to that version.
+// A voter that runs a release before log version [fsm.PayloadIdentity] normally gets a snapshot with all
+// payloads, not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its
+// release, so it must assume an old one until the cluster has upgraded to that version.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {

@@ -32,7 +32,7 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 
 // DoAll proposes several commands and waits for all of them. Each has its own outcome, as with [Node.Do].
 // They are applied in order, but not atomically. Two of the commands may have the same deduplication key.
-// The second is then reported as a duplicate of the first.
+// The second is then reported as a duplicate of the first, and not rejected with [fsm.CodeDedupInFlight].
 func (n *Node) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	if publish.Concerns(cs) {
 		return n.route(ctx, cs)

@@ -391,9 +391,9 @@ func TestReinstate(t *testing.T) {
 }
 
 // TestRolledBackNodeKeepsItsNewAddress simulates node b returning at a new address after a rollback to the
-// first release of spoolraft. That release does not report Started, the number by which peers tell a
-// node's newer process from an older one. Node a must still keep b's new address instead of going back to
-// the old one.
+// first release of spoolraft. That release's pings do not include the start number, by which peers tell a
+// node's newer process from an older one. After such a ping, node a must keep b's new address instead of
+// going back to the old one.
 func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

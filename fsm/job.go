@@ -152,8 +152,8 @@ func (j *Job) takes(x message) bool {
 		return j.State == StateVisible
 	}
 	// The message becomes visible after j.AsOf, so at that moment it was either delayed or under a lease that
-	// has since expired. It was delayed if dueMs is the end of its initial delay, or if its backoff had
-	// already begun. The backoff began at dueMs - backoffMs, when the last lease ended.
+	// has since expired. It was delayed if dueMs ends a delay that a send, release or recovery requested, or
+	// if its backoff had already begun. The backoff began at dueMs - backoffMs, when the last lease ended.
 	return j.State == StateDelayed && (x.dueMs <= x.firstVisible() || x.dueMs-int64(x.backoffMs) <= j.AsOf.AtMs)
 }
 

@@ -54,7 +54,7 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
-	AsOf                                           Point  `json:",omitzero"` // when these stats were taken; a job that is given this [Point] skips the messages that arrived or changed later; not set in a sum over queues
+	AsOf                                           Point  `json:",omitzero"` // when these stats were taken; a job that is given this [Point] skips later messages and, if it selects one state, messages that changed later; not set in a sum over queues
 
 	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
 	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.

@@ -23,7 +23,7 @@ type queue struct {
 	messages    messages
 	payloads    payloads
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
-	late        timeline // waiting messages whose retention starts after their creation (because of a delay), ordered by the start of retention
+	late        timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
 	soonest     uint64   // the message number at which the search for the first message whose retention starts at its creation resumes; see [queue.firstKeptFromCreation]
 	claims      claims
@@ -68,7 +68,7 @@ type queueCounts struct {
 	payloads  PayloadSizes
 	reserve   int64
 	works     bool  // whether the queue has a running job, or dead letters to move
-	expiresMs int64 // when retention next removes a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
+	expiresMs int64 // when retention next ends for a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
 }
 
 // timed pairs the number of a message or a queue with a time.

@@ -36,7 +36,7 @@ type author struct {
 	uids    []string    // the uids of existing and deleted queues
 
 	settled  []fsm.Command // earlier acks and other settlements that succeeded, and that may be repeated
-	points   []fsm.Point   // cutoffs from earlier reads; a job ignores messages that arrived or changed after its cutoff
+	points   []fsm.Point   // cutoffs from earlier reads; a job ignores messages that arrived after its cutoff (see [fsm.Point])
 	delivery bool          // concentrate on the features of log version [fsm.DeliveryOptions]
 	adapter  bool          // among those features, concentrate on the ones that protocol adapters such as SQS use
 	topics   bool          // concentrate on topics

@@ -124,9 +124,9 @@ func (w *waiter) run(sleep func() error) *problem {
 }
 
 // await registers the waiter with the [Broker], so that it is woken when a message is available. There is
-// one exception. Until the cluster has upgraded to log version [fsm.RateLimitedWaits], the leader may not
-// wake a rate-limited waiter. Such a waiter therefore sleeps until the rate limit allows the next
-// delivery, and is not registered.
+// one exception. Until the cluster has upgraded to log version [fsm.RateLimitedWaits], the leader may run
+// an earlier release, which would wake a rate-limited waiter at once. Such a waiter is therefore not
+// registered, and sleeps until the rate limit allows the next delivery.
 func (w *waiter) await(retryAfterMs int64) {
 	w.nextAt = w.until
 	if c := w.c; retryAfterMs > 0 && c.s.delivery.Rules() < fsm.RateLimitedWaits {

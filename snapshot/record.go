@@ -29,8 +29,8 @@ const (
 )
 
 // These constants map snapshot format versions to log versions. For example, settingsV4 says that format
-// version 4 added the queue settings that log version 27 introduced. The exception is the paused setting,
-// which is stored in the state byte of a queue.
+// version 4 added the queue settings that log version 27 introduced. The paused setting of log version 26
+// belongs to none of these groups, because it is stored in the state byte of a queue.
 const (
 	settingsV1 fsm.Version = 0
 	settingsV4 fsm.Version = 27

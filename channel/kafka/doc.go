@@ -12,7 +12,7 @@
 //     the setting "start": "newest" are the only exceptions.
 //   - A stored position is trusted only if it belongs to this topic ID and this spoolraft cluster, and if
 //     Kafka has not truncated the partition below it. Detecting truncation needs Kafka's leader epoch, so
-//     locating a partition always yields a position that includes one.
+//     locating a partition yields a position that includes the epoch, if the brokers report epochs.
 //   - A partition's records are processed in order. Several are processed together only if one Raft log
 //     entry stores them all. No partition waits for another.
 //   - Every delivery of a record, on any node, claims the record's deduplication key with the same owner id,

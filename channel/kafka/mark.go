@@ -76,7 +76,7 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	// Take the origin counter, which holds the epoch, before the offset counter. Between the two steps, the
 	// previous reader can still move the offset, but can no longer record a new epoch. A reader always records
 	// an epoch before it moves the offset into that epoch (see [mark.enter]). The offset that this node gets
-	// therefore belongs to the epoch that it got.
+	// is therefore never in a later epoch than the one that it gets.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {

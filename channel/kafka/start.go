@@ -52,7 +52,7 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	}
 	// List the end offsets before fetching the group's commits. The offsets are used only if the fetch finds
 	// no commits for the topic, and this order ensures that there were none at the time of the listing either.
-	// The offsets exclude the records of open transactions.
+	// The offsets then date from before any node began to read. They exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {

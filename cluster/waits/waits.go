@@ -269,9 +269,9 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		c := &b.Commands[i]
 		switch c.Op {
 		case fsm.OpReceive, fsm.OpReceiveMany:
-			// A receive with NoFailedState (as from SQS) first retries the queue's failed messages, or moves them
-			// to the dead-letter queue. The queue numbered gained then has new visible messages. Other receives need
-			// no check here, because [List.End] checks the queue after a woken waiter's receive.
+			// A receive with NoFailedState (as from SQS) can make failed messages visible, either in its own queue
+			// or in the dead-letter queue. If it did, gained is the number of the queue that holds them. Other
+			// receives need no check here, because [List.End] checks the queue after a woken waiter's receive.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])

@@ -20,7 +20,7 @@ type socket struct {
 	clients   *Clients
 	responded atomic.Bool // whether something was written after the last read
 	closing   atomic.Bool
-	claimed   atomic.Bool  // whether [Clients.Claim] has assigned the connection to an API key
+	claimed   atomic.Bool  // whether [Clients.Claim] has assigned the connection to an API key or a webhook's channel
 	usedAt    atomic.Int64 // time.Since(epoch) when the connection was opened or last passed to [Clients.Claim]
 
 	// These fields record where the connection is registered in an [owners] set, which groups connections by

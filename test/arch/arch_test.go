@@ -149,8 +149,8 @@ func TestThePartsOfANodeAreLayered(t *testing.T) {
 	}
 }
 
-// onlyIn restricts third-party modules to the one directory that may import each. Tests are
-// exempt.
+// onlyIn restricts some imports, mostly third-party modules, to the directories listed in the field "in".
+// If that field is empty, no package may use the import. Tests are exempt.
 var onlyIn = []struct{ path, in, reason string }{
 	{"github.com/hashicorp/", "cluster", "what raft's errors and gossip's events mean is decided in one place"},
 	{"go.etcd.io/bbolt", "cluster", "the log is written by raft's stores alone"},

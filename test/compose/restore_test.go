@@ -22,7 +22,7 @@ var backupMiB = flag.Int("backup-mib", 160, "size of the backup that TestRestore
 var inContainer = []string{"--network", "none", "--memory", "128m", "--memory-swap", "128m", "--env", "SPOOLER_KEY=any"}
 
 // TestRestoreInImage backs up a node, and then verifies and restores the backup. Each step runs in a
-// container of the Docker image, with the image's default user and environment, and with less memory than
+// container of the Docker image, with the image's default user and directories, and with less memory than
 // the size of the backup.
 func TestRestoreInImage(t *testing.T) {
 	if os.Getenv("SPOOLRAFT_TEST_COMPOSE") == "" {

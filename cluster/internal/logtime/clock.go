@@ -34,7 +34,7 @@ type comparison struct {
 	offset time.Duration // how far the quorum's clocks are ahead of this node's
 	basis  basis
 
-	behind  bool     // log time may be lagging: no voter's wall clock agrees with it, and at least one is ahead of it
+	behind  bool     // log time may be lagging: no reachable voter's wall clock agrees with it, and at least one is ahead of it
 	dispute *Dispute // set if a quorum of voters has reported the time, but their clocks disagree
 }
 

@@ -34,8 +34,8 @@ const (
 	raftGateInterval = 100 * time.Millisecond
 )
 
-// Lapse says in a pong why the stale-copy check rejected a process. Earlier releases use the same numbers,
-// so the numbers must not change.
+// Lapse says why the stale-copy check rejected a process. It is sent in pongs and in responses to join
+// requests. Earlier releases use the same numbers, so the numbers must not change.
 type Lapse uint8
 
 // These are the values of [Lapse].
@@ -346,7 +346,8 @@ func objectionText(node string) string {
 }
 
 // Record returns what this node remembers about a member in order to recognize stale copies of it. The
-// second result is false if this node has no record of the member.
+// second result reports whether there is a record, which shows that a process of that member has taken
+// part in the cluster.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 
 // MemoryLimit returns the memory limit that a member last reported, or 0.

@@ -111,9 +111,9 @@ func (c *call) wait(ctx context.Context) {
 // again returns the rejected items to offer in the next round. It overwrites the given slice, which held
 // the items of the last round.
 //
-// It returns only the rejected items that come after the last accepted one. A follower forwards a call in
-// several frames, so the leader may reject one item and accept a later one. Retrying the earlier item
-// would then reorder the two.
+// It returns only the items at the end of the call whose rejection allows a retry. A follower may forward
+// a call in several frames, so the leader may reject one item and accept a later one. Retrying the earlier
+// item would then reorder the two.
 //
 // overflow reports that every returned item was rejected because the leader's queue was full. A large call
 // can fill that queue by itself, and then needs several rounds. If the queue had no space for any item of

@@ -18,9 +18,9 @@ type commandQueue struct {
 // fits reports whether the queue can take an item. An empty queue takes any item.
 //
 // The size of a publish includes the extra copies that it stores in subscribed queues (see [Item.Charge]).
-// These copies have their own budget of maxBytes, so that they do not displace other commands. The queue
-// accepts a publish as long as some of that budget is left, even if the publish exceeds it. Otherwise a
-// publish with many copies would have to wait until the queue is empty.
+// These copies have their own budget of maxBytes, so that they do not displace other commands. The copies
+// of a publish fit as long as some of that budget is left, even if they exceed it. Otherwise a publish
+// with many copies would have to wait until the queue is empty.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	if i.copyBytes > 0 && q.copyBytes >= maxBytes {
 		return false

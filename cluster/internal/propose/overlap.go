@@ -83,8 +83,8 @@ func (b *Batcher) next() *proposal {
 //     commits entries.
 //   - The oldest entry in flight is at most [fsm.MaxOverlapMs] old. After an outage, the clients of all
 //     entries in flight may retry, so [fsm.OpResume] restarts their deduplication windows. It does so only
-//     for entries within MaxOverlapMs of the last entry. A new entry would put an older one out of that
-//     range, and the retries of that one's commands could then be stored as duplicates.
+//     for entries within MaxOverlapMs of the last entry. If an entry in flight were older than that, a new
+//     entry would put it out of range, and retries of its commands could be stored as duplicates.
 func (b *Batcher) mayAddEntry() bool {
 	return !b.storing && len(b.inFlight) < maxEntriesInFlight && b.cfg.MayOverlap() && b.cfg.NowMs()-b.inFlight[0].stampMs <= fsm.MaxOverlapMs
 }

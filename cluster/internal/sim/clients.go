@@ -73,8 +73,8 @@ func startClients(r *run) *clients {
 }
 
 // flood sends messages until a node that is currently down would need a snapshot to catch up, or until ten
-// seconds have passed. The leader must have dropped the entries that the node needs. It drops an entry
-// only if the entry is not among its last 128 and is older than its second-newest snapshot. So flood waits
+// seconds have passed. The leader must have dropped the entries that the node needs. It normally keeps
+// at least its last 128 entries, and about as much log as it writes between two snapshots. So flood waits
 // for more than 128 sends and for two compactions of the leader's log.
 func (r *run) flood() {
 	var sends atomic.Int64

@@ -203,9 +203,9 @@ func (s *Scheduler) Measure() Growth {
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
 	// Reserve space for the next snapshot and for one compaction step, which copies the live payloads out of
-	// mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive. Let a
-	// step copy up to half as many bytes as the last snapshot has. Larger snapshots then come with larger
-	// steps, which keeps their cost proportional to the bytes copied.
+	// mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive.
+	// Reserve enough for a step to copy half as many bytes as the last snapshot has. Larger snapshots then
+	// come with larger steps, which keeps their cost proportional to the bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())

@@ -22,9 +22,9 @@ func escapeNoncharacters(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\uFFFE", `\ufffe`), "\uFFFF", `\uffff`)
 }
 
-// notificationLen returns a generous estimate of the size of d's notification. The result escapes
-// estimates its number of quotation marks and backslashes, which must be escaped again when the
-// notification is embedded in a JSON response.
+// notificationLen returns a generous estimate of the size of d's notification. It also estimates how many
+// quotation marks and backslashes the notification contains, because they must be escaped again when it is
+// embedded in a JSON response.
 func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	for i := range len(d.Payload) {
 		switch c := d.Payload[i]; {

@@ -123,7 +123,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	if isFIFO(c.Queue) {
 		group = cmp.Or(d.Envelope.Group(), id) // Unlike above, do not fall back to the tenant. In a FIFO queue a group id implies an order, and a tenant's messages are not ordered.
 		if d.Origin != nil {
-			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. A client may send the message back to the source queue with the reported id, and that queue could drop the original deduplication id as a duplicate.
+			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. If a client sent the message back to the source queue with the original deduplication id, that queue could drop it as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))
 		add("MessageDeduplicationId", data.dedupID)

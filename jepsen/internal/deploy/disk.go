@@ -16,9 +16,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 )
 
-// mountDisk mounts the disk on the node's data directory. It mounts on the thread that starts all child
+// mountDisk mounts the disk on the node's data directory. It mounts on the thread that starts all node
 // processes, so that none can start meanwhile. go-fuse opens a file without O_CLOEXEC during the mount,
-// and a child would inherit that file and keep the disk busy.
+// and a child process would inherit that file and keep the disk busy.
 func (n *process) mountDisk() error {
 	return onStarterThread(func() (err error) {
 		if n.mount, err = n.disk.Mount(n.dataDir); err != nil {

@@ -20,7 +20,7 @@ var starter = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// onStarterThread runs f on the starter thread. All child processes are started from that thread, so none
+// onStarterThread runs f on the starter thread. All node processes are started from that thread, so none
 // can start while f runs.
 func onStarterThread(f func() error) error {
 	result := make(chan error)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -31,10 +32,12 @@ func (p *pkg) top() string {
 	return top
 }
 
+// goList runs `go list` once for all tests, because each run takes a second.
+var goList = sync.OnceValues(exec.Command("go", "list", "-json", module+"/...").Output)
+
 func list(t *testing.T) []*pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json", module+"/...")
-	out, err := cmd.Output()
+	out, err := goList()
 	if err != nil {
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {

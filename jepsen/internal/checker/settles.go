@@ -35,9 +35,9 @@ func checkSettles(x *index, r *report) {
 
 // expiresBy returns the latest time at which the lease can expire after the given operations, some of
 // which may have renewed it.
-func (l *lease) expiresBy(x *index, after []*history.Op) int64 {
+func (l *lease) expiresBy(x *index, before []*history.Op) int64 {
 	expires := l.expires
-	for _, o := range after {
+	for _, o := range before {
 		switch {
 		case o.Kind != history.Renew || !o.Applied():
 		case o.Outcome == history.Unknown:

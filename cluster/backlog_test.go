@@ -75,6 +75,7 @@ func drain(t *testing.T, c *testCluster, from, to int) {
 // A backlog on disk is delivered intact, also after a restart and by another leader. The disk
 // space is freed once the messages are gone.
 func TestTheBacklogIsOnTheDisk(t *testing.T) {
+	long(t)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)
 		cfg.tuning.snapshotBytes = 64 << 10
@@ -114,6 +115,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 // A new node receives every payload, although the other nodes' snapshots contain only references to
 // payload files and not the payloads themselves.
 func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
+	long(t)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		inMemory(1<<20)(name, cfg)
 		cfg.tuning.Segment = 64 << 10

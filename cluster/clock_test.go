@@ -15,6 +15,7 @@ import (
 // must follow the elapsed time, and the operator must get a warning. This holds whichever node leads, even
 // if it has just started.
 func TestAWrongClockBesideADeadNode(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	patch := fsm.Patch{Set: fsm.FieldDedupWindow | fsm.FieldRetention | fsm.FieldLeaseTimeout,

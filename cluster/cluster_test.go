@@ -133,6 +133,7 @@ func TestRestart(t *testing.T) {
 // back an acked one. Applying an entry twice would duplicate messages, because the test sends them without
 // deduplication keys.
 func TestRestartsApplyEachEntryOnce(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")

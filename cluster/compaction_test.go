@@ -27,6 +27,7 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 // the payload files belongs to the deleted queue. One case also restarts the node before the files have
 // been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
+	long(t)
 	for _, tc := range []struct {
 		kept, deleted int
 		restart       bool

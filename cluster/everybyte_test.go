@@ -97,6 +97,7 @@ func positions(data []byte, choice *rand.Rand) (at []int) {
 // The test changes single bytes in every file of a data directory. The storage must either
 // refuse to open and name the file, or return the same contents as before.
 func TestEveryCorruptedByteIsDetectedOrHarmless(t *testing.T) {
+	long(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	choice := rand.New(rand.NewPCG(seed, 0))

@@ -36,6 +36,7 @@ func TestAHeartbeatEndsALeadership(t *testing.T) {
 
 // Followers do not start an election, even if their disk writes take longer than an election timeout.
 func TestFollowersWithSlowDisksFollow(t *testing.T) {
+	long(t)
 	t.Parallel()
 	disks := make(map[string]*hangingLog)
 	c := newCluster(t, 3, func(name string, cfg *Config) {
@@ -78,6 +79,7 @@ func TestFollowersWithSlowDisksFollow(t *testing.T) {
 // TestQuorumWithAnOutdatedConfiguration grows the cluster while node "c" is down, and then leaves only "c"
 // and the two new voters running. Node "c" must vote for a candidate that is not in its own configuration.
 func TestQuorumWithAnOutdatedConfiguration(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")

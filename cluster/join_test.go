@@ -162,6 +162,7 @@ func TestJoiningIsResumed(t *testing.T) {
 // moves on as soon as the restarted node is ready. If a node were ready before it could vote, the cluster
 // would lose its quorum.
 func TestEveryNodeIsReplaced(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.promoteAfter = 2 * time.Second })
 	makeQueue(t, c.nodes["a"], "q")
@@ -179,6 +180,7 @@ func TestEveryNodeIsReplaced(t *testing.T) {
 // A node loses its directory while clients send. It rejoins under the same name, no message is
 // lost, and its old instance is removed.
 func TestWipedNodeIsReplaced(t *testing.T) {
+	long(t)
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
 	victim := c.otherNames(name(c.leader()))[0]

@@ -232,6 +232,7 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 // A missing payload file blocks only its own messages, even if the quorum depends on a follower
 // that needs a snapshot.
 func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
 	leader, followers := c.leader(), c.followers()
@@ -279,6 +280,7 @@ func awaitWrites(t *testing.T, n *Node) {
 }
 
 func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c, file := behindOldVoter(t)
 	flip(t, file, []byte(payloadOf(0)))
@@ -290,6 +292,7 @@ func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
 // whole state. While "b" is down, it may not send "c" an outline (a snapshot without payloads) either, so
 // writes fail. The status and the errors must name "c", and upgrading it ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c, file := behindOldVoter(t)
 	if err := os.Remove(file); err != nil {

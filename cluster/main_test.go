@@ -49,7 +49,8 @@ func leftovers() (left string) {
 	return left
 }
 
-// long marks a test that waits for several elections or timeouts.
+// long skips a test in short mode. Use it if the test waits for several elections or timeouts, or needs
+// seconds of CPU time.
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

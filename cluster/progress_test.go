@@ -15,6 +15,7 @@ import (
 // follower adds the stuck one to the overview if the leader runs an earlier release that does not report
 // it.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
+	long(t)
 	t.Parallel()
 	log := new(refusingLog)
 	c := newCluster(t, 3, func(name string, cfg *Config) {

@@ -103,6 +103,7 @@ func receiveNext(t *testing.T, n *Node) (r fsm.Result) {
 }
 
 func TestTheScrubberRepairsEveryNode(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		smallMemory(name, cfg)
@@ -126,6 +127,7 @@ func TestTheScrubberRepairsEveryNode(t *testing.T) {
 // The cluster's status warns about a node that can neither read nor repair a payload file. To cause that,
 // the test replaces the file with a directory, which even root cannot read or write as a file.
 func TestTheStatusNamesANodeThatCannotRepairAFile(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		smallMemory(name, cfg)
@@ -209,6 +211,7 @@ func TestAStartFindsMissingAndShortFiles(t *testing.T) {
 // the cluster waits for that member, the message's retry count does not grow, and other messages are still
 // delivered. The member cannot be removed in the meantime.
 func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, smallMemory)
 	stockBacklog(t, c, 400)
@@ -251,6 +254,7 @@ func TestAPayloadWaitsForAMemberThatIsDown(t *testing.T) {
 
 // The message of a lost payload is reported and marked as failed. A new node can still join.
 func TestALostPayloadAffectsOnlyItsMessage(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, size := range []int{1, 3} {
 		c := newCluster(t, size, smallMemory)

@@ -16,6 +16,7 @@ import (
 // TestPayloadsAreRarelyCopied measures how many bytes three nodes allocate for each byte of payload,
 // including the request's body. It must not run in parallel with other tests.
 func TestPayloadsAreRarelyCopied(t *testing.T) {
+	long(t)
 	const size, senders, each = 64 << 10, 12, 50
 	c := newCluster(t, 3, func(_ string, cfg *Config) {
 		// Disable scrubbing, the background check of stored files. Its allocations grow with the elapsed time, so

@@ -170,6 +170,7 @@ func TestAStoppedClonesAddressIsCorrected(t *testing.T) {
 // Stale copies can form a quorum if no reachable node knows that they are stale. When a node later returns
 // with the data that the copies lack, it must keep that data.
 func TestQuorumOfStaleCopies(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	makeQueue(t, c.nodes["a"], "q")
@@ -268,6 +269,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 // down, so it cannot tell that the copy is stale. Node a has the data and rejects the copy, but its
 // response arrives last. The copy must wait for that response instead of forming a quorum with node c.
 func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
+	long(t)
 	t.Parallel()
 	var patient atomic.Bool
 	c := newCluster(t, 3, func(_ string, cfg *Config) {
@@ -310,6 +312,7 @@ func TestOlderCopyWaitsForEveryReachableVoter(t *testing.T) {
 // connects them to the live nodes. The copies have a longer log than the live nodes, but their log lacks a
 // message. The live nodes must keep running.
 func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
+	long(t)
 	t.Parallel()
 	live := newCluster(t, 3, nil)
 	makeQueue(t, live.nodes["a"], "q")

@@ -70,7 +70,7 @@ test: ## Run every test that this machine can run, and list the ones that were s
 	echo $(SMALL_STAGES) | xargs -n 1 -P 3 $(MAKE) --no-print-directory
 	@tools/list-skipped.sh
 
-check: ## Lint and test what has changed since BASE (where the branch left main)
+check: ## Lint and test what has changed since BASE (where the branch left main), and its dependents for up to LIMIT (115) seconds
 	@tools/check.sh $(BASE)
 
 large-stages:

@@ -1,10 +1,19 @@
 #!/usr/bin/env bash
 # Lints and tests what a change affects. The change is everything that differs from the given
 # commit, by default the one where this branch left main. It includes uncommitted files.
+# The changed packages are always checked. The packages that depend on them are tested last, until
+# LIMIT seconds have passed since the start.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD
 hide=$root/tools/hide-tools.sh
+limit=${LIMIT:-115}
+[[ $limit =~ ^[1-9][0-9]*$ ]] || {
+  echo "LIMIT must be a positive number of seconds, not $limit." >&2
+  exit 2
+}
+# The short tests mostly wait for elections and leases, so more of them run at a time than there are cores.
+short_tests=("$hide" go test -short -vet=off -p 4 -parallel 16)
 
 run() {
   printf '\n== %.200s\n' "${*#"$root/"}"
@@ -34,29 +43,38 @@ tests_in() {
   changed "^$1/[^/]*_test\.go$" | existing | while read -r file; do sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' "$file"; done | paste -sd '|' -
 }
 
-# check_module checks the packages of the Go module in a directory.
-check_module() {
-  local go=(go -C "$1") own affected
-  own=$("${go[@]}" list -e ./... | grep -Fx "$edited" || true)
-  if [ -n "$(changed "^(${1#./}/)?go\.(mod|sum)$")" ]; then
-    run "${go[@]}" mod tidy -diff
-    affected=$("${go[@]}" list -e ./...)
-  else
-    # The dependencies of a test binary include the package under test and all that its tests import.
-    affected=$("${go[@]}" list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | SOURCES=$sources awk '
+# dependents_in prints the packages of the Go module in a directory that the change affects, except for the
+# changed packages themselves. Those with the fewest dependencies come first, so a package precedes its importers.
+dependents_in() {
+  # The dependencies of a test binary include the package under test and all that its tests import.
+  go -C "$1" list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... |
+    SOURCES=$sources ALL=$(module_files "$1") awk '
       BEGIN { n = split(ENVIRON["SOURCES"], list); for (i = 1; i <= n; i++) edited[list[i]] }
-      $2 !~ /^\[/ { for (i = 2; i <= NF; i++) if ($i in edited) { sub(/\.test$/, "", $1); print $1; next } }')
-  fi
-  affected=$(printf '%s\n' $affected $own | sort -u)
-  [ -n "$affected" ] || return 0
+      $2 ~ /^\[/ { next }
+      { sub(/\.test$/, "", $1); if (NF > size[$1]) size[$1] = NF }
+      { for (i = 2; i <= NF; i++) if ($i in edited || ENVIRON["ALL"] != "") affected[$1] }
+      END { for (package in affected) print size[package], package }' |
+    sort -n | cut -d ' ' -f 2 | { grep -vFx "${edited:-none}" || true; }
+}
+
+# module_files prints go.mod and go.sum of the module in a directory, if they have changed.
+module_files() { changed "^(${1#./}/)?go\.(mod|sum)$"; }
+
+# check_module checks the changed packages of the Go module in a directory.
+check_module() {
+  local go=(go -C "$1") own others
+  own=$("${go[@]}" list -e ./... | grep -Fx "$edited" || true)
+  [ -z "$(module_files "$1")" ] || run "${go[@]}" mod tidy -diff
   if [ -n "$own" ]; then
     run "${go[@]}" vet $own
     (cd "$1" && run "$staticcheck" $own)
   fi
+  others=$(dependents_in "$1")
   if [ "$1" = . ]; then
-    run "$hide" go test -short -p 3 $affected
+    [ -z "$own" ] || run "${short_tests[@]}" $own
+    dependents=$others
   else
-    run "${go[@]}" vet $affected # The tests of these modules start processes.
+    [ -z "$others" ] || run "${go[@]}" vet $others # The tests of these modules start processes.
   fi
   for package in $own; do
     pattern=$(tests_in "${package#"$module/"}")
@@ -64,6 +82,7 @@ check_module() {
   done
 }
 
+dependents=
 module=$(go list -m)
 edited=$(changed . | { grep -v '\.md$' || true; } | packages)
 sources=$(changed . | { grep -vE '\.md$|_test\.go$|/testdata/' || true; } | packages)
@@ -88,4 +107,6 @@ fi
 pages=$(changed '^docs/.*\.md$' | existing | sed 's|^docs/|TestPages/|' | paste -sd '|' -)
 [ -z "$pages" ] || run "$hide" go test ./test/operations -run "$pages"
 
-printf '\nThe checks passed in %ds. Changed files: %d.\n' "$SECONDS" "$(changed . | wc -l)"
+[ -z "$dependents" ] || run tools/test-within.sh $((limit > SECONDS ? limit - SECONDS : 0)) "${short_tests[@]}" <<<"$dependents"
+
+printf '\nNo check failed in %ds. Changed files: %d.\n' "$SECONDS" "$(changed . | wc -l)"

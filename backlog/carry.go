@@ -15,7 +15,8 @@ const (
 	// [Identity], so that it is unknown which of them is wanted. The mask makes the copy fail its checksum,
 	// and a [Repairer] then fetches the right payload.
 	ambiguousMask = 0x55
-	// maxCarryFiles is the maximum number of files that a [carry] keeps open.
+	// maxCarryFiles is the maximum number of files that a [carry] keeps open while it copies this node's
+	// payloads into the new files for a leader's snapshot.
 	maxCarryFiles = 32
 )
 
@@ -24,11 +25,12 @@ const (
 // it in a new file. The new files keep a temporary name until a [Repairer] has checked them and fetched
 // the payloads that are still missing.
 type carry struct {
-	mask   byte // XORed into the first byte of each copy; 0, or [guessMask] if only length and checksum are matched, which can pick the wrong payload
+	mask   byte // XORed into the first byte of each copy: 0 normally, or [guessMask] if payloads are matched only by length and checksum, so that ordinary reads reject a copy that may be wrong
 	wanted []wantedPayload
 }
 
-// wantedPayload is a payload that the carry looks for, with its position in a planned file.
+// wantedPayload is a payload that [carry] looks for in this node's old log and state, before a leader's
+// snapshot replaces them. It includes the position in a new file to which the payload is to be copied.
 type wantedPayload struct {
 	Identity
 	in      *file
@@ -46,8 +48,9 @@ func (c *carry) search(id Identity) (int, bool) {
 	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
 }
 
-// copy takes each payload that the function texts yields, and searches for it in c.wanted. It writes each
-// match to its planned position, and fsyncs the files.
+// copy looks up each payload that the function texts yields in c.wanted, the payloads that the leader's
+// snapshot needs. It writes each match to the position that is reserved for it in a new payload file, and
+// fsyncs the files.
 func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil

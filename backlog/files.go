@@ -24,8 +24,8 @@ type Files struct {
 	used  map[string]*file
 }
 
-// Name implements snapshot.Places. It also records that the snapshot being written refers to the file, so
-// that the file is kept.
+// Name implements snapshot.Places. It returns the name by which a snapshot refers to a payload file. It
+// also records that the snapshot being written refers to the file, so that the file is kept.
 func (f *Files) Name(of fsm.Place) string {
 	x := of.(*file)
 	name := filepath.Base(x.path)
@@ -79,8 +79,8 @@ func (f *Files) newFile(name string, bytes int64) *file {
 	return f.store.file(path, bytes)
 }
 
-// DropUnused releases the files that an earlier process left and that the snapshot does not
-// refer to.
+// DropUnused drops the handles of the payload files that an earlier process left and that the snapshot
+// does not refer to. In a running node, a file is deleted from disk once its handle is garbage collected.
 func (f *Files) DropUnused() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -49,7 +49,8 @@ func (s *shapes) addText(text []byte) {
 	*s = append(*s, shape(uint32(len(text)), crc32.Checksum(text, castagnoli)))
 }
 
-// addState adds the payloads of a state, and then sorts the list for [shapes.has].
+// addState adds the length and checksum of every payload in state to s, and then sorts s so that
+// [shapes.has] can search it.
 func (s *shapes) addState(state *fsm.Image) {
 	for q := range state.Queues() {
 		for m := range q.Messages() {
@@ -69,8 +70,9 @@ func (s shapes) has(p *fsm.Placed) bool {
 	return ok && p.Bytes > 0
 }
 
-// guessable calls visit for each payload that could serve as a guess: those in the node's state and log. A
-// guess is matched only by length and checksum, so visit gets 0 in place of the message's creation time.
+// guessable calls visit for each payload in the node's state and log. Any of them could serve as a guess:
+// a last-resort substitute for a payload that a received snapshot needs, matched only by length and
+// checksum. The message's creation time is not compared, so visit gets 0 in its place.
 func (in *Intake) guessable(visit visitText) error {
 	var from fsm.PlaceReader
 	for q := range in.have.Queues() {
@@ -78,7 +80,7 @@ func (in *Intake) guessable(visit visitText) error {
 			text := []byte(m.Payload)
 			if m.Placed != nil {
 				if _, wanted := in.guesses.search(Identity{0, m.Placed.Bytes, m.Placed.Sum}); wanted {
-					text, _ = from.Check(m.Placed) // A damaged copy is not used as a guess.
+					text, _ = from.Check(m.Placed) // Skip a damaged copy, so that it cannot stand in for a missing payload.
 				}
 			}
 			if err := visit(0, text); err != nil {

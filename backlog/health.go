@@ -14,8 +14,8 @@ type Health struct {
 	// MissingBytes is the total size of the payloads that are absent from incomplete files and can probably be
 	// fetched from other members.
 	MissingBytes int64
-	// Partial is set while an incomplete file lacks payloads that another member may still have. Unlike
-	// MissingBytes, it also covers payloads that only an unreachable member could supply.
+	// Partial is set while an incomplete payload file on this node lacks payloads that another member may
+	// still have. Unlike MissingBytes, it also covers payloads that only an unreachable member could supply.
 	Partial bool
 	// Unrepaired counts the unreadable payloads in complete files that the repairer will try to fetch again.
 	Unrepaired int
@@ -72,7 +72,7 @@ func (f *file) reconsider() {
 	}
 }
 
-// Health returns what the store is known to lack.
+// Health reports which payloads are known to be missing or unreadable in the store's files.
 func (s *Store) Health() Health {
 	if h := s.health.Load(); h != nil {
 		return *h
@@ -107,7 +107,8 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 }
 
 // survey updates the store's health. It returns the files that need repair, ordered by the id of their
-// first message. It also returns the number of extents ([fsm.Extent]) in the current state.
+// first message. It also returns the number of extents in the current state. An [fsm.Extent] is a range of
+// consecutive payloads of one queue in one file.
 func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

@@ -29,7 +29,8 @@ func Forget(m *fsm.Machine) {
 	}
 }
 
-// PathOf returns the path of the payload file that place represents, or "" if place is not a payload file.
+// PathOf returns the path of the payload file that place represents. An [fsm.Place] is any storage for
+// payloads outside memory, and PathOf returns "" if place is not a payload file.
 func PathOf(place fsm.Place) string {
 	if f, ok := place.(*file); ok {
 		return f.path
@@ -96,8 +97,8 @@ func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error)
 	return durable.SyncDir(i.store.dir)
 }
 
-// link hard-links a place's file into the directory under the same name, and reports whether that
-// worked.
+// link hard-links a payload file into the importer's directory under the same name, and reports whether
+// that worked. It returns false if place is not a file.
 func (i *Importer) link(place fsm.Place) bool {
 	f, ok := place.(*file)
 	if !ok {

@@ -36,14 +36,15 @@ type Intake struct {
 	inMemory uint64 // the size of the payloads that stay inline in the snapshot instead of going to a file
 
 	log              Log
-	fromMs, toMs     int64  // the earliest and latest times at which the messages in the log were sent
-	shapes           shapes // the length and checksum of each local payload, for guesses; empty from log version [fsm.PayloadIdentity] on
+	fromMs, toMs     int64  // the length and checksum of each local payload, to find likely matches for absent ones; empty from log version [fsm.PayloadIdentity] on
+	shapes           shapes // the length and checksum of each local payload, to match payloads that cannot be identified exactly; empty from log version [fsm.PayloadIdentity] on
 	fromLog, guesses carry
 
 	planned *file
-	// plannedToCarry is the planned file for payloads that will be guessed or copied from the log. A [carry]
-	// writes these payloads in no particular order and keeps the files open meanwhile. Giving them files of
-	// their own keeps the number of those files small.
+	// plannedToCarry is the new file in which offsets are reserved for payloads that will be copied from the
+	// log, or guessed from a local payload with the same length and checksum. A [carry] writes these payloads
+	// in no particular order and keeps the files open meanwhile. Giving these payloads files of their own
+	// keeps the number of open files small.
 	plannedToCarry *file
 	writing        *file
 	to             *os.File // the open handle of the file in the writing field
@@ -52,14 +53,14 @@ type Intake struct {
 	err            error    // the error of the first failed write; once it is set, nothing more is written
 }
 
-// NewIntake returns an intake. Its argument is the node's current state, which must come from
-// [Store.Image].
+// NewIntake returns an [Intake], which decides where to store the payloads of a snapshot from another
+// node. Its argument is a copy of this node's current state, which must come from [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
 	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), guesses: carry{mask: guessMask}}
 }
 
-// ReadLog gives the intake the node's whole log. Call it before [Intake.Place]. The log is read
-// again by [Intake.Finish].
+// ReadLog scans the payloads in the node's whole Raft log, and notes the range of times at which they were
+// sent. Call it before [Intake.Place]. The intake keeps the log, because [Intake.Finish] reads it again.
 func (in *Intake) ReadLog(log Log) error {
 	in.log = log
 	guesses := in.have.Header().Rules < fsm.PayloadIdentity
@@ -76,7 +77,7 @@ func (in *Intake) ReadLog(log Log) error {
 	return err
 }
 
-// logged visits the payloads in the log.
+// logged calls visit for each payload in this node's Raft log.
 func (in *Intake) logged(visit visitText) error {
 	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
@@ -91,7 +92,7 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 		want.Placed = *m.Placed
 	} else {
 		end := len(in.piece)
-		in.piece = append(in.piece, m.Payload...) // Borrow the buffer, so that the checksum needs no allocation.
+		in.piece = append(in.piece, m.Payload...) // Copy the string into this buffer temporarily, so that the checksum gets a []byte without an allocation.
 		want.Bytes, want.Sum = uint32(len(m.Payload)), crc32.Checksum(in.piece[end:], castagnoli)
 		in.piece = in.piece[:end]
 	}
@@ -121,8 +122,9 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	return in.err
 }
 
-// find returns this node's copy of a payload. If the copy is in a file, find marks its blocks as
-// needed.
+// find returns this node's copy of a payload. It looks under the message's current id, and then by birth,
+// which identifies the message even after a move to another queue. If the copy is in a file, find marks
+// its blocks as needed, so that [Intake.Reclaim] does not free them.
 func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *fsm.Placed, ok bool) {
 	if text, placed, ok = in.have.Payload(&want); !ok {
 		if want.ID, ok = in.locator.Find(birth.ID); ok {
@@ -135,9 +137,9 @@ func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *f
 	return text, placed, ok
 }
 
-// planAbsent reserves a position in a planned file for a payload that this node's state lacks. It also
-// records whether [Intake.Finish] should look for the payload in the log, and whether it should look for a
-// guess.
+// planAbsent reserves an offset in a new file for a payload that the incoming snapshot refers to and this
+// node's state lacks. It also records whether [Intake.Finish] should look for the payload in the Raft log,
+// and whether Finish should look for a guess, which is a local payload with the same length and checksum.
 func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	mayGuess := in.shapes.has(p)
 	if !mayBeLogged && !mayGuess {
@@ -202,8 +204,9 @@ func (in *Intake) closeFile() error {
 	return err
 }
 
-// Finish writes the guesses, then writes the payloads that are only in the log, and makes the files
-// durable. The caller must not complete the snapshot until Finish has returned.
+// Finish writes two kinds of payloads, and makes the files durable. It first writes the guesses: local
+// payloads that stand in for missing ones with the same length and checksum. It then writes the payloads
+// that are only in the Raft log. The caller must not complete the snapshot until Finish has returned.
 func (in *Intake) Finish() error {
 	if in.err != nil {
 		return in.err

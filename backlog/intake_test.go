@@ -187,7 +187,7 @@ func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	}
 	err := to.finish()
 	images.Wait()
-	if err != nil || min(placed[0], placed[1]) < fileBytes { // Both images must include the whole first file, whose size is at least fileBytes.
+	if err != nil || min(placed[0], placed[1]) < fileBytes { // Both copies of the state must include the whole first file, whose size is at least fileBytes.
 		t.Errorf("the images know of only %d bytes of the first file: %v", placed, err)
 	}
 }

@@ -24,11 +24,13 @@ const reorderMs = 250
 // neither is used.
 type Log struct {
 	First, Last uint64
-	// Read returns the batch of an entry, or nil if the entry has none, is damaged or is gone.
+	// Read returns the batch of commands in the Raft log entry at index. It returns nil if the entry has no
+	// batch, is damaged or is no longer in the log.
 	Read func(index uint64) (*fsm.Batch, error)
 }
 
-// Identity holds the properties that identify a payload in a [Log].
+// Identity identifies a payload in a [Log], whose entries record no message ids. It holds the time at
+// which the message was first sent, and the payload's length and checksum.
 type Identity struct {
 	BornMs     int64
 	Bytes, Sum uint32
@@ -42,13 +44,14 @@ func (a Identity) compare(b Identity) int {
 	return cmp.Or(cmp.Compare(a.BornMs, b.BornMs), cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Sum, b.Sum))
 }
 
-// visitText receives a payload and the birth time of its message. The payload is valid only until
-// the function returns.
+// visitText receives a payload and the log time at which its message was originally sent. The payload is
+// valid only until the function returns.
 type visitText func(bornMs int64, text []byte) error
 
-// texts calls visit for each payload in the log's entries, up to the log time untilMs. It computes birth
-// times as the state machine does: the time never decreases, and an entry after state.Index gets a time of
-// at least state.NowMs.
+// texts calls visit for each payload in the log's entries, up to the log time untilMs. It also passes the
+// time at which the payload's message was created. It computes that time from the entry's timestamp as the
+// state machine does: the time never decreases, and an entry after state.Index gets a time of at least
+// state.NowMs.
 func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
 	var nowMs int64
 	var b []byte
@@ -90,7 +93,7 @@ func (l Log) timeFrom(index uint64, step int64) (int64, error) {
 }
 
 // Find returns one result for each identity in want: the payload, or nil if the log does not have it. It
-// reads only the entries around the wanted birth times.
+// reads only the entries from around the times at which the wanted messages were first sent.
 func (l Log) Find(want []Identity) ([][]byte, error) {
 	found := make([][]byte, len(want))
 	firstMs, err := l.timeFrom(l.First, 1)
@@ -132,9 +135,9 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 // read from its payload file. In that case Needed notifies the [Repairer], and the caller must keep the
 // entries until the file is repaired.
 //
-// Needed does not rely on damage having been noticed before. It tries to read the payload file's copy of
-// every payload whose birth time lies within the time range of the entries. A log entry that is itself
-// unreadable is never needed.
+// Needed does not rely on damage having been noticed before. For every message that was first sent within
+// the time range of the entries, it tries to read the payload from the payload file. A log entry that is
+// itself unreadable is never needed.
 func (l Log) Needed(state *fsm.Image) bool {
 	fromMs, _ := l.timeFrom(l.First, 1)
 	toMs, _ := l.timeFrom(l.Last, -1)

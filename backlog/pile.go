@@ -74,9 +74,9 @@ func (p *pile) flush() {
 	p.piece = p.piece[:0]
 }
 
-// finish completes the current file and makes the machine refer to the payloads in it. After an error, it
-// removes the file instead. It fsyncs the directory before it updates the machine, because from then on a
-// snapshot may refer to the file.
+// finish completes the current file and makes the state machine refer to the payloads in that file instead
+// of their copies in memory. After an error, it removes the file instead. It fsyncs the directory before
+// it updates the state machine, because from then on a snapshot may refer to the file.
 func (p *pile) finish() error {
 	if p.to == nil {
 		return nil

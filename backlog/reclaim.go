@@ -37,7 +37,8 @@ func (n neededBlocks) add(p *fsm.Placed) {
 func (in *Intake) Reclaim(index uint64) {
 	// Do nothing if this node's state is newer than the snapshot. Also do nothing if that state is still at
 	// log version 0 (Rules is 0), because the snapshot may then be at version 0 too. The messages of such a
-	// snapshot are never passed to Place, so in.needed would lack payloads that are still needed.
+	// snapshot are never passed to [Intake.Place], which records in in.needed the disk blocks to keep.
+	// Payloads that are still needed would therefore be freed.
 	if have := in.have.Header(); have.Index > index || have.Rules == 0 {
 		return
 	}

@@ -157,7 +157,8 @@ func TestAFillResumes(t *testing.T) {
 	}
 }
 
-// A transfer stops when the disk runs low, even in the middle of a round.
+// A follower stops fetching missing payloads when its disk runs low, even in the middle of a round of
+// repairs.
 func TestAFillStopsWhenTheDiskRunsLow(t *testing.T) {
 	f := newFollower(t)
 	var checks atomic.Int64

@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// scratchBytes is how many bytes of payloads a tool may keep in memory.
+// scratchBytes is how many bytes of payloads a [Scratch] keeps in memory before it moves some to temporary
+// files.
 const scratchBytes = 256 << 20
 
 // Scratch lets a tool build a state that may not fit into memory, by moving payloads to the temporary
@@ -15,7 +16,8 @@ const scratchBytes = 256 << 20
 // Deprecated: Use [Forget] or an [Importer], which need less memory and no temporary copy.
 type Scratch struct{ store *Store }
 
-// Relieve is like [Store.Relieve]. Payloads that cannot be written stay in memory.
+// Relieve moves the oldest payloads to temporary files if the machine has more than scratchBytes of
+// payloads in memory. Payloads that cannot be written stay in memory.
 func (s *Scratch) Relieve(m *fsm.Machine) {
 	if m.PayloadSizes().InMemory <= scratchBytes {
 		return
@@ -30,7 +32,8 @@ func (s *Scratch) Relieve(m *fsm.Machine) {
 	_ = s.store.Relieve(m)
 }
 
-// Close deletes the temporary files. The state must not be used afterwards.
+// Close deletes the temporary files. A state machine whose payloads were moved to these files must not be
+// used afterwards.
 func (s *Scratch) Close() {
 	if s.store != nil {
 		s.store.Close()

@@ -83,10 +83,10 @@ func (s *Store) Keep(f *Files) { s.kept.Store(f) }
 // Full reports whether a machine is over the memory limit, and should spill payloads to disk.
 func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most }
 
-// Swamped reports whether a machine is over the hard limit of 1.5 times the memory limit, and must spill
-// payloads before it continues. This happens if payloads arrive faster than the disk can store them, for
-// example while a node catches up. The hard limit does not apply after a failed spill, until a spill
-// succeeds again.
+// Swamped reports whether the payloads that m holds in memory exceed the hard limit of 1.5 times the
+// memory limit, so that some must be moved to disk before m continues. This happens if payloads arrive
+// faster than the disk can store them, for example while a node catches up. After a move to disk has
+// failed, the hard limit does not apply until a move succeeds again.
 func (s *Store) Swamped(m Machine) bool {
 	return m.PayloadSizes().InMemory/3*2 > s.most && !s.failed.Load()
 }
@@ -107,9 +107,9 @@ func (s *Store) Relieve(m Machine) error {
 func (s *Store) relieve(m Machine) error {
 	size := m.PayloadSizes().InMemory
 	if size <= s.most {
-		return nil // Another goroutine has just spilled.
+		return nil // Another goroutine has just moved enough payloads to disk.
 	}
-	left := int(size - s.most/4*3) // Spill down to three quarters of the limit, so that the next spill is not due at once.
+	left := int(size - s.most/4*3) // Move payloads to disk until memory holds three quarters of the limit, so that the next move is not due at once.
 	to := s.newPile(m)
 	for run := range m.Image().Oldest() {
 		if err := to.add(run); err != nil {

@@ -40,8 +40,8 @@ func NewCompactor(s *Store) *Compactor { return &Compactor{store: s} }
 // until the original files are deleted. From then on, Borrowed returns 0.
 func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 
-// Survey returns how much disk space the next snapshot can free, and how much compaction with the limits
-// in step can free. It reads no files.
+// Survey returns how much disk space in payload files the next snapshot can free, and how much compaction
+// can free within the limits that the step argument sets. It reads no files.
 func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	var live map[*file]int64
 	if m.PayloadSizes().Placed > 0 {
@@ -99,7 +99,7 @@ func (c *Compactor) Compact(m Machine, step Step) error {
 	return errors.Join(to.finish(), unread)
 }
 
-// waiting reports whether a file that the last step emptied is still on disk.
+// waiting reports whether a file that the last compaction step emptied is still on disk.
 func (c *Compactor) waiting(live map[*file]int64) bool {
 	if len(c.emptied) == 0 {
 		return false
@@ -131,8 +131,9 @@ func liveBytes(image *fsm.Image) map[*file]int64 {
 	return live
 }
 
-// sparse returns the files that a step may compact, the sparsest first. It leaves out files that may lack
-// a payload, because they must be repaired first.
+// sparse returns the files that one compaction step may rewrite, beginning with the file that has the
+// smallest share of live bytes. It leaves out files that may lack a payload, because they must be repaired
+// first.
 func sparse(live map[*file]int64, step Step) (files []*file) {
 	for f, bytes := range live {
 		if 100*bytes < step.LivePercent*f.bytes && bytes <= step.Bytes && !f.unsound() {

@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// After most messages of a backlog are settled, compaction keeps the remaining messages intact and frees
+// After most messages of a backlog are acked, compaction keeps the remaining messages intact and frees
 // most of the disk space.
 func TestTidy(t *testing.T) {
 	payload := strings.Repeat("x", 10_000)

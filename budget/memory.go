@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// These levels are percentages of the limit. Retained data may use no more than fullPercent,
-// because the garbage collector and requests in progress need the rest.
+// These levels are percentages of the process's memory limit. Data that the process keeps in memory may
+// use no more than fullPercent, because the garbage collector and requests in progress need the rest.
 const (
 	fullPercent     = 70
 	resumePercent   = 65 // a full process stops being full below this level
@@ -93,7 +93,8 @@ func (m *Memory) Used() int64 {
 // Full reports whether the process should stop retaining more data.
 func (m *Memory) Full() bool { return m != nil && m.full.Load() }
 
-// Critical reports whether almost no memory is left, even if reservations are not counted.
+// Critical reports whether the live heap alone almost fills the limit. It does not count the memory that
+// [Memory.Reserve] has set aside for later allocations.
 func (m *Memory) Critical() bool { return m != nil && IsCritical(m.heap.Load(), m.limit) }
 
 // IsFull is like [Memory.Full] for another process, given that process's usage and limit. The last

@@ -26,8 +26,8 @@ type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the one reservation that may grow without limit (see [Pool] and [Reservation.Exceed]); nil if there is none
-	taken     int64        // the bytes that all accounts hold, counting at most one share for each account
+	oversized *Reservation // the one reservation that may exceed half of size and grow without limit (see [Reservation.Exceed]); nil if there is none
+	taken     int64        // the bytes that all owners hold, counting at most p.size for each owner
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
 
@@ -46,13 +46,14 @@ type account struct {
 type request struct {
 	bytes     int64         // the size of the step
 	held      int64         // what the reservation already holds
-	need      int64         // the bytes that must be available before the step is granted, including the held bytes
+	need      int64         // the bytes that must be available before the pool grants this request, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
 	transfer  *transfer     // nil unless the request is reading from or writing to its client; see [Reservation.BeginTransfer]
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
 
-// NewPool returns a pool in which each owner may use size bytes. It returns nil if size is 0.
+// NewPool returns a memory pool in which the requests of each owner may together use size bytes. It
+// returns nil if size is 0.
 func NewPool(size int64) *Pool {
 	if size <= 0 {
 		return nil
@@ -104,9 +105,9 @@ func (r *Reservation) grow(bytes, total int64, oversized bool, timeout time.Dura
 	return true
 }
 
-// Set changes the size of the reservation without waiting, even if the pool is full. It also ends the
-// transfer that [Reservation.BeginTransfer] began, if any, and reports whether the pool had interrupted
-// that transfer.
+// Set changes the size of the reservation without waiting, even if the pool is full. It also ends any read
+// from or write to the client that [Reservation.BeginTransfer] declared. It reports whether the pool had
+// interrupted that read or write to give its memory to a waiting request.
 func (r *Reservation) Set(bytes int64) (interrupted bool) {
 	held := r.bytes
 	r.bytes = bytes
@@ -130,14 +131,14 @@ func (r *Reservation) Set(bytes int64) (interrupted bool) {
 	return interrupted
 }
 
-// Take waits until the pool has the bytes, and takes them for owner 0. If the timeout ends
-// first, it takes nothing and returns false.
+// Take waits until the pool has the bytes, and charges them to owner 0, which all callers of Take share.
+// If the timeout ends first, it takes nothing and returns false.
 func (p *Pool) Take(bytes int64, timeout time.Duration) bool {
 	return p == nil || p.take(0, request{bytes: bytes, need: min(bytes, p.size/2)}, timeout)
 }
 
-// Add counts bytes that owner 0 has already allocated, even if the pool is full. A negative
-// number returns bytes to the pool.
+// Add counts bytes that the caller has already allocated, even if the pool is full. It charges them to the
+// default [Reservation.Owner], 0, as [Pool.Take] does. A negative number returns bytes to the pool.
 func (p *Pool) Add(bytes int64) {
 	if p == nil || bytes == 0 {
 		return
@@ -203,15 +204,16 @@ func (p *Pool) forgetIfIdle(a *account) {
 	}
 }
 
-// adjust changes what an account holds, and grants the requests that fit as a result.
+// adjust adds bytes, which may be negative, to the memory that the account a holds. It then grants the
+// waiting requests for which the pool now has room.
 func (p *Pool) adjust(a *account, bytes int64) {
 	p.charge(a, bytes)
 	p.serve()
 	p.forgetIfIdle(a)
 }
 
-// charge adds bytes to an account. Bytes beyond the owner's share do not count toward p.taken, so that
-// they do not use up the reserve.
+// charge adds bytes to an account. Bytes beyond the owner's share (p.size) do not count toward p.taken, so
+// that one owner cannot use up the extra memory that the pool keeps for other owners (p.reserve).
 func (p *Pool) charge(a *account, bytes int64) {
 	p.taken += min(a.held+bytes, p.size) - min(a.held, p.size)
 	a.held += bytes
@@ -231,13 +233,15 @@ func (p *Pool) wouldBeSecondOversized(r *request) bool {
 	return r.oversized != nil && p.oversized != nil && r.oversized != p.oversized
 }
 
-// fitsShare reports whether r fits into its owner's share, beside the owner's other requests. It also
-// reports false if r would make its reservation oversized while another one is; see p.oversized.
+// fitsShare reports whether r and its owner's other requests together fit in the memory that one owner may
+// use (p.size). It also reports false if r would grow its reservation beyond half of p.size while another
+// reservation is already that large, because only one at a time may be (see p.oversized).
 func (p *Pool) fitsShare(a *account, r *request) bool {
 	return !p.wouldBeSecondOversized(r) && a.held-r.held+r.need <= p.size
 }
 
-// fitsPool reports whether all other requests leave enough of the pool for r.
+// fitsPool reports whether the pool, including its reserve, has room for the bytes that r needs, in
+// addition to what all other reservations hold. The parameter a is the account of r's owner.
 func (p *Pool) fitsPool(a *account, r *request) bool {
 	otherOwners := p.taken - min(a.held, p.size)
 	return otherOwners+a.held-r.held+r.need <= p.size+p.reserve
@@ -278,9 +282,11 @@ func (p *Pool) serve() {
 //
 // A request that already holds memory never queues behind another request, because the other requests may
 // be waiting for it to finish and release its memory. A new request queues behind the earlier requests of
-// its owner. It may overtake a request of another owner only if its need, plus what its own owner already
-// holds, is at most half of the reserve. This limit keeps an owner's stream of small requests from taking
-// the memory that a large request is waiting for.
+// its owner.
+//
+// A new request may overtake a request of another owner only if its need, plus what its own owner already
+// holds, is at most half of p.reserve (the pool's memory beyond what one owner may use). This limit keeps
+// an owner's stream of small requests from taking the memory that a large request is waiting for.
 func (p *Pool) next() (turn, at int) {
 	overtaking := false
 	for turn, a := range p.turns {

@@ -91,10 +91,10 @@ func (p *Pool) scheduleReclaim() {
 	}
 }
 
-// givesWay reports whether holder's stalled or slow transfer must be interrupted for the account's first
-// waiting request. The transfer is interrupted only if freeing its memory would help that request. A
-// transfer that is merely slow is interrupted only if its own account holds more memory than the waiting
-// account.
+// givesWay reports whether the pool must interrupt holder, whose client is stalled or slow, to free memory
+// for the first waiting request of the account a. The pool interrupts holder only if freeing its memory
+// would help that request. If the client is merely slow, holder's account must also hold more memory than
+// a does.
 func (p *Pool) givesWay(holder *Reservation, a *account, now time.Time) bool {
 	t, r := &holder.transfer, a.waiting[0]
 	switch {

@@ -47,8 +47,8 @@ func TestSlowTransfersGiveWayToSmallerOwners(t *testing.T) {
 	}
 }
 
-// Owner 2 already holds its share, which is the most that one owner may use. Freeing the memory of owner 1
-// would not let it grow, so the pool must not interrupt the stalled transfer of owner 1.
+// Owner 2 already holds the most memory that one owner may use. It could not get more even if owner 1
+// freed its memory, so the pool must not interrupt the stalled upload or download of owner 1.
 func TestATransferIsNotInterruptedInVain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, client := NewPool(100), new(fakeClient)

@@ -42,14 +42,15 @@ type Env struct {
 	// Memory is the store for channels that keep their keys in this process. It may be nil. A channel that has
 	// switched to another store still checks the keys that it left here; see [Channel.HandOver].
 	Memory *MemoryStore
-	// Replicated is the store that keeps keys in the cluster's replicated state. It may be nil. It also serves
-	// as a fallback: if a channel's own store fails to settle the key of a successful delivery, the channel
-	// settles the key here. Only a channel that also looks up its keys in this store (see
-	// [OtherStores.Cluster]) uses the fallback.
+	// Replicated is the store that keeps deduplication keys in the cluster's replicated state. It may be nil.
+	// It also serves as a fallback: if a channel's own store fails to record the key of a successful delivery
+	// as processed, the channel records the key here. Only a channel that also looks up its keys in this store
+	// (see [OtherStores.Cluster]) uses the fallback.
 	Replicated Store
 
-	// unsettled records the deliveries that have succeeded, but whose keys no store has settled yet. It maps a
-	// channelKey to the fsm.Owner of that key. Its entries survive changes to a channel's configuration.
+	// unsettled records the deliveries that have succeeded, but whose deduplication keys no store has recorded
+	// as processed yet. It maps a channelKey to the fsm.Owner of that key. Its entries survive changes to a
+	// channel's configuration.
 	unsettled sync.Map
 }
 
@@ -67,7 +68,7 @@ type Delivery struct {
 	Admit        func() error             // called in place of Authenticate, once a signature has been verified
 }
 
-// passedOn returns the body that the first step receives.
+// passedOn returns the body that the first step of the channel's workflow receives.
 func (d *Delivery) passedOn() []byte {
 	if d.Record != nil && d.Record.Whole != nil {
 		return d.Record.Whole
@@ -201,18 +202,18 @@ func (ch *Channel) onlyEnqueues() bool {
 	return len(ch.config.Steps) == 1 && ch.config.Steps[0].Enqueue != nil
 }
 
-// Unchecked reports whether the channel would process deliveries without a duplicate check while its store
-// is unavailable.
+// Unchecked reports whether the channel would process incoming events without a duplicate check while its
+// store of deduplication keys is unavailable.
 func (ch *Channel) Unchecked() bool {
 	_, atomic := ch.store.(AtomicStore)
 	dedup := ch.config.Deduplication
 	return dedup == nil || !dedup.Deny && !(atomic && ch.onlyEnqueues())
 }
 
-// appendAtOnce claims the key, appends the message and settles the key in one log entry. It ignores the
-// on_backend_error setting, which can let a delivery proceed while the store is unavailable. Proceeding
-// would be pointless here: the store and the queue are in the same replicated state, so the queue would be
-// unavailable too.
+// appendAtOnce reserves the deduplication key, appends the message to its queue and records the key as
+// processed, all in one log entry. It ignores the on_backend_error setting, which can let a delivery
+// proceed while the store of keys is unavailable. Proceeding would be pointless here: the store and the
+// queue are in the same replicated state, so the queue would be unavailable too.
 func (ch *Channel) appendAtOnce(ctx context.Context, store AtomicStore, c Claim, l *load) error {
 	if !ch.slots.take() {
 		return overloaded()
@@ -262,19 +263,19 @@ func (ch *Channel) refusal(d Decision) error {
 	}
 }
 
-// Event is something that happened to a claim. Metrics count events.
+// Event is something that happened to a delivery's claim on its deduplication key. Metrics count events.
 type Event uint8
 
 // These are the events.
 const (
 	EventClaimed   Event = iota
 	EventDuplicate       // a repeat of a settled key
-	EventInFlight        // a repeat of a key that another delivery holds
+	EventInFlight        // a repeat of a key that another delivery is still processing
 	EventSettled
 	EventReleased
-	EventLost       // the delivery finished, but the store no longer had its claim
+	EventLost       // the delivery finished, but the store no longer had the deduplication key reserved for it
 	EventStoreError // a request to the store failed
-	EventUnchecked  // a delivery ran although the store had failed
+	EventUnchecked  // a delivery ran without a check for duplicates, because the store of deduplication keys had failed
 	EventCount
 )
 

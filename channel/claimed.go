@@ -15,10 +15,11 @@ const (
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxPendingEnds limits the settlements and releases that a channel queues while its store is failing.
-	// Further ones are dropped. Their claims then expire, and the store forgets their keys.
+	// maxPendingEnds limits how many deduplication keys a channel queues, to be marked as processed or
+	// released, while its key store is failing. Further keys are not queued. The claims that reserve those
+	// keys then expire, and the store forgets the keys.
 	maxPendingEnds  = 10_000
-	maxRetryWorkers = 8 // the number of goroutines per channel that retry pending settlements and releases
+	maxRetryWorkers = 8 // the number of goroutines per channel that retry completing or releasing deduplication keys
 )
 
 // processClaimed claims the delivery's deduplication key in the store, and runs the workflow. After a
@@ -56,10 +57,10 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	return nil
 }
 
-// processUnchecked runs the workflow without a duplicate check, because the attempt to claim the key in
-// the store has failed. If the workflow succeeds, the key is recorded as soon as the store recovers, so
-// that duplicates can run only during the outage. The mayHold argument says whether the store may have
-// recorded the claim despite the failure.
+// processUnchecked runs the workflow without a duplicate check, because the attempt to reserve (claim) the
+// deduplication key in the store has failed. If the workflow succeeds, the key is recorded as processed as
+// soon as the store recovers, so that duplicates can run only during the outage. The mayHold argument says
+// whether the store may have recorded the claim despite the failure.
 func (ch *Channel) processUnchecked(ctx context.Context, c Claim, mayHold bool, l *load) error {
 	ch.observe(EventUnchecked)
 	done := false
@@ -99,18 +100,20 @@ func (ch *Channel) claim(ctx context.Context, c Claim) (d Decision, mayHold bool
 	return d, mayHold, err
 }
 
-// ending is the way in which a claim ends.
+// ending says how a delivery's claim on its deduplication key ends: the key is either released for another
+// attempt or recorded as processed.
 type ending uint8
 
 const (
 	released   ending = iota
 	settled           // the delivery succeeded
-	remembered        // the delivery succeeded without a claim, so the key must be claimed before it is settled
+	remembered        // the delivery succeeded without holding its deduplication key, so the key must be reserved before it is marked as processed
 )
 
-// end settles or releases a claim, even if the delivery's timeout has passed. Both operations are
-// idempotent, so end retries them while the store fails, for example during an election. The argument
-// within limits how long end blocks. After that time, the retries continue in the background.
+// end ends a delivery's claim on a deduplication key, even if the delivery's timeout has passed. It either
+// records the key as processed or releases it. Both operations are idempotent, so end retries them while
+// the store fails, for example during an election. The argument "within" limits how long end blocks. After
+// that time, the retries continue in the background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -122,7 +125,7 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			return err
 		case over:
 			return nil
-		case errors.Is(err, ErrClaimLost) && as == settled: // the workflow has succeeded but its claim is gone, so claim the key again in order to settle it
+		case errors.Is(err, ErrClaimLost) && as == settled: // the workflow has succeeded but its claim on the key is gone, so claim the key again in order to record the success
 			ch.observe(EventLost)
 			as = remembered
 			continue
@@ -133,7 +136,7 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			ch.endLater(c, as)
 			return nil
 		}
-		if errors.Is(err, ErrClaimLost) { // A repeated delivery holds the key now. Retry in the background, in case it fails and releases the key.
+		if errors.Is(err, ErrClaimLost) { // A duplicate delivery holds the key now. Retry in the background, in case that delivery fails and releases the key.
 			ch.endLater(c, as)
 			return err
 		}
@@ -146,9 +149,9 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 	}
 }
 
-// tryEnd makes one attempt to settle or release a claim. The over result is true if no further attempt is
-// needed. It can be true together with an error, for example if there was no claim to release or the store
-// is closed.
+// tryEnd makes one attempt to end a delivery's claim on its deduplication key, by recording the key as
+// processed or by releasing it. The result named over is true if no further attempt is needed. It can be
+// true together with an error, for example if there was no claim to release or the store is closed.
 func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, err error) {
 	if as == remembered {
 		d, err := ch.store.Claim(ctx, c, ch.terms())
@@ -173,7 +176,8 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 	return err == nil || as == released && errors.Is(err, ErrClaimLost) || errors.Is(err, fsm.ErrClosed), err
 }
 
-// pendingEnds is the queue of settlements and releases that the store has not accepted yet.
+// pendingEnds queues the requests to mark a deduplication key as processed, or to release it, that the key
+// store has not accepted yet.
 type pendingEnds struct {
 	mu      sync.Mutex
 	waiting []pendingEnd
@@ -183,19 +187,22 @@ type pendingEnds struct {
 type pendingEnd struct {
 	claim Claim
 	as    ending
-	until time.Time // after this time, the claim or key would have expired anyway
+	until time.Time // when to stop retrying, because the claim or its deduplication key has expired by then anyway
 }
 
-// endLater retries a settlement or release in the background. It does not retry a release if c.recurs is
-// set, as it is for a Kafka record. The next attempt to deliver the record claims the key with the same
-// c.Owner, so a late release would cancel that attempt's claim.
+// endLater retries, in the background, the request that ends the claim c on a deduplication key. That
+// request either marks the key as processed or releases it.
+//
+// endLater does not retry a release if c.recurs is set, as it is for a Kafka record. The next attempt to
+// deliver the record claims the key with the same c.Owner, so a late release would cancel that attempt's
+// claim.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
 	}
 	matters := ch.terms().Lapse
 	if as != released {
-		as, matters = remembered, ch.terms().Window // claim the key again before settling it, because the store may lose the claim meanwhile
+		as, matters = remembered, ch.terms().Window // claim the key again before recording it as processed, because the store may lose the claim meanwhile
 	}
 	u := &ch.pendingEnds
 	u.mu.Lock()
@@ -213,8 +220,8 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	}
 }
 
-// retryEnds processes the pending settlements and releases until none is left. Several goroutines
-// may run it at once.
+// retryEnds retries the pending requests that mark a deduplication key as processed or release it, until
+// none is left. Several goroutines may run it at once.
 func (ch *Channel) retryEnds(ctx context.Context) {
 	for wait := endRetry; ; {
 		next, ok := ch.pendingEnds.take()
@@ -238,10 +245,12 @@ func (ch *Channel) retryEnds(ctx context.Context) {
 	}
 }
 
-// retryEnd makes one attempt to settle or release a claim, and reports whether no further attempt is
-// needed. The configuration may have changed since the delivery, so retryEnd uses the channel's current
-// store, in which later deliveries look for duplicates. If that store fails and the delivery succeeded,
-// retryEnd may instead settle the key in the cluster's replicated state, which serves as a fallback store.
+// retryEnd makes one attempt to record a delivery's outcome: it marks the deduplication key as processed
+// if the delivery succeeded, and otherwise frees the key. It reports whether no further attempt is needed.
+//
+// The configuration may have changed since the delivery, so retryEnd uses the channel's current key store,
+// in which later deliveries look for duplicates. If that store fails to mark the key as processed,
+// retryEnd may mark it in the cluster's replicated state as a fallback.
 func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	now, loaded := ch.env.Channel(ch.name)
 	if !loaded {
@@ -264,8 +273,8 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	return over
 }
 
-// take returns the next pending settlement or release. If there is none, the calling worker must
-// exit.
+// take returns the next deduplication key that is waiting to be recorded as processed or to be released.
+// If there is none, the calling worker must exit.
 func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -278,8 +287,8 @@ func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	return pendingEnd{}, false
 }
 
-// putBack moves a settlement or release to the back of the queue, so that it does not block
-// unrelated ones.
+// putBack moves a pending request, which marks a deduplication key as processed or releases it, to the
+// back of the retry queue, so that it does not block unrelated requests.
 func (u *pendingEnds) putBack(c pendingEnd) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -35,8 +35,9 @@ type Config struct {
 	MaxBodyBytes   int
 	Signature      *Signature    // authenticates HTTP deliveries; if nil, they need an API key
 	Kafka          *KafkaIngress // nil if the channel reads no Kafka topic
-	// ForwardHeaders are the canonical names of the delivery's headers that steps receive. If the
-	// configuration lists none, a channel with a Signature uses the default headers of that webhook provider.
+	// ForwardHeaders are the canonical names of the delivery's headers that are passed to the steps of the
+	// channel's workflow. If the configuration lists none, a channel with a Signature uses the default headers
+	// of that webhook provider.
 	ForwardHeaders []string
 
 	needs fsm.Version // the log version that introduced the newest field in use
@@ -98,7 +99,7 @@ func (s *EnqueueStep) target() string {
 // HTTPStep sends the body to a server. The server's response body then becomes the body for the next step.
 type HTTPStep struct {
 	URL, Method string
-	KeyHeader   string // the header that carries the delivery's key, or "" for none
+	KeyHeader   string // the header that carries the delivery's deduplication key, or "" for none
 	Headers     map[string]string
 	Answer      *PassedAnswer // if nil, only the response body is passed on
 }

@@ -46,7 +46,7 @@ func ParseConnector(document []byte) (*Connector, error) {
 // store and display it.
 func (p *parser) redisURL(text string) {
 	if reference.FindString(text) == text && text != "" {
-		return // the whole URL is a reference
+		return // the whole URL is a ${...} reference to a secret
 	}
 	secret := "x" // This placeholder stands in for each reference. It must not occur in text, or a literal password could pass for a reference.
 	for strings.Contains(text, secret) {

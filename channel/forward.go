@@ -105,8 +105,8 @@ func (l *load) setEncoding(codings []string) {
 	l.setHeader(contentEncoding, codings)
 }
 
-// replaceKey changes the load's key, and the forwarded header that holds the key. The returned function
-// undoes both changes.
+// replaceKey changes the delivery's deduplication key, and the forwarded header that holds the key. The
+// returned function undoes both changes.
 func (l *load) replaceKey(key string) (restore func()) {
 	ownKey, ownValues := l.key, l.headers[l.keyHeader]
 	l.key = key
@@ -160,8 +160,8 @@ func (l *load) forwardTo(r *http.Request) {
 	}
 }
 
-// message builds what an enqueue step stores. Signature headers are left out, because anyone who can read
-// the queue could otherwise replay the delivery.
+// message builds the queue message that an enqueue step of the channel's workflow stores. Signature
+// headers are left out, because anyone who can read the queue could otherwise replay the signed request.
 func (ch *Channel) message(to *EnqueueStep, l *load) (Message, error) {
 	m := Message{EnqueueStep: *to, Body: l.body}
 	keepType, tenant := neededToDecode(l.contentType), l.tenantFor(to)

@@ -14,8 +14,9 @@ func (ch *Channel) inherits() bool {
 	return ch.env.Memory != nil && ch.store != nil && ch.store != Store(ch.env.Memory)
 }
 
-// lookUpInherited looks up a key in the memory store, from which [Channel.HandOver] may not have moved it
-// yet.
+// lookUpInherited looks up a deduplication key in this process's memory store, which the channel may have
+// used before it switched stores. The key can still be there, because [Channel.HandOver] moves keys to the
+// current store gradually.
 func (ch *Channel) lookUpInherited(ctx context.Context, c Claim) (Decision, error) {
 	if !ch.inherits() {
 		return Decision{Verdict: Claimed}, nil
@@ -42,7 +43,7 @@ func (ch *Channel) HandOver(ctx context.Context) {
 				moved++
 			}
 		}
-		if moved == 0 { // The store is failing, or the remaining keys are claimed by running deliveries. Only settled keys are moved.
+		if moved == 0 { // The store is failing, or the remaining keys belong to running deliveries. A key is moved only after its delivery has succeeded.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

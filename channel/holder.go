@@ -26,7 +26,8 @@ const (
 
 type bodyDigest [6]byte
 
-// withBody returns an owner that carries the digest of a body.
+// withBody returns o, the id of a delivery that claims a deduplication key, with the digest of the
+// delivery's body embedded in it.
 func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	sum := sha256.Sum256(body)
 	copy(o[6:10], markBody)
@@ -34,7 +35,8 @@ func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	return o
 }
 
-// digestIn returns the digest that an owner carries, or zero.
+// digestIn returns the digest of a delivery's body that is encoded in o, or zero if o has none. The owner
+// o identifies the delivery that claimed a deduplication key.
 func digestIn(o fsm.Owner) bodyDigest {
 	if mark := string(o[6:10]); mark != markBody && mark != markFinal {
 		return bodyDigest{}
@@ -42,7 +44,9 @@ func digestIn(o fsm.Owner) bodyDigest {
 	return bodyDigest(o[10:])
 }
 
-// withFinalStatus returns a copy of o that also carries a final status. The copy keeps o's body digest.
+// withFinalStatus returns a copy of o, the id of the delivery that claimed a key, with the HTTP status
+// that ended the delivery's workflow encoded in it. The response to a repeated delivery depends on that
+// status. The copy keeps o's body digest.
 func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 	digest := digestIn(o)
 	binary.BigEndian.PutUint16(o[:], uint16(status))
@@ -51,7 +55,8 @@ func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 	return o
 }
 
-// finalStatusIn returns the 4xx status that an owner carries, or 0.
+// finalStatusIn returns the 4xx HTTP status that [withFinalStatus] encoded in o, or 0 if there is none.
+// That status ended the first delivery of a key, and determines the response to a repeated delivery.
 func finalStatusIn(o fsm.Owner) int {
 	status := int(binary.BigEndian.Uint16(o[:]))
 	if string(o[6:10]) != markFinal || status/100 != 4 {
@@ -78,10 +83,10 @@ func (ch *Channel) refusalOf(c Claim, d Decision) error {
 	return refusal
 }
 
-// completed prepares the claim c for settlement after a workflow has completed. If the workflow ended with
-// a final 4xx status, the returned claim stores that status, so that a repeated delivery gets the same
-// status. Otherwise the repeat would get the ordinary response to a duplicate, which the client would
-// mistake for a success.
+// completed prepares c, a delivery's claim on its deduplication key, for recording the key as done after
+// the workflow has completed. If the workflow ended with a 4xx status that is configured as final, the
+// returned claim stores that status, so that a repeated delivery gets the same status. Otherwise the
+// repeat would get the ordinary response to a duplicate, which the client would mistake for a success.
 func (l *load) completed(c Claim) Claim {
 	if l.final && l.answer.Status >= 400 {
 		c.SettledAs = withFinalStatus(c.Owner, l.answer.Status)

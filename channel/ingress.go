@@ -36,7 +36,7 @@ type KafkaIngress struct {
 	Newest     bool   // a new group starts after the last record instead of at the first
 	HeaderOnly bool   // never use the record's Kafka key for deduplication, even if the record lacks the key header
 	Envelope   bool   // steps receive the whole record as JSON, instead of only the record's value
-	KeyAsGroup bool   // the record's Kafka key becomes the group of the messages that steps enqueue
+	KeyAsGroup bool   // the record's Kafka key becomes the ordered group of the messages that the channel enqueues
 	DeadLetter string // the topic for failed records; if "", each source topic has its own dead-letter topic
 	Attempts   int    // the number of attempts before a record becomes a dead letter
 

@@ -15,13 +15,19 @@ import (
 // retries.
 const lapseGrace = 4 * lastEndRetry
 
-// Lookup returns the decision that a claim would get, without making the claim.
+// Lookup returns the decision that a delivery would get if it tried to claim (take ownership of) a
+// deduplication key: the key is free, already processed, or held by another delivery. Lookup does not
+// claim the key.
 type Lookup func(ctx context.Context, c Claim) (Decision, error)
 
-// OtherStores holds functions that look for a key in stores other than the channel's own. Both functions
-// are optional. If one returns an error, the delivery is rejected.
+// OtherStores holds functions that look for a deduplication key in stores other than the channel's own.
+// The key of a processed delivery can be in a store that the channel used earlier. It can also be in the
+// cluster's replicated store, because the channel records a key there as a fallback if its own store fails
+// to mark the key as processed. Both functions are optional. If one returns an error, the delivery is
+// rejected.
 type OtherStores struct {
-	// Cluster reads the replicated store, which holds the keys that the channel's own store failed to settle.
+	// Cluster reads the replicated store, which holds the keys that the channel's own store failed to record
+	// as processed.
 	Cluster Lookup
 	// Previous reads the stores that the channel used earlier, within the current deduplication window.
 	Previous Lookup
@@ -31,7 +37,8 @@ type OtherStores struct {
 // first delivery.
 func (ch *Channel) Consult(others OtherStores) { ch.others = others }
 
-// checkElsewhere rejects a claim whose key is settled or in flight outside the channel's store.
+// checkElsewhere returns an error if the deduplication key of c is recorded as processed or in flight
+// anywhere outside the channel's own store, such as in a store that the channel used earlier.
 func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpUnsettled, ch.lookUpInherited, ch.others.Cluster, ch.others.Previous)
 	switch {
@@ -49,9 +56,10 @@ func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// adoptKey copies a settled key from one of the channel's earlier stores to its current one. A [Reading]
-// calls it before it enqueues a record from its source. A Reading deduplicates only against the current
-// store, so it would otherwise enqueue a record whose key was already processed.
+// adoptKey copies a deduplication key from one of the channel's earlier stores to its current one, if the
+// earlier store has the key as processed. A [Reading], the cursor in a source such as a Kafka partition,
+// calls adoptKey before it enqueues a record. A Reading deduplicates only against the current store, so it
+// would otherwise enqueue a record whose key was already processed.
 func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
 	switch {
@@ -66,7 +74,9 @@ func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// lookUp returns the first decision that rejects the claim, if any does. The error is a [*Refusal].
+// lookUp asks each lookup in turn whether the delivery may take the deduplication key in c. It returns the
+// first decision that denies this, or a decision with the verdict [Claimed] if none does. The error is a
+// [*Refusal].
 func (ch *Channel) lookUp(ctx context.Context, c Claim, lookups ...Lookup) (Decision, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -94,9 +104,9 @@ type channelKey struct {
 	key     fsm.Fingerprint
 }
 
-// lookUpUnsettled reports a duplicate if a delivery with this key succeeded on this node, but the store
-// has not yet recorded the key as settled. It does so only for a channel with the deny policy, which
-// prefers rejecting a delivery to processing it twice.
+// lookUpUnsettled reports a duplicate if a delivery with this deduplication key succeeded on this node,
+// but the store has not yet recorded that success. It does so only for a channel with the deny policy,
+// which prefers rejecting a delivery to processing it twice.
 func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error) {
 	if holder, ok := ch.env.unsettled.Load(channelKey{c.Channel, c.Key}); ok && ch.config.Deduplication.Deny {
 		return Decision{Verdict: Duplicate, Holder: holder.(fsm.Owner)}, nil
@@ -104,8 +114,8 @@ func (ch *Channel) lookUpUnsettled(_ context.Context, c Claim) (Decision, error)
 	return Decision{Verdict: Claimed}, nil
 }
 
-// settleInCluster settles a key in the replicated store, after the channel's own store has failed to
-// settle it. It reports whether every node will now find the key.
+// settleInCluster marks a deduplication key as processed in the replicated store, after the channel's own
+// store has failed to do so. It reports whether every node will now find the key.
 func (ch *Channel) settleInCluster(ctx context.Context, c Claim) bool {
 	cluster := ch.env.Replicated
 	if cluster == nil || cluster == ch.store || ch.others.Cluster == nil || !ch.adopted(fsm.KeyStores) {
@@ -115,7 +125,9 @@ func (ch *Channel) settleInCluster(ctx context.Context, c Claim) bool {
 	return done
 }
 
-// settleIn claims and settles a key, and reports whether the store now has it as settled.
+// settleIn records a deduplication key as processed in the store s, by claiming the key and then
+// completing the claim. It reports whether s now has the key as processed, which includes the case that it
+// already did.
 func settleIn(ctx context.Context, s Store, c Claim, window time.Duration) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

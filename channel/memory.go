@@ -34,12 +34,14 @@ type memoryClaim struct {
 	settled    bool
 }
 
-// expired reports whether the store may forget the claim.
+// expired reports whether the store may forget a deduplication key. That requires that the key's window
+// has ended, and that the key either was processed or is no longer reserved for its owner.
 func (c memoryClaim) expired(now time.Time) bool {
 	return !now.Before(c.windowEnds) && (c.settled || !now.Before(c.lapses))
 }
 
-// decide returns the decision on a new claim, other, whose key already has the unexpired claim c.
+// decide returns the decision on other, a new attempt to claim a deduplication key for which the store
+// already has the unexpired claim c.
 func (c memoryClaim) decide(other Claim, now time.Time) Decision {
 	switch {
 	case c.settled:
@@ -142,8 +144,9 @@ type settledKey struct {
 	left  time.Duration
 }
 
-// settledKeys returns up to limit settled keys of a channel, and reports whether the channel has further
-// keys. It also deletes the expired keys and lapsed claims that it encounters.
+// settledKeys returns up to limit deduplication keys that a channel has finished processing, and reports
+// whether the channel has further keys. It also deletes the keys it encounters that have expired, or whose
+// owner did not finish processing them in time.
 func (s *MemoryStore) settledKeys(channel string, limit int) (keys []settledKey, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

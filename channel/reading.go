@@ -21,16 +21,18 @@ type Reading struct {
 	next       uint64 // the offset after the last processed record
 }
 
-// ReadsOnce reports whether the channel can use a [Reading], which requires all effects of a record to fit
-// in one log entry. The channel's only step must therefore be an enqueue step, and the channel must either
-// keep its deduplication keys in a [ReplicatedStore] or have no deduplication.
+// ReadsOnce reports whether the channel can use a [Reading], a cursor that stores each record of a source,
+// such as a Kafka partition, exactly once. That requires all effects of a record to fit in one log entry.
+// The channel's only step must therefore be an enqueue step, and the channel must either keep its
+// deduplication keys in a [ReplicatedStore] or have no deduplication.
 func (ch *Channel) ReadsOnce() bool {
 	_, beside := ch.store.(*ReplicatedStore)
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
 }
 
-// Read makes this node the only reader of a source. It returns an [fsm.BehindError] immediately if the
-// cluster has not upgraded to log version [fsm.Marks].
+// Read makes this node the only reader of a source of records, such as a Kafka partition, and returns a
+// cursor at the stored read position. It returns an [fsm.BehindError] immediately if the cluster has not
+// upgraded to log version [fsm.Marks].
 func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, error) {
 	if ch.env.Rules() < fsm.Marks {
 		return nil, &fsm.BehindError{}
@@ -148,7 +150,8 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
 	// Skip the deduplication result below if the record has no key. Also skip it if the result has no message
-	// ID, which is how the state machine reports that the source's position is already past this record.
+	// ID, which is how the state machine reports that the channel's stored read position is already past this
+	// record.
 	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:

@@ -101,7 +101,7 @@ func TestABatchStopsAtTheFirstUnprocessedRecord(t *testing.T) {
 		ds := records(0, "", "", "")
 		ds[1].Body = []byte("larger")
 		r.want(ds, 1, channel.Settled, channel.FailedDelivery)
-		r.want(ds[2:], 2, channel.Settled) // continue as if the large record had become a dead letter
+		r.want(ds[2:], 2, channel.Settled) // continue as if the large record had been dead-lettered
 	})
 	t.Run("rate limit", func(t *testing.T) {
 		r := newReader(t, `"rate_limit": {"per_second": 1, "burst": 2}`)

@@ -43,7 +43,7 @@ const (
 	KindFinalStatus  = "final_status"
 )
 
-// StepError reports that a step failed.
+// StepError reports that a step of a channel's workflow failed.
 type StepError struct {
 	Step int // the index of the step, from 0
 	Err  error
@@ -61,8 +61,9 @@ func (e temporaryError) Unwrap() error { return e.error }
 
 func temporaryf(format string, args ...any) error { return temporaryError{fmt.Errorf(format, args...)} }
 
-// isTemporary reports whether an error is temporary and not caused by the delivery. It also examines the
-// errors of other channels that a step has called.
+// isTemporary reports whether an error is temporary and not caused by the event that the channel is
+// processing. If a workflow step passed the event to another channel, isTemporary also examines that
+// channel's error.
 func isTemporary(err error) bool {
 	var p temporaryError
 	var r *Refusal
@@ -120,8 +121,8 @@ func rejectedBefore(status int) *Refusal {
 	}
 }
 
-// longestInFlight caps the Retry-After for a key that another delivery has claimed. Waiting until that
-// claim lapses would take too long, because the other delivery usually ends much sooner.
+// longestInFlight caps the Retry-After for a deduplication key that another delivery holds. Waiting until
+// that hold expires would take too long, because the other delivery usually ends much sooner.
 const longestInFlight = 2 * time.Second
 
 func inFlight(wait time.Duration) *Refusal {

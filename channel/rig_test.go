@@ -109,7 +109,8 @@ func (s *countingStore) fail(call string, times int) {
 	s.fails = map[string]int{call: times}
 }
 
-// lose makes the store drop its responses to the next claims. The claims still take effect.
+// lose makes the store drop its responses to the next claims, which are requests to reserve a
+// deduplication key. The claims still take effect.
 func (s *countingStore) lose(claims int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +156,7 @@ func (s *countingStore) Release(ctx context.Context, c channel.Claim) error {
 	return errors.Join(s.count("release"), s.Store.Release(ctx, c))
 }
 
-// stepServer is a fake server for http steps.
+// stepServer is a fake server for the HTTP requests that the steps of a channel's workflow make.
 type stepServer func(r *http.Request) (int, string)
 
 func (a stepServer) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -102,8 +102,8 @@ func TestRule2AClaimWhoseNodeDiedLapsesAfterTheTimeoutAndAMargin(t *testing.T) {
 	r := newRig(t, dedup, httpStep, `"timeout_ms": 20000`)
 	dead := channel.Claim{Channel: "in", Key: fsm.FingerprintOf("k"), Owner: fsm.Owner{99}}
 	r.server = func(*http.Request) (int, string) {
-		// Claim the key as another node would, first while this delivery runs and then after
-		// its claim has lapsed.
+		// Try to claim the deduplication key as another node would: first while this delivery still holds the key,
+		// and then after the delivery's claim has timed out.
 		other := dead
 		other.Owner = fsm.Owner{98}
 		d, err := r.store.Store.Claim(t.Context(), other, channel.Terms{Window: time.Minute, Lapse: time.Second})
@@ -194,9 +194,10 @@ func TestRule2AnUncheckedSuccessIsStoredAfterRecovery(t *testing.T) {
 	r.ok(keyed("failed"))
 }
 
-// Two deliveries succeed while the store is failing, so their keys must be settled later, in the
-// background. One of the deliveries is then repeated. The repeat claims its key, so that key cannot be
-// settled until the repeat has ended. The other key must be settled without waiting for the repeat.
+// Two deliveries succeed while the store is failing, so their deduplication keys must be marked as
+// processed later, in the background. One of the deliveries is then repeated. The repeat holds its key, so
+// that key cannot be marked until the repeat has ended. The other key must be marked without waiting for
+// the repeat.
 func TestRule2AnUncheckedSuccessIsStoredEvenIfARepeatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dedup, httpStep)
@@ -274,7 +275,7 @@ func TestRule4ALateReleaseOfAnOwnerThatLostItsClaimChangesNothing(t *testing.T) 
 	r.server = func(*http.Request) (int, string) {
 		r.server = func(*http.Request) (int, string) { return 200, "" }
 		r.clock.Advance(time.Hour)
-		r.ok(keyed("k")) // a retry takes over the key and settles it
+		r.ok(keyed("k")) // a retry takes over the key and marks it as processed
 		return 500, ""
 	}
 	r.refused(keyed("k"), 502, "step_failed")

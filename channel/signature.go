@@ -31,7 +31,7 @@ type Signature struct {
 // followed by the request body.
 type signed struct {
 	codes  [][]byte
-	prefix string    // "" if only the body is signed
+	prefix string    // what the HMAC covers ahead of the body; "" if only the body is signed
 	at     time.Time // the timestamp in the prefix
 }
 
@@ -148,7 +148,8 @@ func (ch *Channel) expectSignature(d *Delivery) error {
 	return ch.checkBody(d.Body)
 }
 
-// isChallenge reports whether a request is an endpoint verification of Standard Webhooks.
+// isChallenge reports whether a request is a Standard Webhooks challenge, with which a sender verifies
+// that this endpoint has the signing secret.
 func (ch *Channel) isChallenge(d *Delivery) bool {
 	return signatureForms[ch.config.Signature.Form].challenges && d.Header.Get(challengeHeader) != ""
 }
@@ -167,7 +168,7 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 		}
 	}
 	s := ch.config.Signature
-	got, _ := s.read(d.Header, ch.env.Now()) // ignore the error: the result then has no codes, so it matches no secret
+	got, _ := s.read(d.Header, ch.env.Now()) // ignore the error: the result then holds no HMACs, so it matches no secret
 	key, err := s.check(got, d.Body)
 	if err != nil {
 		if key, _ = s.key(s.Secrets[len(s.Secrets)-1]); key == nil {
@@ -180,8 +181,8 @@ func (ch *Channel) respondToChallenge(d *Delivery) error {
 }
 
 // handshake reports whether d is a request by which a webhook provider tests the channel's URL, and
-// returns the response to it. The delivery must already be authenticated. Such a request is not an event
-// and runs no steps.
+// returns the response to it. The delivery must already be authenticated. Such a request is not an event,
+// so the channel does not run its workflow for it.
 func (ch *Channel) handshake(d *Delivery) (response []byte, ok bool) {
 	if ch.config.Signature == nil || d.Record != nil {
 		return nil, false

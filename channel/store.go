@@ -14,26 +14,28 @@ type Claim struct {
 	Channel string
 	Key     fsm.Fingerprint
 	Owner   fsm.Owner
-	// SettledAs, if it is not zero, replaces Owner in the store when the claim is settled. The channel uses it
-	// to store a delivery's final 4xx status with the key, so that a duplicate gets the same status.
+	// SettledAs, if it is not zero, replaces Owner in the store when the key is recorded as processed. The
+	// channel uses it to store a delivery's final 4xx status with the key, so that a duplicate gets the same
+	// status.
 	SettledAs fsm.Owner
 
-	recurs bool // a retry of the delivery uses the same Owner, as it does for a Kafka record
+	recurs bool // a retry of the delivery claims the key with the same Owner, as a retry of a Kafka record does
 }
 
-// Terms are the durations that apply to a claim.
+// Terms are the durations that apply when a delivery claims a deduplication key.
 type Terms struct {
-	Window time.Duration // how long the key is remembered
-	Lapse  time.Duration // how long until another owner may take over an unsettled claim
+	Window time.Duration // how long until another owner may take over a key that was claimed but not marked as processed
+	Lapse  time.Duration // how long until another owner may take over a key whose processing has not finished
 }
 
-// Verdict is a store's response to a claim.
+// Verdict is a store's response to a [Claim], which is a request to hold a deduplication key while a
+// delivery is processed.
 type Verdict uint8
 
 // These are the verdicts.
 const (
 	Claimed   Verdict = 1
-	Duplicate Verdict = 2 // the key is settled, so a delivery with it was already processed
+	Duplicate Verdict = 2 // a delivery with this key was already processed
 	InFlight  Verdict = 3 // another owner holds the key
 )
 
@@ -42,25 +44,26 @@ const (
 type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
-	Holder     fsm.Owner // the owner of a Duplicate or InFlight key; zero if the store does not report it
-	Lapsed     bool      // whether [ReadableStore.Lookup] found another owner's lapsed claim on the key; not every store reports this
+	Holder     fsm.Owner // the delivery that has processed the key (Duplicate) or is processing it (InFlight); zero if the store does not report it
+	Lapsed     bool      // whether [ReadableStore.Lookup] found that another owner had claimed the key but did not finish in time; not every store reports this
 }
 
-// ErrClaimLost means that a settlement or release changed nothing, because the owner does not
-// hold the claim.
+// ErrClaimLost means that an attempt to mark a deduplication key as processed, or to release it, changed
+// nothing, because the given owner does not hold the key.
 var ErrClaimLost = errors.New("the claim no longer belongs to its owner")
 
 // errRemoved means that the channel has been deleted, although this node still runs it.
 var errRemoved = errors.New("the channel was deleted")
 
-// Store keeps claims. Every operation is atomic and compares owners. An error other than
-// [ErrClaimLost] means that the store is unavailable. The operation may still have taken
-// effect, unless the error is [fsm.ErrNotApplied].
+// Store keeps the deduplication keys of channels. A delivery claims a key, which makes it the key's owner,
+// and later marks the key as processed or releases it. Every operation is atomic and compares the caller's
+// owner with the stored one. An error other than [ErrClaimLost] means that the store is unavailable. The
+// operation may still have taken effect, unless the error is [fsm.ErrNotApplied].
 type Store interface {
 	Claim(ctx context.Context, c Claim, t Terms) (Decision, error)
 	// Settle marks the claimed key as processed, and keeps it for the given window, counted from now.
 	Settle(ctx context.Context, c Claim, window time.Duration) error
-	// Release frees the key, unless it is settled.
+	// Release frees the key, unless Settle has marked it as processed.
 	Release(ctx context.Context, c Claim) error
 }
 
@@ -68,7 +71,7 @@ type Store interface {
 // uses this ability to look for keys in its previous stores.
 type ReadableStore interface {
 	Store
-	// Lookup returns the decision that a claim would get.
+	// Lookup returns the decision that [Store.Claim] would make for c, without claiming the deduplication key.
 	Lookup(ctx context.Context, c Claim) (Decision, error)
 }
 
@@ -99,9 +102,9 @@ func (m *Message) fill(c *fsm.Command) {
 	c.Payload, c.Envelope, c.DelaySeconds = string(m.Body), m.Envelope, m.DelaySeconds
 }
 
-// AtomicStore is a store that shares its state with the queues. It can claim a key, append a
-// message and settle the key in one atomic operation. The error is a [*StepError], or wraps
-// exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
+// AtomicStore is a store of deduplication keys that shares its state with the queues. It can reserve a
+// key, append a message and mark the key as processed in one atomic operation. The error of ClaimAndAppend
+// is a [*StepError], or wraps exactly one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 type AtomicStore interface {
 	Store
 	ClaimAndAppend(ctx context.Context, c Claim, t Terms, m Message) (Decision, error)

@@ -42,9 +42,9 @@ func (c *Config) TenantHeaders() (names []string) {
 	return names
 }
 
-// tenantFor returns the tenant of the message that a step stores, or "" if the delivery has no valid
-// tenant. An invalid tenant is not an error, because tenants only affect fair scheduling, which is not
-// worth losing a message for.
+// tenantFor returns the tenant for the message that an enqueue step sends to a queue, or "" if the
+// delivery has no valid tenant. An invalid tenant is not an error, because tenants only affect fair
+// scheduling, which is not worth losing a message for.
 func (l *load) tenantFor(to *EnqueueStep) (tenant string) {
 	switch {
 	case l.group != "": // A message cannot have both a group and a tenant. Keep the group, because ordering matters more than fair scheduling.

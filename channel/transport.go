@@ -43,7 +43,8 @@ type Intake struct {
 	// processes each record of the source exactly once. Read is nil if the channel does not support
 	// exactly-once reading.
 	Read func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
-	// DeliverAll delivers a batch of records of a source. See [Reading.Deliver].
+	// DeliverAll delivers a batch of records from one source, such as a Kafka partition. See
+	// [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
 	// Mark is like Read, but is also set for a channel without exactly-once reading. The ingress of such a
@@ -79,21 +80,22 @@ type Ingress interface {
 // Replayed is the result of a replay of dead letters.
 type Replayed struct {
 	Processed int
-	Repeats   int   // dead letters that were skipped as duplicates, because a delivery with the same key has succeeded
-	Failed    int   // letters that became dead letters again
-	Remaining int64 // letters from before the replay that are still left; -1 if unknown
+	Repeats   int   // dead-lettered records that failed and were dead-lettered again
+	Failed    int   // dead-lettered records that failed again and were dead-lettered again
+	Remaining int64 // dead letters from before the replay that are still left; -1 if unknown
 	Stopped   error // why the replay stopped early; nil if it finished, or ran out of time while making progress
 }
 
-// Record describes a delivery that comes from a source of records instead of over HTTP.
+// Record describes a delivery that was read from a source such as a Kafka partition, instead of arriving
+// over HTTP.
 type Record struct {
-	Key    []byte    // nil if the record is not deduplicated
-	Owner  fsm.Owner // identifies this record in the claim on its key; the same for every attempt
-	Offset int64     // the record's position in its source
-	Topic  string    // the topic that the source belongs to
-	Whole  []byte    // if not nil, steps receive this instead of the body
-	// Group names the ordered group of the record's messages; empty for none. Bytes that
-	// are not a valid group name are hashed.
+	Key    []byte    // identifies this record as the holder of its deduplication key; the same for every attempt
+	Owner  fsm.Owner // identifies this record as the holder of its deduplication key; the same for every attempt
+	Offset int64     // identifies this record as the holder of its deduplication key; the same for every attempt
+	Topic  string    // identifies this record as the holder of its deduplication key; the same for every attempt
+	Whole  []byte    // if not nil, the whole record (key, value, headers and position) as JSON, which the channel processes in place of [Delivery.Body]
+	// Group names the ordered group of the messages that are created from this record, or is empty for none.
+	// If it is not a valid group name, its hash is used instead.
 	Group []byte
 }
 

@@ -12,8 +12,9 @@ import (
 // deduplication keys of certain channels. The store may still work for those channels.
 var ErrKeysOfOthers = errors.New("the store's user may not access the keys of this channel")
 
-// Try tests a store by claiming, settling and releasing keys that belong to no channel. A
-// connection test is not enough, because a store that responds can still be full or read-only.
+// Try tests a store of deduplication keys by claiming keys that belong to no channel, marking them as
+// processed and releasing them. A connection test is not enough, because a store that responds can still
+// be full or read-only.
 func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 	terms := Terms{Window: time.Minute, Lapse: time.Minute}
 	claim := func(c Claim, want Verdict) error {
@@ -34,7 +35,7 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {
-			return nil // this node's account in the store may access only certain channels' keys, so only a real delivery can test the store
+			return nil // the node's account in the store may access only certain channels' keys, and the test keys belong to no channel, so only a real delivery can test the store
 		} else if err != nil {
 			return err
 		}

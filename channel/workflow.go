@@ -41,7 +41,8 @@ type Answer struct {
 	Header http.Header // nil for none
 }
 
-// process runs the channel's steps within the channel's concurrency limit. The error is a [*Refusal].
+// process runs the channel's workflow steps for one delivery, within the channel's concurrency limit. The
+// error is a [*Refusal].
 func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 	if !ch.slots.take() {
 		return overloaded()
@@ -64,7 +65,7 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 	return nil
 }
 
-// run carries out one step, which may replace the body.
+// run carries out one step of the channel's workflow. The step may replace the delivery's body in l.
 func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error {
 	switch s := &ch.config.Steps[step]; {
 	case s.Enqueue != nil:

@@ -66,9 +66,9 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 	return results, err
 }
 
-// SettleBatch settles any number of deliveries, in requests of up to 1,000. The first result has one error
-// per delivery, in order, which is nil if that delivery was settled. The second result is nil if all
-// deliveries were settled. Otherwise it wraps the first of their errors.
+// SettleBatch performs any number of lease operations, such as acks and nacks, in requests of up to 1,000.
+// The first result has one error per operation, in order, which is nil if that operation succeeded. The
+// second result is nil if all operations succeeded. Otherwise it wraps the first of their errors.
 func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, error) {
 	defer beginSettlement(ctx)()
 	errs := make([]error, len(settles))

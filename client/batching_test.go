@@ -148,7 +148,8 @@ func (q *fakeQueue) wantRequests(sizes ...int) (requests []settleRequest) {
 	return requests
 }
 
-// occupy puts the maximum number of settlement requests in flight, so that further settlements must wait.
+// occupy puts the maximum number of settle requests (which carry acks, nacks and the like) in flight, so
+// that the consumer must wait before it sends another. It returns those requests.
 func (q *fakeQueue) occupy() []settleRequest {
 	q.t.Helper()
 	q.finish(0, maxSettleRequests)

@@ -42,7 +42,7 @@ type call struct {
 	wait   time.Duration // how long the server may hold the request, as in a long poll
 	stream bool          // whether the caller reads the response body itself
 
-	timeout  time.Duration   // One attempt may take timeout + wait. If timeout is 0, [pace] supplies it.
+	timeout  time.Duration   // One attempt may take timeout + wait. If timeout is 0, the request's retry schedule ([pace]) supplies it.
 	retrying context.Context // If retrying is set, its cancellation stops retries but not an attempt in flight.
 	fallback *call           // a simpler request to send if the cluster does not support this one
 
@@ -65,7 +65,7 @@ type response struct {
 	stream   io.ReadCloser // used instead of the body field if [call.stream] is set
 	attempts int
 	legacy   bool // whether this is the response to the request in [call.fallback]
-	// failOver is set by the call's read function if items of a batch might succeed on another node.
+	// whether this is the response to [call.fallback], the simpler request for an older cluster
 	failOver bool
 }
 

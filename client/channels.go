@@ -15,8 +15,8 @@ type Configured struct {
 	Name      string          `json:"name"`
 	Version   uint64          `json:"version"` // changes with every update
 	ChangedAt time.Time       `json:"changedAt"`
-	State     string          `json:"state"`  // loaded, loading, fallback (keys are kept in memory) or quarantined (deliveries are rejected)
-	Reason    string          `json:"reason"` // why the channel is quarantined, is in fallback, or cannot deduplicate as configured
+	State     string          `json:"state"`  // loaded, loading, fallback (deduplication keys are kept in memory) or quarantined (incoming events are rejected)
+	Reason    string          `json:"reason"` // why State is quarantined or fallback, or why the channel cannot deduplicate as configured
 	Config    json.RawMessage `json:"config"`
 }
 
@@ -67,7 +67,7 @@ type ChannelClaims struct {
 	LapsedTotal   int64 `json:"lapsedTotal"`
 }
 
-// Replay is the result of replaying the dead letters of a channel's Kafka topics.
+// Replay is the result of processing a channel's dead-lettered Kafka records again.
 type Replay struct {
 	Processed int64  `json:"processed"`
 	Repeats   int64  `json:"repeats"`   // records whose keys had been processed in the meantime
@@ -76,8 +76,8 @@ type Replay struct {
 	Stopped   string `json:"stopped"`   // why the replay stopped early; empty if it finished or only ran out of time
 }
 
-// replayWait is added to the timeout of a replay request. It covers the time that the server spends
-// replaying, including the last delivery.
+// replayWait is added to the timeout of [Client.ReplayChannel]. It covers the time that the server spends
+// processing dead-lettered Kafka records again, including the time to finish the last record.
 const replayWait = time.Minute
 
 const (
@@ -95,7 +95,7 @@ func (c *Client) Channel(ctx context.Context, name string) (Configured, error) {
 	return fetch[Configured](ctx, c, call{method: http.MethodGet, path: channels + "/" + url.PathEscape(name)})
 }
 
-// DeleteChannel deletes a channel and the keys that the cluster stores for it.
+// DeleteChannel deletes a channel and the deduplication keys that the cluster stores for it.
 func (c *Client) DeleteChannel(ctx context.Context, name string) error {
 	return c.unconfigure(ctx, channels, name)
 }
@@ -126,9 +126,10 @@ func (c *Client) Connector(ctx context.Context, name string) (Configured, error)
 	return fetch[Configured](ctx, c, call{method: http.MethodGet, path: connectors + "/" + url.PathEscape(name)})
 }
 
-// DeleteConnector deletes a connector. Channels that use it are quarantined until they are configured with
-// another connector. The exception is a single-node cluster, in which a channel whose on_backend_error is
-// "allow" falls back to storing its keys in memory.
+// DeleteConnector deletes a connector, which is a store for the deduplication keys of channels. Channels
+// that use it are quarantined (they cannot run) until they are configured with another connector. The
+// exception is a single-node cluster, in which a channel whose on_backend_error is "allow" falls back to
+// storing its keys in memory.
 func (c *Client) DeleteConnector(ctx context.Context, name string) error {
 	return c.unconfigure(ctx, connectors, name)
 }

@@ -32,8 +32,8 @@ type Config struct {
 	// node, so that many clients spread over the cluster.
 	InOrder bool
 	// IgnoreLeader makes the client send all requests to one node until that node fails. By default, a client
-	// that writes through a follower looks for the leader among Nodes in the background. It then sends and
-	// settles messages directly at the leader, which saves a round trip.
+	// that writes through a follower looks for the leader among Nodes in the background. It then directs its
+	// sends and lease operations, such as acks, to the leader, which saves a round trip.
 	IgnoreLeader bool
 
 	// Timeout limits one attempt, not counting the wait of a receive. Zero selects
@@ -73,7 +73,7 @@ type Client struct {
 type clusterState struct {
 	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
 	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // set once the cluster has rejected a feature that it is too old for: when to next ask whether it has been upgraded; otherwise nil
+	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster has been upgraded; nil unless the cluster has rejected a feature as too new
 	shortcut       shortcut
 }
 

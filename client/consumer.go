@@ -25,13 +25,13 @@ const (
 	failoverAfter = 2 * time.Second
 	// errorPause is the pause after a request that failed in spite of the client's retries.
 	errorPause = time.Second
-	// maxRatePause limits the wait for a rate limit token, because the queue's limit may be
-	// raised meanwhile.
+	// maxRatePause limits how long the consumer waits for a queue's rate limit to allow another delivery,
+	// because the limit may be raised meanwhile.
 	maxRatePause = 10 * time.Second
 	// defaultAbandonAfter is the default of [Consumer.AbandonAfter].
 	defaultAbandonAfter = 2 * time.Second
-	// settleGrace is how long the consumer keeps trying to settle a message after the drain deadline has
-	// passed or the lease has ended.
+	// settleGrace is how long the consumer keeps trying to send a message's result, such as an ack or a nack,
+	// after the shutdown deadline (see [Consumer.DrainFor]) has passed or the lease has ended.
 	settleGrace = 5 * time.Second
 	// maxHeld limits how many messages the consumer keeps leased during their retry backoff, without occupying
 	// a worker. The consumer holds messages like this only if the cluster runs an older release that cannot
@@ -51,12 +51,18 @@ type Consumer struct {
 	Client *Client
 	Queue  string
 
-	// Handle processes one message. Returning nil acks it, [ErrSettled] leaves it alone, and
-	// a [Permanent] error fails it. Any other error, or a panic, nacks it: the message is
-	// retried after a backoff while it has retries left. The error's text is stored as
-	// the failure reason.
+	// Handle processes one message. Its result decides what the consumer does with the message:
+	//   - If it returns nil, the consumer acks the message.
+	//   - If it returns [ErrSettled], the consumer does nothing, because the handler has ended the lease
+	//     itself.
+	//   - If it returns a [Permanent] error, the message fails without further retries.
+	//   - If it returns any other error or panics, the consumer nacks the message, which is retried after a
+	//     backoff while it has retries left.
 	//
-	// The context is cancelled when the lease is lost, at the Timeout and at the drain deadline.
+	// The error's text is stored as the failure reason.
+	//
+	// The context is cancelled when the lease is lost, when Timeout expires, and when a shutdown has lasted
+	// for DrainFor.
 	Handle func(ctx context.Context, d *Delivery) error
 
 	Workers  int           // how many messages are handled at a time; the default is 1
@@ -68,9 +74,9 @@ type Consumer struct {
 
 	// Timeout limits one call of Handle. Zero means no limit.
 	Timeout time.Duration
-	// AbandonAfter is how long a handler gets to return after its Timeout or the drain
-	// deadline. The consumer then settles the message while the handler still runs, and the
-	// worker moves on. The default is two seconds.
+	// AbandonAfter is how long a handler gets to return after its Timeout has passed, or after DrainFor has
+	// passed during a shutdown. The consumer then nacks or releases the message while the handler still runs,
+	// and the worker moves on. The default is two seconds.
 	AbandonAfter time.Duration
 	// LeaseFor replaces the queue's lease timeout, if the cluster supports that. If the process crashes, its
 	// messages wait this long before they are delivered again. The maximum is a year. Zero selects the queue's
@@ -199,8 +205,8 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 	k = k.keyed(key)
 	// A cluster that runs an older release gets this fallback request, which receives a single message.
 	// Batches have two drawbacks there. First, only the response for a single message includes its creation
-	// time. Second, that release has no receive keys, so the leases in a lost response would expire, and every
-	// message in the batch would use up a retry.
+	// time. Second, that release cannot return the same leases to a retried receive. The leases in a lost
+	// response would therefore expire, and every message in the batch would use up a retry.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
 	k.read = func(a *response) (ok bool) {
@@ -278,7 +284,7 @@ func (r *consumerRun) process(d *Delivery) {
 		}
 		return
 	}
-	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the settlement.
+	defer r.report(d, err) // Report the error last, so that a slow callback does not delay the fail, release or nack.
 	switch _, permanent := errors.AsType[permanentError](err); {
 	case permanent:
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})

@@ -162,8 +162,8 @@ func TestLeaseExpiresWhileClusterIsUnreachable(t *testing.T) {
 	}
 }
 
-// A handler settles its own message, and a concurrent renewal then fails with stale_token. The failed
-// renewal must not cancel the settlement.
+// A handler ends the lease of its own message, and a concurrent renewal then fails with stale_token. The
+// failed renewal must not cancel the handler's request, which is still waiting for its response.
 func TestRenewalDoesNotCancelSettlement(t *testing.T) {
 	var renewals atomic.Int32
 	c := delivering(t, 300*time.Millisecond, func(w http.ResponseWriter, r *http.Request) {

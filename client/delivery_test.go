@@ -21,8 +21,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// spool is a test's own spool with the queue "q". Faults that the test injects into it affect no other
-// test.
+// spool is a client for a test's own spool (a namespace of queues), which contains the queue "q". Faults
+// that the test injects into that spool affect no other test.
 type spool struct {
 	*client.Client
 	t          *testing.T
@@ -242,7 +242,7 @@ func TestGroupsFormAPrefix(t *testing.T) {
 	}
 }
 
-// The first response to every receive and settlement is lost. The client library retries, so its caller
+// The first response to every receive and every ack is lost. The client library retries, so its caller
 // notices nothing.
 func TestLostResponses(t *testing.T) {
 	t.Parallel()

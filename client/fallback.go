@@ -10,16 +10,21 @@ import (
 )
 
 // Three request features are optional, because they improve a request without changing what it does:
-// receive keys, repeatable settlements (see [Config.Repeatable]) and failure reasons. A legacy cluster is
-// one with nodes that predate these features. Such a cluster rejects a request that uses them, without
-// carrying the request out. The client then sends the request's fallback, which is the same request
-// without the features.
+//   - receive keys, which are idempotency keys that make a receive safe to retry
+//   - repeatable settlements, which make an ack, a nack or the like safe to retry (see
+//     [Config.Repeatable])
+//   - failure reasons
+//
+// A legacy cluster is one with nodes that predate these features. Such a cluster rejects a request that
+// uses them, without carrying the request out. The client then sends the request's fallback, which is the
+// same request without the features.
 
 const (
 	paramReceiveKey = "receiveKey"
 	paramRepeatable = "repeatable"
 
-	// legacyFor is how long the client uses fallbacks before it checks for an upgrade.
+	// legacyFor is how long the client omits the features that an older cluster has rejected, before it checks
+	// whether the cluster has been upgraded.
 	legacyFor = 5 * time.Second
 )
 
@@ -33,7 +38,8 @@ func (k call) withFallback() call {
 	return k
 }
 
-// keyed returns k with the given receive key added. If key is empty, it returns k unchanged.
+// keyed returns the receive request k with an idempotency key added, so that a retry gets the same
+// messages. If key is empty, it returns k unchanged.
 func (k call) keyed(key string) call {
 	if key != "" {
 		k = k.withFallback()
@@ -43,8 +49,9 @@ func (k call) keyed(key string) call {
 	return k
 }
 
-// repeatable returns k with a parameter that asks the server to remember the settlement, so that a retry
-// gets the same result. If [Config.Repeatable] is off, it returns k unchanged.
+// repeatable returns the request k, such as an ack or a nack, with a parameter that asks the server to
+// remember its result, so that a retry gets the same result. If [Config.Repeatable] is off, it returns k
+// unchanged.
 func (c *Client) repeatable(k call) call {
 	if c.config.Repeatable {
 		k = k.withFallback()
@@ -53,14 +60,16 @@ func (c *Client) repeatable(k call) call {
 	return k
 }
 
-// isLegacy reports whether the cluster has rejected an optional feature, and has not been
-// seen to support it since.
+// isLegacy reports whether the cluster has rejected an optional request feature, such as retry-safe
+// receives, and has not been seen to support it since. While that is so, the client sends its requests
+// without those features.
 func (c *Client) isLegacy() bool { return c.upgradeCheck.Load() != nil }
 
 func (c *Client) markLegacy() { c.upgradeCheck.Store(new(time.Now().Add(legacyFor))) }
 
-// checkUpgrade periodically asks a legacy cluster which features it supports. The client does not
-// simply try a feature again, because a half-upgraded cluster can take seconds to reject it.
+// checkUpgrade finds out whether a cluster that lacked a feature has been upgraded since. It asks the
+// cluster for its features, at most once per legacyFor. The client does not simply try the feature again,
+// because a half-upgraded cluster can take seconds to reject it.
 func (c *Client) checkUpgrade(ctx context.Context, p *pace) {
 	due := c.upgradeCheck.Load()
 	if due == nil || time.Now().Before(*due) || !c.upgradeCheck.CompareAndSwap(due, new(time.Now().Add(legacyFor))) {
@@ -76,7 +85,8 @@ func (c *Client) checkUpgrade(ctx context.Context, p *pace) {
 	}
 }
 
-// unsupported reports whether e is an error with which a legacy cluster rejects an optional feature.
+// unsupported reports whether e is an error with which a cluster rejects an optional request feature
+// because some of its nodes run a release that predates the feature.
 func unsupported(e *Error) bool {
 	return e != nil && !e.foreign && (e.Kind == UpgradePending || e.Kind == UnknownHeader || e.Status == http.StatusBadRequest && e.Kind == "")
 }
@@ -98,8 +108,8 @@ func (c *Client) attemptOrFallback(ctx context.Context, p *pace, k call) (*respo
 	fallback.read = k.read
 	a, err := c.attempt(ctx, p, fallback)
 	if err != nil {
-		// The fallback failed too, so the request itself may be invalid, rather than its optional features. Do not
-		// mark the cluster as legacy.
+		// The request failed without its optional features too, so it may simply be invalid. Do not conclude that
+		// the cluster lacks those features.
 		return nil, err
 	}
 	if !known {

@@ -24,9 +24,9 @@ type Job struct {
 	// failed messages and the other actions select all three.
 	State string `json:"state"`
 	To    string `json:"to"` // for MoveAll: the target queue
-	// AsOf is a value taken from [Counts.AsOf]. The job skips the messages that arrived or entered the
-	// selected state after those counts were taken. If AsOf is empty, the cutoff is the moment at which the
-	// job opens.
+	// AsOf is the job's cutoff, a value taken from the AsOf field of a queue's message [Counts]. The job skips
+	// the messages that arrived or entered the selected state after those counts were taken. If AsOf is empty,
+	// the cutoff is the moment at which the job starts.
 	AsOf string `json:"asOf"`
 
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: move each message back to the queue that it failed in

@@ -25,15 +25,17 @@ const (
 	// searchAfter is the number of consecutive forwarded writes after which the client searches for the
 	// leader. A program that makes fewer writes would exit before it could benefit from a search.
 	searchAfter = 3
-	// The pause between searches doubles after each search, and is reset when a write goes directly to the
-	// leader. Searching often would be wasteful if the client lacks the leader's address or seldom writes.
+	// The client pauses between its searches for the leader. The pause doubles after each search, and is reset
+	// when a write goes directly to the leader. Searching often would be wasteful if the client lacks the
+	// leader's address or seldom writes.
 	firstSearchPause, maxSearchPause = time.Second, time.Minute
-	// avoidFor is how long searches skip an address at which the shortcut has failed. A node that fails
-	// requests may still respond to probes, so a search could otherwise choose it again.
+	// avoidFor is how long the client's search for the leader skips an address after a request that went
+	// directly to it has failed. A node that fails requests may still respond to probes, so the search could
+	// otherwise choose it again.
 	avoidFor = 30 * time.Second
-	// shortcutTimeout is the timeout of a probe, and of a retriable request that goes directly to the leader.
-	// It exceeds the time that the other nodes need to replace a hung leader, so a retry can reach the new
-	// leader.
+	// shortcutTimeout is the timeout of a probe that asks whether a node is the leader, and of a retriable
+	// request that goes directly to the leader. It exceeds the time that the other nodes need to replace a
+	// hung leader, so a retry can reach the new leader.
 	shortcutTimeout = 3 * time.Second
 	// freshFor applies to writes that cannot be retried. Such a write goes directly to the leader only if the
 	// leader has responded within this time. The leader may still have hung since then, but the direct route
@@ -62,21 +64,22 @@ func (k call) suitsShortcut() bool {
 	return k.method == http.MethodPost && k.effect != reads && k.wait == 0 && strings.HasPrefix(k.path, "/v1/spools/")
 }
 
-// mayCutShort reports whether a request to the leader can safely be abandoned after
-// shortcutTimeout and retried.
+// mayCutShort reports whether the client can safely give up on a request that it sends directly to the
+// leader after shortcutTimeout, and then retry it. The request must be idempotent and have no timeout of
+// its own, and RetryFor must leave time for the retry.
 func (c *Client) mayCutShort(k call) bool {
 	return k.effect == once && k.timeout == 0 && c.config.RetryFor > 2*shortcutTimeout
 }
 
-// endsSoon reports whether a context's deadline leaves too little time for a retry after
-// shortcutTimeout.
+// endsSoon reports whether a context's deadline would leave too little time for a retry if a request that
+// goes directly to the leader timed out after shortcutTimeout.
 func endsSoon(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ok && time.Until(deadline) < 2*shortcutTimeout
 }
 
-// address returns the leader's address, or "" if a write must not go directly to the leader. The argument
-// says whether the write can be retried.
+// address returns the leader's address, or "" if a write must not go directly to the leader. A write that
+// is not retriable may go there only if the leader has responded within freshFor.
 func (s *shortcut) address(retriable bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

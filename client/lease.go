@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// minFailoverAfter is the minimum timeout of an attempt to renew or settle a lease, even if the lease is
-// very short.
+// minFailoverAfter is the minimum timeout of an attempt to renew a lease or to end it (with an ack, for
+// example), even if the lease is very short.
 const minFailoverAfter = 500 * time.Millisecond
 
-// keptLease is a lease that a consumer renews in the background until it calls [keptLease.settle] or
-// [keptLease.close].
+// keptLease is a lease that a consumer renews in the background. The renewals stop when the consumer ends
+// the lease with [keptLease.settle], for example by an ack, or calls [keptLease.close].
 type keptLease struct {
 	run      *consumerRun
 	delivery *Delivery
@@ -33,7 +33,9 @@ type keptLease struct {
 // leaseKey is the context key of a handler's *keptLease.
 type leaseKey struct{}
 
-// beginSettlement marks a settlement as in flight if ctx is a handler's context.
+// beginSettlement records that a consumer's handler is ending a lease itself, for example by an ack. Until
+// end is called, a renewal that finds the lease gone does not cancel the handler's context, so the request
+// still gets its response. beginSettlement does nothing if ctx is not a handler's context.
 func beginSettlement(ctx context.Context) (end func()) {
 	l, ok := ctx.Value(leaseKey{}).(*keptLease)
 	if !ok {
@@ -70,7 +72,7 @@ func (r *consumerRun) keep(d *Delivery) *keptLease {
 }
 
 // startRenewing renews the lease whenever a third of its remaining time has passed. It starts no goroutine
-// until the first renewal is due, because most messages are settled earlier.
+// until the first renewal is due, because the consumer finishes with most messages before then.
 func (l *keptLease) startRenewing() (stop func()) {
 	left := l.delivery.left
 	if left == 0 {
@@ -126,8 +128,9 @@ func (l *keptLease) loseAfterSettlements() {
 	l.cancel(ErrLeaseLost)
 }
 
-// settle sends a settlement and retries it after temporary errors. It gives up settleGrace after the lease
-// is lost or the drain deadline passes. Finally it closes the lease.
+// settle sends the operation s, such as an ack or a nack, for this lease, and retries it after temporary
+// errors. Once the lease is lost or the consumer's shutdown deadline passes, settle keeps trying for at
+// most settleGrace. Finally it cancels the lease's context and stops renewing the lease.
 func (l *keptLease) settle(s Settle) {
 	defer l.close()
 	ctx, cancel := withGrace(l.ctx, settleGrace)
@@ -141,8 +144,9 @@ func (l *keptLease) settle(s Settle) {
 	case err == nil:
 	case !leaseGone(err):
 		l.run.report(l.delivery, err)
-	// Do not report a stale token that follows an attempt with an unknown outcome. That attempt probably
-	// succeeded, and a cluster that does not remember settlements then rejects the retry as stale.
+	// Do not report a lost lease if the server rejected the lease token as stale after an earlier attempt had
+	// an unknown outcome. The earlier attempt probably succeeded and ended the lease. A cluster that does not
+	// recognize repeated requests then rejects the retry as stale.
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}

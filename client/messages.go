@@ -42,7 +42,7 @@ type MessageList struct {
 	State   string // delayed, visible, pending, failed or unavailable; empty for any state
 	Limit   int    // the page size, 1 to 1,000
 	After   string // the message id after which the page starts
-	Handles bool   // whether to return handles, with which the caller can inspect, recover or cancel a message
+	Handles bool   // whether to return a handle for each message: a token with which the caller can inspect, recover or cancel it without a lease
 }
 
 // Messages lists the messages of a queue by id, without payloads.
@@ -90,7 +90,8 @@ func (c *Client) Inspect(ctx context.Context, handle string) (Inspected, error) 
 	return m, nil
 }
 
-// Cancel removes the message that a handle refers to, even if it was never delivered.
+// Cancel removes a message, even if it was never delivered. The handle is a token that identifies the
+// message without leasing it; [Client.Messages] can return handles.
 func (c *Client) Cancel(ctx context.Context, handle string) error {
 	_, err := c.do(ctx, c.tokenCall("discard", headerHandle, handle))
 	return err
@@ -114,7 +115,7 @@ func (c *Client) Recover(ctx context.Context, handle string, delay time.Duration
 // RecoverOptions are the options of [Client.RecoverWith].
 type RecoverOptions struct {
 	Delay            time.Duration // rounded up to whole seconds; a delay always restarts retention
-	RestartRetention bool          // retention counts from the recovery, so an old message does not expire right away
+	RestartRetention bool          // restart the retention period now, so that an old message does not expire right after it is recovered
 }
 
 // RecoverWith is [Client.Recover] with options.

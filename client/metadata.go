@@ -13,7 +13,7 @@ import (
 type Metadata struct {
 	Attributes map[string]string `json:",omitempty"`
 	// AttributesOmitted reports that Attributes is missing because the attributes exceed the 2 KiB that fit in
-	// a header. Batch receives, and receives with a receive key, return attributes of any size.
+	// a header. Batch receives, and receives that set [ReceiveOptions.Key], return attributes of any size.
 	AttributesOmitted bool `json:",omitempty"`
 
 	Group     string `json:",omitempty"`

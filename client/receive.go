@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Delivery is a received message. It stays leased until it is settled or the lease expires.
+// Delivery is a received message. It stays leased until the lease expires or the consumer ends it, for
+// example with an ack or a nack.
 type Delivery struct {
 	ID             string
 	Retries        int
@@ -46,8 +47,9 @@ type ReceiveOptions struct {
 }
 
 func (o ReceiveOptions) check() error {
-	// Validate the key before sending it. The server rejects a bad key with status 400, and so does an older
-	// server that does not support receive keys. The client would mistake the first case for the second.
+	// Validate the receive key, which makes a receive safe to retry, before sending it. The server rejects an
+	// invalid key with status 400, but an older server that does not support receive keys responds with 400
+	// too. The client would therefore mistake an invalid key for a lack of support.
 	blank := o.Key != "" && strings.Trim(o.Key, " ") == ""
 	if blank || len(o.Key) > maxReceiveKey || strings.ContainsFunc(o.Key, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return errors.New("the receive key must be 1 to 256 printable ASCII characters, and not only spaces")
@@ -99,7 +101,7 @@ func (c *Client) ReceiveBatchWith(ctx context.Context, queue string, max int, o 
 // messages from that receive stay leased until their leases expire.
 func (c *Client) AbandonReceive(ctx context.Context, queue, key string) error {
 	if c.isLegacy() {
-		return nil // The client sends no receive keys to an older cluster that does not support them.
+		return nil // The client sends receives without idempotency keys to an older cluster, so there is nothing to abandon.
 	}
 	deliveries, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if err != nil && !errors.Is(err, ReceiveKeySpent) && !errors.Is(err, RateLimited) {
@@ -119,8 +121,10 @@ const (
 	abandonFor = time.Second
 )
 
-// withReceiveKey runs a receive with the receive key in o. If o has none and [Config.Repeatable] is set,
-// withReceiveKey generates a key, and abandons the receive if ctx ends while the outcome is unknown.
+// withReceiveKey calls receive with o.Key, the key by which the server recognizes a retried receive and
+// returns the same leases. If o has no key and [Config.Repeatable] is set, withReceiveKey generates one.
+// In that case, if ctx ends while the outcome is unknown, it also tries to release any messages that the
+// receive leased.
 func withReceiveKey[T any](ctx context.Context, c *Client, queue string, o ReceiveOptions, receive func(key string) (T, error)) (received T, err error) {
 	if err := o.check(); err != nil {
 		return received, invalid(err)
@@ -151,9 +155,9 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 	if c.config.RetryFor > 0 { // Ask the server to wait for the rate limit, because the client would retry a 429 anyway.
 		h.Set("Prefer", "wait-for-rate-limit")
 	}
-	// Setting timeout stops the client from abandoning a slow attempt early in order to retry it. Without a
-	// receive key, the retry could not recover a message that the abandoned attempt had leased. [call.keyed]
-	// clears the timeout if it adds a key.
+	// Setting timeout stops the client from abandoning a slow attempt early in order to retry it. Unless the
+	// receive has an idempotency key, the retry could not recover a message that the abandoned attempt had
+	// leased. [call.keyed] clears the timeout if it adds such a key.
 	return call{effect: once, method: http.MethodPost, path: c.queuePath(queue) + route, query: q, header: h, wait: o.Wait, timeout: c.config.Timeout}
 }
 
@@ -191,7 +195,8 @@ func (c *Client) receiveOne(ctx context.Context, queue string, k call) (d *Deliv
 }
 
 // fetchAttributes gets the attributes that were too large for a header. It repeats the receive as a batch
-// receive with the same key, because a batch response has the attributes in its body.
+// receive, because a batch response has the attributes in its body. It reuses the idempotency key of the
+// original receive, so that the server returns the same message.
 func (c *Client) fetchAttributes(ctx context.Context, queue, key string, d *Delivery) error {
 	replayed, err := c.ReceiveBatchWith(ctx, queue, 1, ReceiveOptions{Key: key})
 	if e, failed := errors.AsType[*Error](err); failed {

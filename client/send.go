@@ -89,7 +89,7 @@ func (m *Message) effect() effect {
 type Sent struct {
 	ID        string // the message id, or the publish id
 	Duplicate bool   // whether an earlier request or attempt already stored the message
-	Handle    string // set if a handle was requested and the message is not a duplicate
+	Handle    string // a token that identifies the message without leasing it; set if requested and not a duplicate
 	Attempts  int
 
 	// Copies is the number of queues that a publish reached, which may be 0. It is nil if the server did not

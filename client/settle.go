@@ -13,8 +13,8 @@ import (
 // Op is an operation on a lease.
 type Op byte
 
-// These operations settle a delivery or extend its lease. Each does the same as the [Client] method of the
-// same name.
+// These operations end a delivery's lease, except for OpRenew, which extends it. Each does the same as the
+// [Client] method of the same name.
 const (
 	OpAck Op = iota + 1
 	OpNack
@@ -73,12 +73,12 @@ func (s *Settle) delaySeconds() (seconds int64, given bool) {
 	return wholeSeconds(max(s.Delay, 0)), s.Delay > 0
 }
 
-// Ack settles a delivery as done and removes the message.
+// Ack reports that a delivery was processed, and removes the message.
 //
-// Like every settlement, an ack is retried if its response is lost, and repeating it within two minutes
-// succeeds again. The error [StaleToken] with the outcome [Refused] means that the lease ended in some
-// other way. [StaleToken] with the outcome [Unknown] means that the cluster could not tell whether an
-// earlier attempt succeeded.
+// Like every request that ends a lease, an ack is retried if its response is lost, and repeating it within
+// two minutes succeeds again. The error [StaleToken] with the outcome [Refused] means that the lease ended
+// in some other way. [StaleToken] with the outcome [Unknown] means that the cluster could not tell whether
+// an earlier attempt succeeded.
 func (c *Client) Ack(ctx context.Context, lease string) error {
 	return c.Settle(ctx, Settle{Lease: lease, Op: OpAck})
 }
@@ -158,7 +158,8 @@ func (c *Client) renew(ctx context.Context, lease string, leaseFor time.Duration
 	return at, left, nil
 }
 
-// tokenCall returns a request that identifies its message by a lease or a handle.
+// tokenCall returns a request that identifies its message by a token in the given header. The token is a
+// lease, or a handle, which identifies a message without leasing it.
 func (c *Client) tokenCall(route, header, token string) call {
 	return call{
 		effect: once, method: http.MethodPost, path: c.inSpool("/" + route), query: url.Values{},

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// maxSettleRequests is how many requests a [settler] may have in flight before new settlements wait for
-	// one of those requests to end.
+	// maxSettleRequests is how many requests a [settler] may have in flight before new lease operations, such
+	// as acks and nacks, wait for one of those requests to end.
 	maxSettleRequests = 4
-	// maxSettleWait limits how long new settlements wait for an earlier request to end, so that slow requests
-	// do not delay them further.
+	// maxSettleWait limits how long new lease operations, such as acks and nacks, wait for one of the requests
+	// in flight to end. Without the limit, slow requests would hold them up.
 	maxSettleWait = 20 * time.Millisecond
 )
 
@@ -23,15 +23,16 @@ const (
 // Only first attempts share a request. A settlement that fails is retried alone and on its own schedule,
 // so it cannot delay the other settlements of the shared request.
 type settler struct {
-	ctx      context.Context // used for shared requests; never cancelled, so only a timeout ends them
+	ctx      context.Context // used for requests that combine operations on several leases; never cancelled, so only a timeout ends such a request
 	inFlight chan struct{}   // a semaphore with maxSettleRequests slots
 
 	mu   sync.Mutex
 	open *sharedSettle // the request that settlements can still join, or nil
 }
 
-// sharedSettle is one request that carries several settlements. The goroutine that adds the first
-// settlement also sends the request, using that settlement's schedule of attempts (its [pace]).
+// sharedSettle is one request that carries several settlements, such as acks and nacks. The goroutine that
+// adds the first settlement also sends the request, using that settlement's schedule of attempts (its
+// [pace]).
 type sharedSettle struct {
 	settles  []Settle
 	outcomes []itemOutcome
@@ -43,8 +44,9 @@ func newSettler(ctx context.Context) *settler {
 	return &settler{ctx: context.WithoutCancel(ctx), inFlight: make(chan struct{}, maxSettleRequests)}
 }
 
-// settle is like [Client.Settle], but shares its first attempt with other settlements, and makes that
-// attempt even if ctx ends.
+// settle performs the lease operation s, such as an ack or a nack, as [Client.Settle] does. However, its
+// first attempt shares one request with the consumer's other concurrent lease operations, and is made even
+// if ctx ends.
 func (q *settler) settle(ctx context.Context, c *Client, s Settle) error {
 	var attempts attemptLog
 	p := c.newPace()
@@ -68,8 +70,9 @@ func (q *settler) share(p *pace, s Settle) *Error {
 	return request.outcomes[i].err
 }
 
-// join adds a settlement to the open request, and opens a new request if there is none or it is full. It
-// returns the request and the settlement's index in it.
+// join adds a lease operation, such as an ack, to the batch request that is still collecting operations.
+// It starts a new request if there is none or that one is full. It returns the request and the operation's
+// index in it.
 func (q *settler) join(s Settle) (*sharedSettle, int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,9 +100,9 @@ func (q *settler) send(p *pace, request *sharedSettle) {
 	request.shortcut = p.shortcut
 }
 
-// attemptSettles makes one attempt to send settlements that fit into one request. It sends a lone
-// settlement to its operation's own endpoint and not as a batch, so that proxies, metrics and the server's
-// fault injection rules can see which operation it is.
+// attemptSettles makes one attempt to send lease operations, such as acks and nacks, that fit into one
+// request. It sends a lone operation to that operation's own endpoint and not as a batch, so that proxies,
+// metrics and the server's fault injection rules can see which operation it is.
 func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) []itemOutcome {
 	if len(settles) == 1 {
 		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))

@@ -60,8 +60,8 @@ func (s *scriptedNodes) client(t *testing.T, config Config) *Client {
 	return c
 }
 
-// write sends a request. If the request starts a leader search, write waits until the search has ended or
-// is blocked.
+// write sends a request. If the request makes the client search for the leader's address in the
+// background, write waits until that search has ended or is blocked.
 func write(t *testing.T, c *Client, of effect, wait time.Duration) error {
 	_, err := c.do(t.Context(), call{effect: of, wait: wait, method: http.MethodPost, path: c.inSpool("/ack"), read: noBody(http.StatusOK)})
 	synctest.Wait()

@@ -11,12 +11,12 @@ import (
 const maxReceives = 4
 
 // slots tracks how many more messages a consumer can handle, with one slot for each message. A receive
-// takes its slots before it starts, and a slot stays taken until its message is settled. The consumer
-// therefore never leases a message that it cannot start to handle.
+// takes its slots before it starts, and a slot stays taken until the consumer ends its message's lease,
+// for example with an ack. The consumer therefore never leases a message that it cannot start to handle.
 //
-// The number of concurrent receives is limited by a window, so that it depends on the supply of messages
-// and not on the number of slots. A receive that gets messages widens the window by one, and an empty
-// receive halves it.
+// The field window limits the number of concurrent receives, so that this number depends on the supply of
+// messages and not on the number of slots. A receive that gets messages raises the limit by one, and an
+// empty receive halves it.
 type slots struct {
 	client *Client
 	total  int
@@ -35,9 +35,9 @@ func newSlots(c *Client, total int) *slots {
 	return s
 }
 
-// limits returns how many slots one receive may fill, and how many receives may run at a time. If the
-// cluster runs an older release without receive keys, each receive gets only one message;
-// [consumerRun.poll] gives the reasons.
+// limits returns how many messages one receive may request, and how many receives may run at a time. A
+// cluster that runs an older release cannot repeat a receive's lost response, so there each receive gets
+// only one message. [consumerRun.poll] gives the reasons in full.
 func (s *slots) limits() (messages, receives int) {
 	if s.client.isLegacy() {
 		return 1, s.total
@@ -45,8 +45,9 @@ func (s *slots) limits() (messages, receives int) {
 	return maxBatchItems, maxReceives
 }
 
-// beginReceive waits until a receive may start, and takes free slots for it. It returns the number of
-// slots taken, or 0 if ctx has ended during the wait. Only one goroutine may call it.
+// beginReceive waits until a receive may start, and takes free slots for it. Each slot lets the receive
+// lease one message. beginReceive returns the number of slots taken, or 0 if ctx has ended during the
+// wait. Only one goroutine may call it.
 func (s *slots) beginReceive(ctx context.Context) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +55,7 @@ func (s *slots) beginReceive(ctx context.Context) int {
 		s.changed.Wait()
 	}
 	s.mu.Unlock()
-	runtime.Gosched() // One request can settle several messages. Yield, so that all of them can free their slots and this receive can ask for a larger batch.
+	runtime.Gosched() // One request can ack several messages. Yield, so that all their slots become free and this receive can ask for a larger batch.
 	s.mu.Lock()
 	if ctx.Err() != nil {
 		return 0
@@ -66,14 +67,15 @@ func (s *slots) beginReceive(ctx context.Context) int {
 	return taken
 }
 
-// endReceive frees the slots that a receive took and did not fill.
+// endReceive records the end of a receive that asked for taken messages and got filled. It frees the slots
+// (one per message) that stayed unused, and adjusts how many receives may run at a time.
 func (s *slots) endReceive(taken, filled int, limited bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch _, receives := s.limits(); {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
-	case !s.limited: // Do not widen the window if the previous receive hit the rate limit. Under a rate limit, getting a message does not show that additional receives would get any.
+	case !s.limited: // Allow one more concurrent receive, unless the previous receive hit the rate limit. Under a rate limit, getting a message does not show that additional receives would get any.
 		s.window = min(s.window+1, receives)
 	}
 	s.limited = limited

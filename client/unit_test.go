@@ -110,9 +110,9 @@ func TestRetryPausesHaveJitter(t *testing.T) {
 	}
 }
 
-// The remaining lease time comes from the header that states it as a duration, regardless of the
-// responding node's clock. Without that header, the client's estimate is at least the shortest possible
-// lease.
+// The client takes the remaining lease time from the header that states it as a duration, so the result
+// does not depend on the responding node's clock. Without that header, the client estimates the time, and
+// the estimate must not be less than the shortest possible lease.
 func TestRemainingLeaseTime(t *testing.T) {
 	ends := time.Now().Add(5 * time.Second)
 	for _, clock := range []time.Duration{-time.Hour, time.Hour} {

@@ -20,7 +20,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	if n.cfg.Memory.Critical() {
-		return nil, propose.ErrCritical // During the backup, the image would keep messages in memory even after they are acked.
+		return nil, propose.ErrCritical // The backup's copy of the state would keep messages in memory even after they are acked.
 	}
 	a, err := n.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool}) // This read obtains the leader's applied index.
 	if err != nil {
@@ -52,7 +52,7 @@ func (n *Node) Backup(ctx context.Context) (io.WriterTo, error) {
 type salvager struct {
 	n       *Node
 	image   *fsm.Image   // the state that the backup contains
-	locator *fsm.Locator // finds messages that have moved since the image was taken; created on demand
+	locator *fsm.Locator // finds messages that have moved to another queue since the backup's state was captured; created on demand
 	reached bool         // whether [salvager.salvage] has already dialed the members to which this node has no connection
 }
 
@@ -64,7 +64,8 @@ const (
 	salvagePause    = 100 * time.Millisecond
 )
 
-// fetch asks the other members for a payload, using the message's current id.
+// fetch asks the other members for a payload. If the message has moved to another queue, which changes its
+// id, fetch asks again under the new id.
 func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), b.n.cfg.tuning.callTimeout)
 	defer cancel()
@@ -86,13 +87,14 @@ func (b *salvager) fetch(s fsm.Stored) (string, bool) {
 	return "", false
 }
 
-// locate returns the current id of a message, which changes when the message is moved.
+// locate returns the current id of a message, which changes when the message is moved to another queue.
+// The argument birth identifies the message as it was before any move.
 func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, bool) {
 	now := b.n.replica.Shared().Image()
 	if _, exists := now.BirthOf(id); exists {
 		return id, true
 	}
-	if b.locator != nil { // Try the existing locator first, because building a new one visits every moved message.
+	if b.locator != nil { // Try the existing locator first, because a new one must index every message that was moved between queues.
 		if found, exists := b.locator.Find(birth.ID); !exists || found != id {
 			return found, exists
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A batch is one command in the log, whichever node receives it. Callers still get a result for each item,
-// and the metrics still count each item.
+// A batch of sends or acks becomes a single command in the log, whichever node receives it. Callers still
+// get a result for each item, and the metrics still count each item.
 func TestABatchIsOneCommandInTheLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

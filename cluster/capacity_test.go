@@ -116,8 +116,9 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 	}
 }
 
-// While a node has almost no memory left, the leader limits the receives that have a receive key, because
-// remembering the key takes memory. The leader never rejects plain receives.
+// While a node has almost no memory left, the leader limits the receives that have a receive key (an
+// idempotency key that makes a receive safe to retry), because remembering the key takes memory. The
+// leader never rejects plain receives.
 func TestACriticalNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000})
@@ -257,7 +258,7 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	u.used["a"].Store(85<<20 - 200<<10) // Together with the reserve, the usage exceeds 85% of the limit, the level at which memory is critical.
+	u.used["a"].Store(85<<20 - 200<<10) // With the memory set aside for stored messages, the usage exceeds 85% of the limit, the level at which memory is critical.
 	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {
 		if err := release(); err != nil {

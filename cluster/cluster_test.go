@@ -288,7 +288,7 @@ func TestUnreadableEntryStopsTheNode(t *testing.T) {
 	n := c.nodes["a"]
 	makeQueue(t, n, "q")
 	entry := fsm.AppendBatch(nil, fsm.Batch{NowMs: 1, Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "x"}}})
-	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // The search finds the number of commands, which is 1 like OpInit. The op is the next byte.
+	entry[bytes.IndexByte(entry[2:], byte(fsm.OpInit))+2+1] = 250 // IndexByte finds the command count, because that is 1, like OpInit. The next byte is the op.
 	if _, err := fsm.DecodeBatch(entry); err == nil {
 		t.Fatal("the entry can be read")
 	}

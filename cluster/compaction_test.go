@@ -58,7 +58,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 				send("logs", strings.Repeat("l", tc.deleted))
 			}
 			dir := n.cfg.DataDir
-			size.Store(25 << 20) // The payloads alone leave less free space than the reserve.
+			size.Store(25 << 20) // The payloads alone leave less free space than the node tries to keep free.
 			await.Until(t, "the disk is low and the log is cut", func() bool {
 				return n.disk.Low() && n.disk.FreeBytes() > 4<<20 && !n.disk.Full()
 			})
@@ -83,9 +83,9 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 	}
 }
 
-// Compacting files ends with a snapshot, and after a restart Raft takes no snapshot until it has applied a
-// new entry. A restarted follower must be able to compact even if the cluster is idle and writes no
-// entries.
+// Compacting payload files ends with a snapshot. After a restart, however, Raft takes no snapshot until it
+// has applied a new entry. A restarted follower must still be able to compact if the cluster is idle and
+// writes no entries.
 func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

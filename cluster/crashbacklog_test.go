@@ -21,7 +21,8 @@ import (
 // and receives a backlog from the other nodes. Each of these activities is one [episode].
 const worker = "c"
 
-// episode is a range of operations on a recorded disk during which the worker did one thing.
+// episode is a range of recorded disk operations during which the node under test did one thing, such as
+// compacting its payload files.
 type episode struct {
 	name     string
 	from, to int
@@ -101,7 +102,7 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	record(episode{name: "repair", damaged: flips}, func() {
 		var from fsm.PlaceReader
 		for s := range n.replica.Shared().Image().Stored() {
-			_, _ = from.Read(&s.Placed) // A failed read starts the repair.
+			_, _ = from.Read(&s.Placed) // Reading a damaged payload fails, which starts its repair.
 		}
 		await.Until(t, "the payloads are repaired", func() bool { return n.repair.Counters().Repaired.Load() == flips })
 	})
@@ -123,15 +124,16 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 	return d, episodes
 }
 
-// crashesDuring returns the crash points of an episode, in random order. If all is false, it samples
-// the episode's operations and returns one crash point for each sampled operation.
+// crashesDuring returns, in random order, the points at which the node could crash during e, which is a
+// range of recorded disk operations. If all is false, it samples those operations and returns one crash
+// point for each sampled operation.
 func (d *recordedDisk) crashesDuring(e episode, random *rand.Rand, all bool) (points []crashPoint) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	const sample = 40
 	for _, i := range random.Perm(e.to - e.from) {
 		crashes := slices.DeleteFunc(d.crashes(e.from+i+1), func(c crashPoint) bool {
-			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // Drop a crash point that loses only operations from before the episode.
+			return len(c.lost) > 0 && c.lost[len(c.lost)-1] < e.from // Drop a crash point that loses only disk operations from before e, the activity under test.
 		})
 		if all {
 			points = append(points, crashes...)
@@ -186,8 +188,8 @@ func (e episode) checkPayloads(dataDir string) error {
 	return nil
 }
 
-// checkRecovery starts the cluster after a crash. The worker must finish the interrupted work and leave no
-// partial files behind, and every node must have every message intact.
+// checkRecovery starts the cluster after a crash. The node under test (see [worker]) must finish the
+// interrupted work and leave no partial files behind, and every node must have every message intact.
 func (e episode) checkRecovery(t *testing.T, root string) {
 	c := newCluster(t, 3, onRoot(root, 1<<30))
 	c.settled()

@@ -36,7 +36,7 @@ func TestEveryNodeSignalsAChangedDocument(t *testing.T) {
 }
 
 // A message that arrives through a channel wakes a long poll, as any other message does. A channel stores
-// it with a claimed send, which also claims the message's deduplication key.
+// the message with OpClaimAndSend, which also records its deduplication key as processed.
 func TestAClaimedSendWakesAWaitingReceive(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, nil)

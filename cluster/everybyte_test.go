@@ -28,7 +28,8 @@ func ramDir(t *testing.T) string {
 	return dir
 }
 
-// holdings describes everything that a node reads from its data directory.
+// holdings returns a text dump of everything that a node reads from its data directory, so that tests can
+// compare two directories.
 func holdings(t *testing.T, s *testStorage) string {
 	t.Helper()
 	var b strings.Builder

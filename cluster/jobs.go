@@ -35,9 +35,10 @@ func (n *Node) runJobs(stop <-chan struct{}) {
 			tasks[i].Count = pieceMessages
 		}
 		begun := time.Now()
-		// tasks holds a dead-letter move, a piece of a job, or both in that order. After an error the loop pauses
-		// for a whole timeStep. Check only the last task's error, so that a rejected move does not slow down the
-		// job.
+		// tasks holds a command that moves failed messages to a dead-letter queue, a command that advances a bulk
+		// job, or both in that order. An error makes the loop pause for a whole timeStep. Check only the last
+		// command's error, which is the job's if there is a job, so that a rejected dead-letter move does not slow
+		// down the job.
 		if err := n.DoAll(context.Background(), tasks)[len(tasks)-1].Err; err != nil {
 			n.log.Debug("cannot advance a job or dead-letter move; retrying", "queue", tasks[0].Queue, "error", err)
 			continue

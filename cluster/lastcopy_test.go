@@ -43,8 +43,8 @@ func cutAllLogs(t *testing.T, c *testCluster) {
 	}
 }
 
-// withOldVoter is like smallMemory, but runs node c on the log version before
-// [fsm.PayloadIdentity].
+// withOldVoter configures a node as [smallMemory] does. It also makes node c act like an older release,
+// which supports only the log versions before [fsm.PayloadIdentity].
 func withOldVoter(name string, cfg *Config) {
 	if smallMemory(name, cfg); name == "c" {
 		cfg.tuning.version = fsm.PayloadRepair

@@ -196,7 +196,7 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
 		c.logs[follower].full.Store(true)
 	}
-	c.logs["b"].pause.Lock() // Node "b" will reject the next entry, because its disk is full. Delay that until the leader has sent its commit notice.
+	c.logs["b"].pause.Lock() // Node "b" will reject the next entry, because its disk is full. Delay that until the leader has told "b" that the entry is committed once "b" stores it.
 	index, outcome := c.sendAtB()
 	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
 	c.logs["b"].pause.Unlock()
@@ -210,8 +210,9 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 	<-outcome
 }
 
-// The leader sends a commit notice for an entry only after it has fsynced the entry. Here that fsync fails
-// while the replication pipelines to both followers are waiting to send their notices.
+// A commit notice tells a follower early that an entry is committed. The leader sends one only after it
+// has fsynced the entry. Here that fsync fails while the replication pipelines to both followers are
+// waiting to send their notices.
 func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
 	t.Parallel()
 	c := newNoticingCluster(t)

@@ -70,8 +70,8 @@ type spoolSample struct {
 	fsm.SpoolRecord
 	stats                      fsm.Stats
 	queues, deadLetters, stuck uint64
-	waitingMs, blockedMs       int64   // the maximum over the queues
-	blockedRatio               float64 // the maximum of blockedMs divided by the retention
+	waitingMs, blockedMs       int64   // the maximum of each over the spool's queues
+	blockedRatio               float64 // the largest fraction of its queue's retention that a message has waited behind another of its ordered group
 }
 
 // series receives the metrics of one scrape.

@@ -25,9 +25,9 @@ func (n *Node) ReceiveMany(ctx context.Context, spool, queue string, count, maxB
 }
 
 // ReceiveWith is like [Node.Receive] for any [fsm.OpReceive] or [fsm.OpReceiveMany] command. If the
-// command has a receive key, a retry with the same key gets the same leases. ReceiveWith therefore does
-// not release such a command's leases when ctx ends: the client may already have retried, and be using
-// them.
+// command has an idempotency key ([fsm.Command.ReceiveKey]), a retry with the same key gets the same
+// leases. ReceiveWith therefore does not release such a command's leases when ctx ends: the client may
+// already have retried, and be using them.
 func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error) {
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		return n.Do(ctx, &c)
@@ -92,9 +92,9 @@ func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 	}
 }
 
-// AwaitKey is like [Node.Await], for a receive that has a receive key. It also calls wake when another
-// attempt with the same key is granted messages, because the waiting receive would then return those same
-// messages.
+// AwaitKey is like [Node.Await], for a receive that has an idempotency key. It also calls wake when
+// another attempt with the same key leases messages, because the waiting receive would then return those
+// same messages.
 func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func()) {
 	cancel := n.waits.OnGrant(spool, queue, key, wake)
 	if n.replica.KnowsReceiveKey(spool, queue, key) {

@@ -365,7 +365,7 @@ func TestReceiveWaitsOutAFullDisk(t *testing.T) {
 	full.Store(true)
 	n.disk.Check()
 	c.skew["a"].Add(int64(101 * time.Second))
-	waiting(t, fixed(n), "q", 0) // The receive has been woken, and its attempts are rejected.
+	waiting(t, fixed(n), "q", 0) // The delay has ended and the receive has been woken, but the full disk makes its attempts fail.
 	full.Store(false)
 	n.disk.Check()
 	mustReceive(t, ch)

@@ -119,7 +119,7 @@ func (d *recordedDisk) do(o diskOp) {
 	d.ops = append(d.ops, o)
 }
 
-// recordedNode exposes a file to the kernel.
+// recordedNode exposes a file of a [recordedDisk] to the kernel through FUSE.
 type recordedNode struct {
 	fs.Inode
 	disk *recordedDisk

@@ -44,7 +44,7 @@ type releasedData struct {
 	lenient   bool // the release accepted settings that later ones reject
 
 	leaseSeconds, retries uint32 // the release's default queue settings
-	backlog               int    // messages from stockBacklog, most of them in payload files
+	backlog               int    // the number of messages that stockBacklog sent; most of their payloads are in files on disk
 }
 
 // start runs a node on dir. The node's clock is set back to the time at which the data was written, so

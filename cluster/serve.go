@@ -214,7 +214,8 @@ func readRequest(data []byte, to any) (known bool, err error) {
 	return false, json.Unmarshal(data, to)
 }
 
-// answerLater is the response to a query that needs a later version than this node runs.
+// answerLater is the response to a forwarded query that this node cannot understand, because the query
+// needs a newer version than this node runs.
 const answerLater = 1
 
 // answerUnread is the response to a query for a message's payload if no reachable node has a good copy. A

@@ -337,7 +337,7 @@ func TestCopiesDoNotRetireTheLiveCluster(t *testing.T) {
 		mustDo(t, copies.leader(), keyed("q", key(i), ""))
 	}
 
-	// A node of the live cluster discovers one copy by gossip.
+	// A node of the live cluster discovers by gossip the node that runs on a copy of b's data directory.
 	liveA, copyB, copyC := live.nodes["a"], copies.nodes["b"], copies.nodes["c"]
 	live.fabric.heal()
 	await.Until(t, "a live node reports the copy of b", func() bool {
@@ -417,9 +417,9 @@ func TestRolledBackNodeKeepsItsNewAddress(t *testing.T) {
 	}
 }
 
-// TestDisplacedOriginalSaysWhyItIsNotReady starts a clone while the original is unreachable. When the
-// original returns, it must not report a lost quorum, because that report would mislead an operator into
-// running a recovery.
+// TestDisplacedOriginalSaysWhyItIsNotReady starts a clone of a node, on a copy of its data directory,
+// while the original node is unreachable. When the original returns, it must report that its peers reject
+// it. It must not report a lost quorum, because that would mislead an operator into running a recovery.
 func TestDisplacedOriginalSaysWhyItIsNotReady(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

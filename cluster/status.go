@@ -30,7 +30,7 @@ type Status struct {
 	DiskFull           bool
 }
 
-// Status returns the node's view.
+// Status returns this node's identity and its own view of the cluster.
 func (n *Node) Status() Status {
 	s := Status{
 		NodeID: n.store.ID.NodeID, InstanceID: n.store.ID.InstanceID, ClusterID: n.identity.ClusterID(), State: "Founding",
@@ -50,8 +50,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Notes returns the latest [Config.Note] of this node and of each reachable member, by node id.
-// It omits the nodes that have no note.
+// Notes returns, by node id, the latest short text that this node and each reachable member have shared
+// through [Config.Note]. It omits the nodes that share no text.
 func (n *Node) Notes() map[string]string {
 	notes := make(map[string]string)
 	if n.raft.Instance() != nil {

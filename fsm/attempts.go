@@ -8,12 +8,13 @@ const (
 	AttemptWindowSeconds = 300
 )
 
-// attemptSet is a bit set of the attempt numbers that were applied under one key. Attempt n is bit n−1.
+// attemptSet is a bit set of the attempts at a send that were applied under one deduplication key. A
+// client library numbers its attempts from 1 (see [Command.Attempt]), and attempt n is bit n−1.
 type attemptSet uint32
 
 const (
 	firstAttempt attemptSet = 1
-	collided     attemptSet = 1 << MaxAttempt // set once two different calls have used the key
+	collided     attemptSet = 1 << MaxAttempt // set once two different sends, not retries of one send, have used the deduplication key
 )
 
 func (c *Command) attempt() attemptSet { return 1 << (c.Attempt - 1) }
@@ -31,14 +32,16 @@ type invocations struct {
 	// The sets change, so they cannot be stored in claims, which shares its memory with each [Image] of the
 	// machine.
 	seen    treeMap[uint64, attemptSet]
-	content uint64 // sum of the digests of all sets
+	content uint64 // sum of the digests of all sets in the seen map
 }
 
 func newInvocations() invocations {
 	return invocations{claims: newClaims(), seen: newTreeMap[uint64, attemptSet]()}
 }
 
-// fork returns a copy that can be changed without affecting the original.
+// fork returns a copy of v. If image is true, the copy is for a read-only, point-in-time copy of the
+// machine, and has no index for looking up keys. Otherwise it shares that index with v. Everything else in
+// the copy can be changed without affecting v.
 func (v *invocations) fork(image bool) invocations {
 	return invocations{v.claims.fork(image), v.seen.Copy(), v.content}
 }
@@ -69,7 +72,7 @@ func (v *invocations) set(message uint64, set attemptSet) {
 	v.seen.Set(message, set)
 }
 
-// pop forgets the oldest key.
+// pop forgets the oldest deduplication key, and the attempt numbers that were recorded for it.
 func (v *invocations) pop() {
 	message := v.claims.pop().message
 	v.content -= attemptsDigest(message, v.get(message))
@@ -105,8 +108,9 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		return Result{Code: CodeDuplicate, ID: MessageID{q.number, first}}
 	}
 	if first != 0 {
-		// A different call has already used this key. Record the collision even if this send is rejected below.
-		// Otherwise a retry of this send would look like a retry of the first call.
+		// A different send, not an earlier attempt at this one, has already used this deduplication key. Record
+		// the collision even if this send is rejected below. Otherwise a retry of this send would look like a
+		// retry of the other send.
 		q.invocations.set(first, q.invocations.get(first)|collided)
 		m.done(sp, q)
 	}
@@ -124,7 +128,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	return r
 }
 
-// keyFits reports whether the spool's quota allows another key.
+// keyFits reports whether the spool's quota allows another deduplication key. If the quota is used up,
+// keyFits first applies the spool's overdue expiries to make room.
 func (m *Machine) keyFits(sp *spool) bool {
 	fits := func() bool { return sp.caps.MaxDedupKeys == 0 || sp.keys < sp.caps.MaxDedupKeys }
 	if !fits() {

@@ -14,9 +14,10 @@ type Birth struct {
 	AtMs int64
 }
 
-// impliedBirth derives a message's birth from its id and origin. It is used if no birth is recorded. The
-// derived birth is correct for messages that were never moved and for most dead letters, so these messages
-// need no memory for a recorded birth.
+// impliedBirth derives a message's [Birth], the id and creation time that it had when it was first sent,
+// from its current id and its [Origin]. It is used if no birth is recorded. The derived birth is correct
+// for messages that were never moved and for most dead letters, so these messages need no memory for a
+// recorded birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -24,7 +25,8 @@ func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	return Birth{id, createdAtMs}
 }
 
-// BirthIn returns the birth of the message r, given the number of the queue that holds it.
+// BirthIn returns the id and creation time that the message r had when it was first sent, before any move
+// to another queue (see [Birth]). queue is the number of the queue that now holds the message.
 func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	if r.Birth != (Birth{}) {
 		return r.Birth
@@ -32,11 +34,13 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
 }
 
-// births holds the births that impliedBirth cannot derive, by the message's number.
+// births maps a message's number to its [Birth]: the id and creation time that the message had when it was
+// first sent. It holds only the births that impliedBirth cannot derive.
 type births = table[[4]uint64, struct{}]
 
-// recordedBirth returns the birth that is stored for a message. It returns the zero value if none is
-// stored, in which case [impliedBirth] derives the birth.
+// recordedBirth returns the stored [Birth] of a message: the id and creation time that the message had
+// when it was first sent. It returns the zero value if none is stored, in which case [impliedBirth]
+// derives them.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
 	q.births.get(rowKey{first: number}, &r)
@@ -69,8 +73,8 @@ func (q *queue) removeBirth(number uint64) {
 	}
 }
 
-// BirthOf returns the birth of a message in this copy of the state. It reports false if the message does
-// not exist.
+// BirthOf returns the id and creation time that a message had when it was first sent, before any move to
+// another queue. It reports false if the message does not exist in this copy of the state.
 func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 	q, ok := i.m.queues.Get(id.Queue)
 	if !ok {
@@ -83,7 +87,8 @@ func (i *Image) BirthOf(id MessageID) (Birth, bool) {
 	return q.birth(id.Message, &x), true
 }
 
-// Locator finds the messages of an [Image] by the ids that they got when they were first sent.
+// Locator finds the messages of an [Image], a read-only copy of the state, by the ids that they got when
+// they were first sent. A message's id changes when it moves to another queue.
 type Locator struct {
 	image *Image
 	// moved indexes the messages that have been moved. It has one table for each queue that such messages were
@@ -92,7 +97,8 @@ type Locator struct {
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 
-// Locator returns a locator for the image. The locator is not safe for concurrent use.
+// Locator returns a [Locator], which finds messages in this copy of the state by the ids that they got
+// when they were first sent. The locator is not safe for concurrent use.
 func (i *Image) Locator() *Locator { return &Locator{image: i} }
 
 // Find returns the current id of the message that was first sent with the id born. It reports false if the
@@ -132,9 +138,9 @@ func (l *Locator) index() {
 	})
 }
 
-// Texts yields the stored text of each message that the batch would add. A stored text consists of the
-// trace context, the [Envelope] and the payload. Texts may also yield the payloads of commands that add no
-// message.
+// Texts yields, for each message that the batch would add, the string that is stored for it: the trace
+// context, the [Envelope] and the payload together. Texts may also yield the payloads of commands that add
+// no message.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		yieldText := func(c *Command) bool {

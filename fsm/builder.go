@@ -148,7 +148,8 @@ func (b *Builder) topicName(name string) *string {
 	return shared
 }
 
-// AddReceipt adds a receipt. Receipts must be added in chronological order.
+// AddReceipt adds a receipt, the record of an applied request by which the machine recognizes a retry.
+// Receipts must be added in chronological order.
 func (b *Builder) AddReceipt(r ReceiptRecord) error {
 	if r.AtMs < b.m.receipts.claims.newestMs || r.AtMs > b.m.nowMs {
 		return errors.New("a receipt is out of order")
@@ -210,8 +211,8 @@ func (b *Builder) Relieve(f func(*Machine)) {
 	f(b.m)
 }
 
-// Finish returns the machine. It returns an error if the records contradict each other or do
-// not match the header's hash.
+// Finish returns the restored state machine. It returns an error if the snapshot records that were added
+// contradict each other, or if the state does not match the hash in the snapshot's header.
 func (b *Builder) Finish() (*Machine, error) {
 	if err := b.endQueue(); err != nil {
 		return nil, err

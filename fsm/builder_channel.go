@@ -54,7 +54,8 @@ func (b *Builder) AddMark(r MarkRecord) error {
 	return nil
 }
 
-// AddConnector adds a connector. Connectors must be added in ascending order of name.
+// AddConnector adds a connector, the named configuration of a store for channels' deduplication keys.
+// Connectors must be added in ascending order of name.
 func (b *Builder) AddConnector(r DocumentRecord) error { return b.addPlain(ConnectorDocument, r) }
 
 // AddAPIKey adds an API key. Keys must be added in ascending order of name.

@@ -18,10 +18,11 @@ type channel struct {
 // expiry times. [Machine.doneChannel] updates these values.
 type channelCounts struct {
 	digest uint64
-	endMs  int64 // the earliest time at which one of the channel's claims ends
+	endMs  int64 // the earliest time at which the channel forgets one of its deduplication keys
 }
 
-// dueChannel pairs a channel with the time at which its first claim ends.
+// dueChannel pairs a channel with the earliest time at which one of its claims on a deduplication key is
+// due to be deleted.
 type dueChannel struct {
 	atMs int64
 	name string
@@ -34,7 +35,8 @@ func lessDueChannel(a, b dueChannel) bool {
 	return a.name < b.name
 }
 
-// newChannel adds a channel without claims to the machine, and returns it.
+// newChannel adds a channel that has no deduplication keys or read positions yet to the machine, and
+// returns it.
 func (m *Machine) newChannel(name string) *channel {
 	ch := &channel{epoch: m.epoch, claims: newChannelClaims(), marks: newMarks(), counted: channelCounts{endMs: never}}
 	m.channels.Set(name, ch)
@@ -47,7 +49,7 @@ func (ch *channel) digest() uint64 {
 }
 
 // findChannel returns the named channel. The caller may change it, because findChannel first copies a
-// channel that an image may share.
+// channel that may be shared with a read-only copy of the machine (an [Image]).
 func (m *Machine) findChannel(name string) (*channel, bool) {
 	ch, ok := m.channels.Get(name)
 	if !ok {
@@ -72,7 +74,7 @@ func (m *Machine) doneChannel(ch *channel) {
 	m.countChannel(ch, channelCounts{digest: ch.digest(), endMs: ch.claims.firstEndMs()})
 }
 
-// dropChannel removes a channel and its claims in constant time.
+// dropChannel removes a channel, with the claims on its deduplication keys, in constant time.
 func (m *Machine) dropChannel(name string) {
 	ch, _ := m.findChannel(name)
 	m.countChannel(ch, channelCounts{endMs: never})
@@ -109,7 +111,8 @@ func (m *Machine) claim(c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// withHolder sets r.Holder to the key's current owner if r reports that the key is settled or in flight.
+// withHolder sets r.Holder to the owner of the deduplication key c.Key, if r reports that a delivery with
+// this key was already processed or is still in flight.
 func (m *Machine) withHolder(r Result, ch *channel, c *Command) Result {
 	if m.rules >= ChannelOptions && (r.Code == CodeDuplicate || r.Code == CodeClaimInFlight) {
 		x, _ := ch.claims.byKey.Get(channelClaim{key: c.Key})
@@ -133,8 +136,8 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 	}
 }
 
-// settleClaim marks the claim of c.Owner as settled. The key then counts as a duplicate for
-// c.WindowSeconds from now. Repeating the command changes nothing.
+// settleClaim marks the deduplication key that c.Owner holds as processed. The key then counts as a
+// duplicate for c.WindowSeconds from now. Repeating the command changes nothing.
 func (m *Machine) settleClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -151,7 +154,8 @@ func (m *Machine) settleClaim(c *Command) Result {
 	return Result{}
 }
 
-// releaseClaim frees the key of the owner's claim. A settled key cannot be released.
+// releaseClaim frees a channel's deduplication key that c.Owner holds. A key that is already marked as
+// processed cannot be released.
 func (m *Machine) releaseClaim(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -170,9 +174,9 @@ func (m *Machine) releaseClaim(c *Command) Result {
 	return Result{}
 }
 
-// claimAndSend atomically claims a key, appends a message and settles the claim. It checks the key before
-// the queue, so that a repeated command is reported as a duplicate even if the queue has changed in the
-// meantime.
+// claimAndSend atomically takes a channel's deduplication key, appends a message and marks the key as
+// processed. It checks the key before the queue, so that a repeated command is reported as a duplicate
+// even if the queue has changed in the meantime.
 func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -183,9 +187,9 @@ func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// sendOnce appends a message and records c.Key as settled in the channel, unless c.Owner may not claim
-// that key. A c.WindowSeconds of 0 turns deduplication off: sendOnce then ignores c.Key and only appends
-// the message.
+// sendOnce appends a message and records the deduplication key c.Key as processed in the channel, unless
+// c.Owner may not take that key. A c.WindowSeconds of 0 turns deduplication off: sendOnce then ignores
+// c.Key and only appends the message.
 func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {
 		if r := ch.claims.admit(c, m.nowMs); r.Code != CodeOK {

@@ -101,7 +101,8 @@ func TestAReleasedKeyIsFree(t *testing.T) {
 	r.ok(by(bob, fsm.OpClaim))
 }
 
-// An owner that has lost its claim can no longer settle or release it, no matter how the claim was lost.
+// An owner that has lost its claim on a deduplication key can no longer mark the key as processed or
+// release it, no matter how the claim was lost.
 func TestAnOwnerThatLostItsClaimChangesNothing(t *testing.T) {
 	taken := func(r *rig) {
 		r.nowMs += lapseMs
@@ -234,7 +235,7 @@ func TestAChannelEnforcesItsKeyLimit(t *testing.T) {
 	if full := r.want(fsm.CodeChannelFull, claim("c", bob, fsm.OpClaim)); full.Max != 2 {
 		t.Errorf("max %d, want 2", full.Max)
 	}
-	r.ok(claim("a", alice, fsm.OpClaim)) // A repeated claim needs no further capacity.
+	r.ok(claim("a", alice, fsm.OpClaim)) // Claiming a key that the same owner already holds does not count toward MaxKeys again.
 	r.ok(claim("b", alice, fsm.OpSettleClaim))
 	r.want(fsm.CodeDuplicate, claim("b", bob, fsm.OpClaim))
 	r.nowMs += windowMs // Expired claims do not count toward MaxKeys, even before they are swept.

@@ -14,7 +14,7 @@ const (
 // stored as offsets from those of the chunk's first message. In its methods, the index i counts from the
 // first message that has not been removed.
 type chunk struct {
-	epoch          uint64 // if older than the machine's epoch, the chunk may be shared with an [Image] and must be copied before a change; see [Machine.own]
+	epoch          uint64 // if older than the machine's epoch, a read-only copy of the state may share the chunk, so copy the chunk before changing it; see [Machine.own]
 	number         uint64 // the base for the offsets in the numbers column
 	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
 	dated          bool   // whether the messages have a firstVisibleMs, the time from which their retention counts
@@ -105,7 +105,7 @@ func (k *chunk) remove(i int) {
 	}
 }
 
-// cut removes a range from the columns.
+// cut removes the elements [from:to] from each of the chunk's per-message slices.
 func (k *chunk) cut(from, to int) {
 	k.payloads = slices.Delete(k.payloads, from, to)
 	k.numbers = slices.Delete(k.numbers, from, to)

@@ -16,29 +16,33 @@ const (
 // from that holder.
 type Owner [16]byte
 
-// ClaimTotals count what has happened to a channel's claims. Every claim is either still open,
-// or counted as settled, released or lapsed.
+// ClaimTotals count what has happened to a channel's claims. A claim is a delivery's hold on a
+// deduplication key. Every claim is either still open, or counted as settled (the delivery was processed),
+// released or lapsed.
 type ClaimTotals struct {
 	Claimed  uint64
 	Settled  uint64
 	Released uint64
-	Lapsed   uint64 // taken over by another owner, or expired without being settled
+	Lapsed   uint64 // claims that another owner took over, or that expired before the key was marked as processed
 }
 
-// ClaimStats describe the current claims of a channel.
+// ClaimStats describe a channel's current claims on deduplication keys. A delivery claims its key before
+// it runs. It then settles the key (marks it as processed) if it succeeds, or releases the key if it
+// fails.
 type ClaimStats struct {
-	Open    uint64 // claims that are neither settled nor released; includes timed-out claims that no other owner has taken over
-	Settled uint64 // settled keys, for which a new claim is rejected as a duplicate
+	Open    uint64 // keys that are held, and neither processed nor released yet; includes timed-out claims that no other owner has taken over
+	Settled uint64 // keys that have been processed, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
 
-// channelClaim is an owner's claim on a key. After settlement, it remains as the record that the key was
-// settled. It is an immutable value.
+// channelClaim records that an owner holds a channel's deduplication key while it processes a delivery.
+// Once the key is settled (marked as processed), the value remains, so that later deliveries with that key
+// are recognized as duplicates. It is immutable.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
 	claimedAtMs  int64
-	lapsesAtMs   int64 // when other owners may take the key; 0 once the claim is settled
+	lapsesAtMs   int64 // when other owners may take the key; 0 once the key is marked as processed
 	windowEndsMs int64
 	settled      bool
 }
@@ -56,7 +60,8 @@ func (x channelClaim) digest() uint64 {
 	return uint64(h)
 }
 
-// claimEnd is an entry in the index that orders claims by the time at which they are forgotten.
+// claimEnd is an entry in the index that orders a channel's deduplication keys by the time at which they
+// are forgotten.
 type claimEnd struct {
 	atMs int64
 	key  Fingerprint
@@ -77,14 +82,15 @@ func lessKey(a, b Fingerprint) bool {
 	return binary.BigEndian.Uint64(a[8:]) < binary.BigEndian.Uint64(b[8:])
 }
 
-// channelClaims holds the claims of a channel. Claims do not expire in the order in which they were made,
-// because their windows differ and restart at settlement. The tree byEnd therefore orders them by expiry
-// time.
+// channelClaims holds a channel's claims, which are the deduplication keys that it is processing or has
+// processed. Claims do not expire in the order in which they were made, because their deduplication
+// windows differ, and restart when the key is recorded as processed. The tree byEnd therefore orders them
+// by expiry time.
 type channelClaims struct {
 	byKey   tree[channelClaim]
 	byEnd   tree[claimEnd]
 	open    uint64
-	content uint64 // sum of the claims' digests
+	content uint64 // sum of the digests of all claims on the channel's deduplication keys
 	totals  ClaimTotals
 }
 
@@ -130,16 +136,17 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether c.Key already has a claim, so that c would not grow the state. A settled or unlapsed
-// claim always counts. An unsettled claim that is past lapsesAtMs counts only for an OpClaim, which just
-// replaces it. An OpClaimAndSend or OpMarkAndSend would take over that claim and also append a message.
+// has reports whether the deduplication key c.Key is already claimed, so that c would not grow the state.
+// A remembered claim always counts if its delivery has succeeded (x.settled), or if it has not yet expired
+// at lapsesAtMs. An expired claim counts only for an OpClaim, which just replaces it. An OpClaimAndSend or
+// OpMarkAndSend would take over that claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
-// take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of
-// the same owner, or a lapsed claim of another owner.
+// take stores a claim (an owner's hold on a deduplication key) that [channelClaims.admit] has accepted.
+// The new claim replaces an earlier claim of the same owner, or a timed-out claim of another owner.
 func (s *channelClaims) take(x channelClaim) {
 	was, replaced := s.byKey.Get(x)
 	if replaced {
@@ -161,14 +168,15 @@ func (s *channelClaims) settle(x channelClaim, as Owner, windowEndsMs int64) {
 	s.totals.Settled++
 }
 
-// heldBy returns the claim on the command's key, and whether the command's owner holds it.
+// heldBy returns the claim on the command's deduplication key, and whether that claim belongs to c.Owner,
+// the delivery that issued the command.
 func (s *channelClaims) heldBy(c *Command, nowMs int64) (channelClaim, bool) {
 	x, known := s.live(c.Key, nowMs)
 	return x, known && x.owner == c.Owner
 }
 
-// live returns the unexpired claim on a key as of nowMs. If the claim has expired, live removes it and
-// reports false.
+// live returns the claim that a delivery has made on a channel's deduplication key, if that claim has not
+// expired by nowMs. If the claim has expired, live removes it and reports false.
 func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) {
 	x, ok := s.byKey.Get(channelClaim{key: key})
 	if ok && x.endMs() <= nowMs {
@@ -178,7 +186,8 @@ func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) 
 	return x, ok
 }
 
-// forget removes an expired claim, and counts it as lapsed unless it was settled.
+// forget removes an expired claim on a deduplication key. It counts the claim as lapsed unless its owner
+// had marked the key as processed.
 func (s *channelClaims) forget(x channelClaim) {
 	s.remove(x)
 	if !x.settled {
@@ -186,7 +195,8 @@ func (s *channelClaims) forget(x channelClaim) {
 	}
 }
 
-// sweep forgets at most limit expired claims, and returns how many it forgot.
+// sweep removes at most limit expired claims on the channel's deduplication keys, and returns how many it
+// removed.
 func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	done := 0
 	for ; done < limit; done++ {
@@ -200,8 +210,8 @@ func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	return done
 }
 
-// Every change to a claim goes through the methods insert and remove. They keep byEnd, the count of open
-// claims and the content digest up to date.
+// Every change to a claim on a deduplication key goes through the methods insert and remove. They keep the
+// byEnd index, the count of claims that are not yet completed, and the content digest up to date.
 
 func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)

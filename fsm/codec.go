@@ -36,7 +36,7 @@ type decoder struct {
 	err     error
 	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
 	omitted fieldSet // the fields that are not encoded with each command, because all commands of a [Bundle] share them
-	shared  string   // if not empty, a copy of the whole input; b holds the unread rest of that input
+	shared  string   // if not empty, a copy of the whole input for decoded payloads to point into; b is the unread rest of the input
 }
 
 // minSharedBytes is the minimum size at which a decoded payload points into its log entry instead of being
@@ -51,7 +51,8 @@ func (b *Batch) DecodeShared(data []byte, text string) error {
 	return b.decode(decoder{b: data, shared: text})
 }
 
-// DecodeSharedCommands is like [Batch.DecodeShared], but decodes the output of [AppendCommands].
+// DecodeSharedCommands decodes the output of [AppendCommands]. Like [Batch.DecodeShared], it avoids
+// copying payloads by taking them from text, which must have the same content as data.
 func (b *Batch) DecodeSharedCommands(data []byte, text string) error {
 	d := decoder{b: data, shared: text}
 	b.Commands = d.commands(b.Commands[:0])

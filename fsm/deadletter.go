@@ -62,9 +62,9 @@ func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 }
 
 // clearFailures dead-letters the failed messages of q. If q has no usable dead-letter queue, it instead
-// retries those that failed because a lease expired. It is the first step of a receive with
-// [Command.NoFailedState]. It returns the number of the queue in which it made messages visible, or 0 if
-// it made none visible.
+// retries those that failed because a lease expired. It is the first step of a receive from a client whose
+// protocol has no concept of failed messages (see [Command.NoFailedState]). It returns the number that
+// identifies the queue in which it made messages visible, or 0 if it made none visible.
 func (m *Machine) clearFailures(sp *spool, q *queue) (gained uint64) {
 	work := m.workOfReceive()
 	if !q.noticeFailures(m.nowMs, work) || !m.hasFailuresToClear(q) {
@@ -141,7 +141,7 @@ func (q *queue) firstFailure() (timed, bool) {
 	return first, ok
 }
 
-// hasDeadLetters reports whether failed messages are waiting to be moved.
+// hasDeadLetters reports whether failed messages are waiting to be moved to the dead-letter queue.
 func (q *queue) hasDeadLetters() bool {
 	return q.settings.DeadLetterQueue != "" && q.failures.Len()+q.exhausted.Len() > 0
 }

@@ -19,18 +19,20 @@ func (c claim) digest() uint64 {
 // of the machine, has no index.
 type claims struct {
 	log    claimLog
-	places *places // the index from keys to log positions; nil in an image, and while a [Builder] adds claims
-	// oldestMs and newestMs are the times of the first and the last claim in the log.
+	places *places // the index from keys to log positions; nil in a read-only copy of the state, and while a [Builder] adds keys
+	// oldestMs and newestMs are the times at which the oldest and the newest deduplication key in c.log were
+	// used.
 	oldestMs, newestMs int64
-	content            uint64 // sum of the claims' digests
+	content            uint64 // the sum of the digests of the stored deduplication keys
 }
 
 func newClaims() claims {
 	return claims{log: claimLog{chunks: newTreeMap[uint64, *claimChunk]()}, places: newPlaces(0)}
 }
 
-// fork returns a copy whose log can be changed without affecting the original. If image is true, the copy
-// has no index. Otherwise it shares the original's index.
+// fork returns a copy whose log of deduplication keys can be changed without affecting the original. If
+// image is true, the copy is for a read-only [Image] and has no index from keys to log positions.
+// Otherwise it shares the original's index.
 func (c *claims) fork(image bool) claims {
 	d := *c
 	d.log.chunks = c.log.chunks.Copy()
@@ -42,7 +44,7 @@ func (c *claims) fork(image bool) claims {
 
 func (c *claims) len() int { return int(c.log.tail - c.log.head) }
 
-// reaches reports whether the newest claim was made at atMs or later.
+// reaches reports whether c holds a key that was stored at atMs or later.
 func (c *claims) reaches(atMs int64) bool { return c.len() > 0 && c.newestMs >= atMs }
 
 func (c *claims) get(key Fingerprint) (claim, bool) { return c.places.find(key, &c.log) }
@@ -59,8 +61,8 @@ func (c *claims) add(x claim) {
 	c.content += x.digest()
 }
 
-// index builds the index for claims that were added without one. It reports false if a key was
-// claimed twice within the window.
+// index builds the lookup index for deduplication keys that were added without one. It reports false if
+// the same key was added twice within windowMs.
 func (c *claims) index(windowMs int64) bool {
 	if c.places != nil {
 		return true
@@ -80,7 +82,7 @@ func (c *claims) index(windowMs int64) bool {
 	return true
 }
 
-// pop forgets the oldest claim and returns it.
+// pop forgets the oldest recorded use of a deduplication key, and returns it.
 func (c *claims) pop() claim {
 	x := c.log.at(c.log.head)
 	if c.places != nil {
@@ -117,16 +119,17 @@ func (c *claims) restamp(fromMs, toMs int64) {
 	}
 }
 
-// claimLog is a FIFO list of claims, stored in chunks at 24 bytes per claim. Copies of a log share its
-// chunks. Sharing is safe because each copy reads only up to its own tail, and only one copy may append.
+// claimLog is a FIFO list of claims, each of which records that a send used a deduplication key. The
+// claims are stored in chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe
+// because each copy reads only up to its own tail, and only one copy may append.
 type claimLog struct {
-	chunks     treeMap[uint64, *claimChunk] // keyed by the position of their first claim
+	chunks     treeMap[uint64, *claimChunk] // keyed by the position in this log of each chunk's first claim (one use of a deduplication key)
 	last       *claimChunk
-	head, tail uint64 // the positions of the oldest claim and of the next one to be added
+	head, tail uint64 // the positions of the oldest deduplication key and of the next one to be added
 }
 
-// claimChunk stores consecutive claims. Their message numbers and times are stored as offsets from those
-// of the chunk's first claim.
+// claimChunk stores consecutive claims, each of which records that a send used a deduplication key. Their
+// message numbers and times are stored as offsets from those of the chunk's first claim.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -136,9 +139,11 @@ type claimChunk struct {
 	millis   [chunkClaims]uint32
 }
 
-const chunkClaims = 169 // With this many claims, a claimChunk fills 4 KiB.
+const chunkClaims = 169 // With this many deduplication keys, a claimChunk fills 4 KiB.
 
-// put stores a claim at a position, and reports false if it does not fit into the chunk.
+// put stores x, which records one use of a deduplication key, at the position "place" in the log of keys.
+// It reports false if the position is outside the chunk, or if x's message number or time cannot be stored
+// as a 32-bit offset from the chunk's base values.
 func (k *claimChunk) put(place uint64, x claim) bool {
 	i, message, millis := place-k.place, x.message-k.message, uint64(x.atMs-k.atMs)
 	if i >= chunkClaims || message != uint64(uint32(message)) || millis != uint64(uint32(millis)) {
@@ -171,7 +176,8 @@ func (l *claimLog) cut(place uint64) {
 	}
 }
 
-// chunk returns the chunk that holds a position.
+// chunk returns the chunk that holds the claim (the record of a deduplication key) at the given position
+// in l.
 func (l *claimLog) chunk(place uint64) *claimChunk {
 	_, chunk, _ := l.chunks.Floor(place)
 	return chunk
@@ -179,7 +185,8 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near is like [claimLog.at], but takes only the lower 32 bits of the position.
+// near returns the deduplication record at a position in the list, given only the lower 32 bits of that
+// position. It infers the upper bits from l.head.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }
@@ -200,7 +207,7 @@ func (l *claimLog) span(place uint64) (k *claimChunk, end uint64) {
 	return l.chunk(place), end
 }
 
-// all yields the claims in the order in which they were made.
+// all yields the recorded uses of deduplication keys, oldest first.
 func (l *claimLog) all(yield func(claim) bool) {
 	for place := l.head; place < l.tail; {
 		for k, end := l.span(place); place < end; place++ {

@@ -1,6 +1,7 @@
 package fsm
 
-// Limits of documents. Every node keeps all documents in memory.
+// Limits of documents, which are stored pieces of configuration such as channels and API keys. Every node
+// keeps all documents in memory.
 const (
 	MaxDocumentBytes = 64 << 10
 	MaxDocuments     = 1_000 // per kind
@@ -11,7 +12,7 @@ type DocumentKind uint8
 
 // The kinds of document. Their numbers are part of the log format.
 const (
-	ChannelDocument   DocumentKind = 1 // a channel; the machine also stores the channel's claims, which track its deduplication keys
+	ChannelDocument   DocumentKind = 1 // a channel's configuration; the machine also stores the state of the channel's deduplication keys
 	ConnectorDocument DocumentKind = 2
 	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
 	KeyStoresDocument DocumentKind = 4 // the list of stores that hold a channel's deduplication keys, named after that channel
@@ -62,7 +63,8 @@ func (m *Machine) putDocument(c *Command) Result {
 	return Result{Version: d.version}
 }
 
-// deleteDocument removes a document. Deleting a channel also removes its claims.
+// deleteDocument removes a stored configuration (a document). Deleting a channel's configuration also
+// removes the channel's deduplication keys.
 func (m *Machine) deleteDocument(c *Command) Result {
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
@@ -120,8 +122,8 @@ func (m *Machine) documentCount(kind DocumentKind) int {
 // reload the documents. It is 0 if no document has ever existed.
 func (m *Machine) Revision() uint64 { return m.revision }
 
-// readDocuments serves a query for one document, or for a page of documents with their claim
-// statistics.
+// readDocuments serves a query for one configuration document, or for a page of them. In a page of channel
+// documents, each document comes with statistics about the channel's deduplication keys.
 func (m *Machine) readDocuments(q *Query, a *Answer) {
 	a.Revision = m.revision
 	if q.Kind == QueryDocument {

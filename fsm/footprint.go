@@ -13,7 +13,8 @@ const (
 )
 
 // Footprint estimates how many bytes of memory the command adds to the state if it succeeds completely.
-// The estimate ignores memory that the command frees, and memory that [Machine.Reserve] covers. For a
+// The estimate ignores memory that the command frees. It also ignores memory that stored messages come to
+// need through leases, retries, delays and failures, which [Machine.Reserve] already counts. For a
 // publish, the estimate applies to each queue in [Result.Targets].
 //
 // A node adds up these estimates to decide when to measure its heap again. The estimate errs on the high

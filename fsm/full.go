@@ -36,8 +36,9 @@ func (r *Result) FullNode() *FullNode {
 func (f *FullNode) String() string { return "the node " + f.Name + " has too little " + f.On + " left" }
 
 // Adds reports whether the command's purpose is to add state. It reports false for a command that also
-// removes something, and for writing a [KeyStoresDocument]. It also reports false for writing an API key,
-// because an operator may need a new key in order to free space.
+// removes something, and for writing the list of a channel's deduplication stores (a [KeyStoresDocument]).
+// It also reports false for writing an API key, because an operator may need a new key in order to free
+// space.
 func (c *Command) Adds() bool {
 	switch c.Op {
 	case OpSend, OpSendInOrder, OpSendMany, OpClaim, OpClaimAndSend, OpMarkAndSend, OpCreateQueue, OpCreateSpool, OpCreateTopic, OpSubscribe:

@@ -4,14 +4,15 @@ package fsm
 // head can start a delivery, so receives never examine the blocked messages behind it.
 type groups struct {
 	members members
-	ready   timeline // visible and delayed heads, by the time from which they are ready
+	ready   timeline // the first message of each group, if visible or delayed, ordered by when it is ready for delivery
 	failed  int      // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
-	// removed. A head counts as ready no earlier than that time. When a message is removed, its successor's
-	// entry becomes the maximum of three times: the removal time, the removed message's entry and the
-	// successor's own entry. Taking the maximum gives the same result in whatever order expired messages are
-	// removed.
+	// removed. The head (first message) of a group counts as ready no earlier than that time.
+	//
+	// When a message is removed, the entry of the next message in its group becomes the maximum of three
+	// times: the removal time, the removed message's entry and the next message's own entry. Taking the
+	// maximum gives the same result in whatever order expired messages are removed.
 	unblocked treeMap[uint64, int64]
 	content   uint64 // sum of the digests of the entries in the unblocked map, for the machine's hash
 }
@@ -108,7 +109,8 @@ func unblockedDigest(number uint64, atMs int64) uint64 {
 	return uint64(digest(11).word(number).word(uint64(atMs)))
 }
 
-// firstReady returns the group head or ungrouped message that is ready first, regardless of its tenant.
+// firstReady returns the message that can be received earliest, regardless of its tenant. Of each message
+// group, it considers only the first message.
 func (q *queue) firstReady() (timed, bool) {
 	first, ok := q.firstUnnamed()
 	if named, some := q.messages.firstNamed(); some && (!ok || lessTimed(named, first)) {
@@ -117,7 +119,8 @@ func (q *queue) firstReady() (timed, bool) {
 	return first, ok
 }
 
-// firstUnnamed is like [queue.firstReady], but considers only the messages without a tenant.
+// firstUnnamed returns the message that is ready first among the messages without a tenant. Of a group,
+// only the first message counts. See [queue.firstReady] for the same search across all tenants.
 func (q *queue) firstUnnamed() (timed, bool) {
 	first, ok := q.messages.firstWaiting()
 	if head, some := q.groups.ready.Min(); some && (!ok || lessTimed(head, first)) {

@@ -9,17 +9,18 @@ import (
 // constant time. One goroutine can read it while the machine continues.
 type Image struct {
 	m     *Machine
-	dueMs int64 // queries read the image as of this time; if 0, they apply no expiries
+	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
 }
 
-// imageEpoch is the copy-on-write epoch of every image. No live machine reaches this epoch, so an image
-// treats all data as shared and copies it before changing it.
+// imageEpoch is the copy-on-write epoch of every [Image], which is a point-in-time copy of the machine.
+// Data from an earlier epoch counts as shared. No live machine reaches this epoch, so an Image treats all
+// data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. The copy may still hold
 // leases, messages and keys whose expiry time has passed, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
+	m.epoch++ // From now on, the machine copies any data that it shares with the returned copy before changing that data.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
@@ -39,8 +40,9 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 		if next.atMs > i.dueMs {
 			return false
 		}
-		// Copy the queue and its spool now. Copying needs the machine's lock, which a later read of the image does
-		// not hold.
+		// A later read of the image, a point-in-time copy of the machine, applies this queue's due expiries, which
+		// changes the queue and its spool. Give the image its own copies of both now, because copying needs the
+		// machine's lock, which that read does not hold.
 		q, _ := i.m.queues.Get(next.number)
 		sp, _ := i.m.spools.Get(q.spool)
 		i.m.own(q)
@@ -115,7 +117,7 @@ func (i *Image) Queues() iter.Seq[SavedQueue] {
 	}
 }
 
-// SavedQueue is a queue of an [Image].
+// SavedQueue is a queue in an [Image], which is a point-in-time copy of the state machine.
 type SavedQueue struct{ q *queue }
 
 // Record returns the queue without its messages and keys.
@@ -129,7 +131,8 @@ func (s SavedQueue) Record() QueueRecord {
 	}
 }
 
-// Stats returns the queue's stats as of nowMs, which is the image's time or later.
+// Stats returns the queue's stats as of nowMs, which must not be earlier than the time of the [Image], the
+// point-in-time copy of the state that s comes from.
 func (s SavedQueue) Stats(nowMs int64) Stats { return s.q.stats(nowMs) }
 
 // FirstVisibleMs returns the earliest time at which a waiting message became receivable, or will become
@@ -140,9 +143,11 @@ func (s SavedQueue) FirstVisibleMs() (ms int64, ok bool) {
 }
 
 // BlockedSinceMs returns when the oldest blocked message became visible. A message is blocked while an
-// earlier message of its group exists. BlockedSinceMs reports false if no message is blocked. It also
-// reports false if a deliverable message has waited at least as long, because it examines only the oldest
-// grouped message, which may then be deliverable itself.
+// earlier message of its group exists. BlockedSinceMs reports false if no message is blocked.
+//
+// It examines only the grouped message that became visible first. That message is certainly blocked if it
+// became visible before every deliverable message. Otherwise it may be deliverable itself, so
+// BlockedSinceMs reports false even if other messages are blocked.
 func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 	first, ok := s.q.messages.firstQueued()
 	ready, some := s.q.firstReady()
@@ -152,7 +157,8 @@ func (s SavedQueue) BlockedSinceMs() (ms int64, ok bool) {
 	return first.atMs, true
 }
 
-// RetentionMs returns the queue's effective retention.
+// RetentionMs returns the queue's effective retention: its own setting or the spool's limit, whichever is
+// lower.
 func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
 
 // Len returns the number of messages in the queue.
@@ -202,8 +208,9 @@ func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	}
 }
 
-// Receipts yields the receipts, oldest first. A receipt records a recent settlement or keyed receive, so
-// that the machine can recognize a retry of that request.
+// Receipts yields the receipts, oldest first. A receipt records a recent request that is safe to repeat,
+// such as an ack or a receive with an idempotency key, so that the machine can recognize a retry of that
+// request.
 func (i *Image) Receipts() iter.Seq[ReceiptRecord] {
 	return func(yield func(ReceiptRecord) bool) {
 		i.m.receipts.claims.log.all(func(c claim) bool {
@@ -239,10 +246,11 @@ func (d document) record() DocumentRecord {
 	return DocumentRecord{Name: d.name, Version: d.version, ChangedAtMs: d.changedAtMs, Document: d.text}
 }
 
-// SavedChannel is a channel of an [Image].
+// SavedChannel is a channel in an [Image], which is a point-in-time copy of the machine.
 type SavedChannel struct{ ch *channel }
 
-// Record returns the channel without the parts that [SavedChannel.Claims] and [SavedChannel.Marks] yield.
+// Record returns the saved channel without its deduplication keys and read positions, which
+// [SavedChannel.Claims] and [SavedChannel.Marks] yield.
 func (s SavedChannel) Record() ChannelRecord {
 	return ChannelRecord{DocumentRecord: s.ch.document.record(), Totals: s.ch.claims.totals}
 }

@@ -30,7 +30,7 @@ type auditor struct {
 	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
 	grants    map[queueKey]auditedGrant
 	receipts  map[fsm.Command]auditedReceipt
-	counts    []view // the view at each time that an operator counted messages; a later job may be limited to one of them
+	counts    []view // the state at each simulated read of the queue statistics; a later job may select its messages as of such a read
 	jobs      map[[2]string]view
 }
 
@@ -247,8 +247,8 @@ func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 }
 
 // auditClearing checks a receive that has NoFailedState set. Before such a receive leases anything, it
-// must dead-letter or retry as many failed messages as it can. auditClearing returns the view as it was
-// between those two steps.
+// must dead-letter or retry as many failed messages as it can. auditClearing returns the state that a
+// reader would have seen after the failed messages were handled, but before anything was leased.
 func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
 	settings, cleared := before.queues[c.Queue].Settings, before
 	cleared.messages = maps.Clone(before.messages)
@@ -404,7 +404,7 @@ func (a *auditor) auditProspects() {
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {
-		return // An expiry is overdue. The leader would propose an entry to apply it before relying on either method.
+		return // An expiry is overdue. The leader would propose an entry to apply it before relying on Receivable or NextTasks.
 	}
 	for name, q := range a.view.queues {
 		code := m.Receivable(fsm.DefaultSpool, name, m.NowMs()).Code

@@ -39,7 +39,7 @@ const (
 // Point marks a moment in a queue's history. A job uses it to exclude the messages that arrived or changed
 // after that moment.
 type Point struct {
-	Last MessageID // the last message that had been sent
+	Last MessageID // the last message that had been sent to the queue by that moment
 	AtMs int64
 	// Changes counts the queue's new leases, renewals, nacks, releases, fails and recoveries up to this point.
 	// Counting starts when the cluster upgrades to log version [DeliveryOptions]. AtMs alone cannot tell which
@@ -77,7 +77,7 @@ type Job struct {
 	Done       uint64 // the number of messages handled
 
 	ToNumber uint64 // the number of the target queue
-	Through  uint64 // the last message that the job has examined
+	Through  uint64 // the number of the last message that the job has examined
 
 	ToOrigin         bool   `json:",omitempty"` // each message returns to the queue of its [Origin] (a redrive)
 	PerSecond        uint32 `json:",omitempty"`
@@ -343,7 +343,8 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	to.totals.Added++
 }
 
-// point returns the queue's current [Point].
+// point returns the current moment in the queue's history. A job uses such a [Point] to exclude the
+// messages that arrive or change later.
 func (q *queue) point(nowMs int64) Point {
 	return Point{Last: MessageID{q.number, q.nextMessage - 1}, AtMs: nowMs, Changes: q.changes}
 }

@@ -326,8 +326,8 @@ func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	}
 }
 
-// If a new leader's clock is behind, a job's AsOf point can be later than the log time at which the job is
-// opened.
+// A job selects messages as of the moment at which a client read the queue's stats (AsOf). If a new
+// leader's clock is behind, that moment can be later than the log time at which the job is opened.
 func TestACountAheadOfLogTime(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	for _, seconds := range []uint32{1, 60} {

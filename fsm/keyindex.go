@@ -10,7 +10,7 @@ type places struct {
 	shards []shard // a small index has one shard; a large one has manyShards, so that resizing a shard stays fast
 	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.
 	others  map[Fingerprint]uint64
-	fetched slot // stores what [places.prefetch] reads, so that the compiler keeps those reads
+	fetched slot // stores what [places.prefetch] reads, so that the compiler does not optimize those reads away
 }
 
 type shard struct {
@@ -18,8 +18,9 @@ type shard struct {
 	used  int
 }
 
-// slot holds a key's hash, which is never 0, in its upper half. The lower half holds the lower 32 bits of the
-// key's log position.
+// slot is an entry of the hash table [places]. Its upper half holds a deduplication key's hash, which is
+// never 0. Its lower half holds the lower 32 bits of the key's position in the [claimLog], the FIFO list
+// of keys.
 type slot uint64
 
 func (s slot) part() uint32 { return uint32(s >> 32) }
@@ -94,7 +95,7 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 	return claim{}, false
 }
 
-// add maps a key to a log position, replacing any earlier position.
+// add maps a deduplication key to its position in the given [claimLog], replacing any earlier position.
 func (p *places) add(key Fingerprint, place uint64, log *claimLog) {
 	part := partOf(key)
 	s := p.shard(part)

@@ -79,8 +79,9 @@ func TestTheRetryBoundOfALease(t *testing.T) {
 	}
 }
 
-// A lease is either settled or expires, exactly once. This holds however close the settlement is to the
-// deadline, and whether or not the machine has already processed the due expiries.
+// A lease ends exactly once: either a command such as an ack or a nack ends it, or it expires. This holds
+// however close the command is to the deadline, and whether or not the machine has already processed the
+// due expiries.
 func TestALeaseIsEitherSettledOrExpires(t *testing.T) {
 	settled := map[fsm.Op]string{
 		fsm.OpAck: "", fsm.OpDiscard: "", fsm.OpFail: "1:failed/1 ",

@@ -20,11 +20,12 @@ func (x mark) digest() uint64 {
 	return uint64(digest(8).text(string(x.source[:])).word(x.generation).word(x.next))
 }
 
-// marks holds the marks of a channel.
+// marks holds a channel's stored read positions, one for each external source of records, such as a Kafka
+// partition.
 type marks struct {
 	bySource tree[mark]
 	newest   uint64 // the highest generation
-	content  uint64 // sum of the marks' digests
+	content  uint64 // sum of the digests of the read positions in bySource
 }
 
 func newMarks() marks {
@@ -45,8 +46,9 @@ func (s *marks) set(x mark) {
 	s.newest = max(s.newest, x.generation)
 }
 
-// take assigns a source to a new reader by giving its mark a new generation. Commands from the previous
-// reader are rejected from then on.
+// take assigns a source, such as a Kafka partition, to a new reader. It gives the source's stored read
+// position a new generation number, which identifies that reader. Commands from the previous reader are
+// rejected from then on.
 func (s *marks) take(source Fingerprint) mark {
 	x, known := s.bySource.Get(mark{source: source})
 	if !known && s.bySource.Len() >= maxMarks {
@@ -69,9 +71,10 @@ func (s *marks) forgetOldest() {
 	s.content -= oldest.digest()
 }
 
-// check reports whether the command may move its source's mark. The command must come from the source's
-// current reader, and the position that it expects (c.After) must be the mark's current one. If ok is
-// false, r is the command's result. For a record that was already handled, that result is a success.
+// check reports whether the command may move the stored read position (the mark) of its source, such as a
+// Kafka partition. The command must come from the source's current reader, and the position that it
+// expects (c.After) must be the stored one. If ok is false, r is the command's result. For a source record
+// that was already handled, that result is a success.
 func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	x, _ = s.bySource.Get(mark{source: c.Source})
 	switch {
@@ -85,7 +88,9 @@ func (s *marks) check(c *Command) (x mark, r Result, ok bool) {
 	return x, Result{}, true
 }
 
-// moveMark assigns a source to a new reader, or moves the current reader's position.
+// moveMark changes a channel's stored read position in a source, such as a Kafka partition. If
+// c.Generation is 0, it instead assigns the source to a new reader, and returns that reader's generation
+// number and the position. Only the current reader may move the position.
 func (m *Machine) moveMark(c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {
@@ -105,9 +110,10 @@ func (m *Machine) moveMark(c *Command) Result {
 	return r
 }
 
-// markAndSend handles the next record of a source. It atomically appends a message, records the record's
-// deduplication key as processed (if it has a key), and advances the mark. If the key was already
-// processed, markAndSend only advances the mark.
+// markAndSend handles the next record of a source, such as a Kafka partition. It atomically appends a
+// message, stores the record's deduplication key as processed (if it has a key), and advances the
+// channel's stored read position (the mark). If the key was already processed, markAndSend only advances
+// that position.
 func (m *Machine) markAndSend(sp *spool, c *Command) Result {
 	ch, ok := m.findChannel(c.Name)
 	if !ok {

@@ -17,8 +17,9 @@ func newMarkRig(t *testing.T) *rig {
 
 var source = fsm.FingerprintOf("a partition")
 
-// takeOver makes a new reader take over the source, and returns that reader's generation. It checks that
-// the source's stored position (its mark) equals next.
+// takeOver makes a new reader take over the test's source of records (such as a Kafka partition), and
+// returns the generation number that identifies that reader. It checks that the source's stored read
+// position equals next.
 func (r *rig) takeOver(next uint64) (generation uint64) {
 	r.t.Helper()
 	got := r.ok(fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: source})
@@ -28,8 +29,10 @@ func (r *rig) takeOver(next uint64) (generation uint64) {
 	return got.Version
 }
 
-// record returns the command that stores a record with the given offset and no key. The "after" argument
-// is the position that the reader expects the channel to have stored for the source.
+// record returns the command that stores a record from an external source, such as a Kafka partition, and
+// advances the channel's stored read position. The record has the given offset and no key. The
+// "generation" argument identifies the reader, and "after" is the position that this reader expects to be
+// stored.
 func record(generation, after, offset uint64) fsm.Command {
 	return fsm.Command{Op: fsm.OpMarkAndSend, Name: "in", Source: source, Generation: generation, After: after, Offset: offset, Queue: "q", Payload: "p"}
 }
@@ -94,8 +97,8 @@ func TestAMarkIsMovedBackToReadAgain(t *testing.T) {
 	r.messages(4)
 }
 
-// A record whose deduplication key has already been processed advances the mark. A record whose key is
-// claimed by a running delivery does not.
+// A source record whose deduplication key has already been processed advances the channel's stored read
+// position. A record whose key is held by a delivery in progress does not.
 func TestRecordsAreDeduplicatedByKey(t *testing.T) {
 	r := newMarkRig(t)
 	g := r.takeOver(0)

@@ -41,7 +41,8 @@ func lessSegment(a, b segment) bool {
 	return a.base < b.base
 }
 
-// floor returns the group's last segment that starts at or before number.
+// floor returns the last [segment] of a group's list of message numbers that starts at or before the given
+// message number.
 func (m *members) floor(group *Fingerprint, number uint64) (s segment, ok bool) {
 	s, ok = m.segments.Floor(segmentAt(group, number))
 	return s, ok && *s.group == *group
@@ -59,8 +60,9 @@ func (m *members) firstFrom(group *Fingerprint, base uint64) uint64 {
 // head returns the group's lowest-numbered message.
 func (m *members) head(group *Fingerprint) uint64 { return m.firstFrom(group, 0) }
 
-// locate returns the segment that holds a stored message, and the message's index in that segment. It also
-// returns the number of the group's next message, or 0 if there is none.
+// locate finds a stored message in the group's list of message numbers, which is split into segments. It
+// returns the segment that holds the number, and the number's index in that segment. It also returns the
+// number of the group's next message, or 0 if there is none.
 func (m *members) locate(group *Fingerprint, number uint64) (s segment, i int, next uint64) {
 	s, _ = m.floor(group, number)
 	i, _ = slices.BinarySearch(s.offsets, uint32(number-s.base))

@@ -9,13 +9,13 @@ type message struct {
 	firstReceivedMs int64        // when it was first received under log version [DeliveryOptions] or later; 0 if it has not been
 	group           *Fingerprint // nil if ungrouped
 	// change is the value that the queue's change counter had when this message last changed. A bulk job uses
-	// it to exclude the messages that changed after a [Point].
+	// it to exclude the messages that changed after the job's cutoff (see [Point]).
 	change           uint64
 	tenant           tenantID // left out of the state's hash, because tenant ids differ between nodes
 	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if delayed or visible, the backoff included in dueMs
 	moves            uint32
 	retries          uint16
-	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
+	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, reused to hold the cause, a [Failure]
 	state            MessageState // StateVisible includes delayed messages
 	unlimitedRetries bool         // if pending, an expiry of the lease ignores leaseMaxRetries
 }

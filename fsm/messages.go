@@ -5,13 +5,13 @@ package fsm
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
 type messages struct {
-	untouched  untouched // untouched messages without a group or a tenant
-	grouped    untouched // untouched messages with a group
-	named      untouched // untouched messages with a tenant
+	untouched  untouched // messages sent without a delay and unchanged since, with no group or tenant
+	grouped    untouched // messages with a group that were sent without a delay and have not changed since
+	named      untouched // messages with a tenant that were sent without a delay and have not changed since
 	others     touched
-	ready      timeline // the waiting messages that are not untouched, and have no group or tenant
-	queued     timeline // the waiting messages that are not untouched, and have a group
-	namedReady timeline // the waiting messages that are not untouched, and have a tenant
+	ready      timeline // the visible or delayed messages in others that have no group or tenant
+	queued     timeline // the waiting messages that have a group, and were delayed or have changed since they were sent
+	namedReady timeline // the visible and delayed messages in the others field that have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
@@ -35,7 +35,8 @@ func (m *messages) len() int {
 	return m.untouched.count + m.grouped.count + m.named.count + m.others.Len()
 }
 
-// columnsOf returns the store that holds x while x is untouched (see [message.isUntouched]).
+// columnsOf returns the column store that holds x while x is untouched, which means that x was sent
+// without a delay and has not changed since (see [message.isUntouched]).
 func (m *messages) columnsOf(x *message) *untouched {
 	switch {
 	case x.group != nil:
@@ -46,8 +47,8 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns the index that lists x while x is visible or delayed, unless x is untouched (see
-// [message.isUntouched]).
+// waitingOf returns the index that lists x while x is visible or delayed. A message that was sent without
+// a delay and has not changed since is not listed there (see [message.isUntouched]).
 func (m *messages) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
@@ -124,7 +125,9 @@ func (m *messages) has(number uint64) bool {
 	return ok
 }
 
-// minUntouched returns the lowest-numbered message in the three stores of untouched messages.
+// minUntouched returns the lowest-numbered message among those that are unchanged since they were sent and
+// had no delay (see [message.isUntouched]). Three stores hold such messages: one for those with a group,
+// one for those with a tenant, and one for the rest.
 func (m *messages) minUntouched() (number uint64, x message, ok bool) {
 	number, x, ok = m.untouched.min()
 	for _, u := range [...]*untouched{&m.grouped, &m.named} {
@@ -178,8 +181,8 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	}
 }
 
-// ascendUntouched yields the messages of the three stores of untouched messages, merged in number order.
-// It reports whether it reached the end.
+// ascendUntouched yields, in number order, the messages that were sent without a delay and have not
+// changed since. It merges the three stores that hold them, and reports whether it reached the end.
 func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
 	return m.named.merge(from, yield, func(yield func(uint64, message) bool) bool {
 		return m.grouped.merge(from, yield, func(yield func(uint64, message) bool) bool {

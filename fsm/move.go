@@ -18,11 +18,12 @@ type Run struct {
 	ends  []uint32
 }
 
-// Oldest yields runs of the payloads that are in memory, roughly in the order in which they were sent.
-// After the caller has written a run to a [Place], it reports the new location with [Machine.Move].
+// Oldest yields the payloads that are in memory, roughly in the order in which they were sent. Each [Run]
+// is a sequence of payloads of one queue. After the caller has written a Run to a [Place], such as a file,
+// it reports the new location with [Machine.Move].
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
-		order := newTree(lessTimed)   // queues by the time of their next run
+		order := newTree(lessTimed)   // queues, ordered by the time of their next run (a sequence of payloads in memory)
 		next := make(map[uint64]*run) // by the queue's number
 		enter := func(q *queue, from uint64) {
 			if r := q.payloads.inMemory(from); r != nil {
@@ -45,8 +46,9 @@ func (i *Image) Oldest() iter.Seq[Run] {
 	}
 }
 
-// Placed yields the runs that are stored in a [Place], without their texts. The Bytes field of each run
-// counts only the messages that still exist.
+// Placed yields each [Run] (a sequence of one queue's payloads) that has been moved out of memory to a
+// [Place], such as a file. It does not load the payloads, so the Texts field is empty. The Bytes field
+// counts only the payloads of messages that still exist.
 func (i *Image) Placed() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		i.m.queues.Scan(func(_ uint64, q *queue) bool {
@@ -61,8 +63,9 @@ func (i *Image) Placed() iter.Seq[Run] {
 	}
 }
 
-// Load reads the texts of a run from its [Place], so that the caller can move the run to another Place.
-// The error is an [*UnreadError].
+// Load fills run.Texts with the payloads of run, a sequence of payloads of one queue. It reads them from
+// their store outside memory (a [Place]), so that the caller can move them to another such store. The
+// error is an [*UnreadError].
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	q, _ := i.m.queues.Get(run.queue)
 	r := q.payloads.run(run.first)
@@ -84,7 +87,8 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 	return nil
 }
 
-// inMemory returns the first in-memory run that starts at or after the given message number, or nil.
+// inMemory returns the first [run] (a sequence of consecutive payloads) that is in memory and starts at or
+// after the given message number. It returns nil if there is none.
 func (p *payloads) inMemory(from uint64) *run {
 	for _, e := range p.full.from(from) {
 		if e.value.place == nil {
@@ -106,10 +110,10 @@ func newRun(queue uint64, r *run) Run {
 	return out
 }
 
-// Move records that the payloads of r are now stored consecutively in the given [Place], starting at the
-// given offset. It releases their old location. It does nothing if messages were added to the run after
-// the caller obtained r. Move needs the same lock as Apply. It changes neither the result of any command
-// nor [Machine.Hash].
+// Move records that the payloads of r, a sequence of payloads of one queue, are now stored consecutively
+// in the given [Place] (such as a file), starting at the given offset. It releases their old location. It
+// does nothing if messages were added to that sequence after the caller obtained r. Move needs the same
+// lock as Apply. It changes neither the result of any command nor [Machine.Hash].
 func (m *Machine) Move(r Run, to Place, at int64) {
 	q, ok := m.queues.Get(r.queue)
 	if !ok {
@@ -144,9 +148,10 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns the offset at which each message's text ends. The argument lists the messages that the
-// run has now, in the same form as r.after. It may be shorter than r.after, because messages may have been
-// removed since r was obtained. endsOf reports false if the argument has a message that r lacks.
+// endsOf returns the offset at which each message's stored payload ends. The argument lists those of r's
+// messages that the queue still has, by message number minus r.first, as r.after does. It may be shorter
+// than r.after, because messages may have been removed since r was obtained. endsOf reports false if the
+// argument has a message that r lacks.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true
@@ -162,6 +167,6 @@ func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	return ends, true
 }
 
-// PayloadSizes returns the size of the payloads that are in memory, and of those that are stored in a
-// [Place].
+// PayloadSizes returns the size of the payloads that are in memory, and of those that were moved to a
+// [Place], such as a file.
 func (m *Machine) PayloadSizes() PayloadSizes { return m.payloads }

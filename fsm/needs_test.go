@@ -100,7 +100,8 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 	})
 }
 
-// TestEveryLaterFieldIsCargo fails if a new field or setting is missing from everyCargo.
+// TestEveryLaterFieldIsCargo fails if a new command field or queue setting is missing from everyCargo,
+// which lists the optional fields and settings with the log version that introduced each.
 func TestEveryLaterFieldIsCargo(t *testing.T) {
 	// These fields need no version of their own. Each was introduced together with the operations that use it,
 	// or has an effect only together with another field.

@@ -44,7 +44,8 @@ func (o *Origin) digest(number uint64) uint64 {
 	return uint64(h)
 }
 
-// originAfterMove returns the origin that a message has in the queue that it is moved to.
+// originAfterMove returns the [Origin] that the message x gets when it is moved from q to another queue.
+// An Origin records where and why a message failed.
 func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Origin {
 	was := q.origin(number)
 	letter := was != nil && was.DeadLettered
@@ -75,10 +76,12 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 	return o
 }
 
-// origins holds the origins of a queue's messages, keyed by message number.
+// origins records, for each message of a queue that was moved there after failing, where it failed (its
+// [Origin]). It is keyed by message number.
 type origins = table[[8]uint64, *originText]
 
-// originText is the part of an origin that consecutive messages share.
+// originText is the part of an [Origin] that consecutive messages share: the name of the queue in which
+// they failed, and the reason.
 type originText struct{ queue, reason string }
 
 // origin returns a message's origin, or nil if it has none.

@@ -9,8 +9,8 @@ import (
 // preceded by any [TraceContext] and [Envelope]. The state hash includes only these two numbers, so the
 // hash is the same whether the text is in memory or on disk.
 type stored struct {
-	bytes uint32 // the length of envelope and payload, plus the flags below
-	sum   uint32 // the checksum of the whole stored text
+	bytes uint32 // the length of envelope and payload, combined with the flag bits traced and enveloped
+	sum   uint32 // the checksum of trace context, envelope and payload together
 }
 
 // These flags in stored.bytes say whether a trace context and an envelope precede the payload. The trace
@@ -20,8 +20,8 @@ const (
 	enveloped = 1 << 30
 )
 
-// storedAs describes a stored text. The arguments bytes and sum are the length and checksum of the whole
-// text, including any trace context.
+// storedAs returns the [stored] value for a message's text, which is its payload preceded by any trace
+// context and envelope. The arguments bytes and sum are the length and checksum of that whole text.
 func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
@@ -35,7 +35,8 @@ func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 // size returns the length of the envelope and payload, which is what quotas count.
 func (x stored) size() uint32 { return x.bytes &^ (traced | enveloped) }
 
-// front returns the length of the trace context.
+// front returns the length of the trace context that is stored in front of the payload, or 0 if there is
+// none.
 func (x stored) front() uint32 {
 	if x.bytes&traced != 0 {
 		return traceBytes
@@ -43,10 +44,11 @@ func (x stored) front() uint32 {
 	return 0
 }
 
-// text returns the length of the whole stored text.
+// text returns the total length of what is stored for a message: its trace context, envelope and payload.
 func (x stored) text() uint32 { return x.front() + x.size() }
 
-// These are the limits of a [run] of payloads. A single payload may exceed runBytes.
+// These constants limit a [run], a sequence of consecutive payloads that are stored together. A single
+// payload may exceed runBytes.
 const (
 	runMessages = 256
 	runBytes    = 1 << 20
@@ -60,31 +62,32 @@ const (
 // before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all runs but the last, keyed by the number of their first message
-	last  *run           // in memory; the only run that can be empty
+	full  ascending[run] // all runs (groups of consecutive payloads) but the last, keyed by the number of their first message
+	last  *run           // the newest run (sequence of consecutive payloads); always in memory, and the only run that can be empty
 	size  PayloadSizes
 }
 
 // PayloadSizes holds the size of the stored payloads, by location.
 type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes; Placed counts those on disk
 
-// run is a sequence of consecutive payloads.
+// run holds the payloads of consecutive messages of one queue. They are stored together, either in memory
+// or in a [Place] such as a file.
 type run struct {
 	epoch uint64
-	first uint64   // the number of the first message
+	first uint64   // the number of the first message whose payload was added to this struct
 	atMs  int64    // when the first message was created
 	after []uint16 // each message's number minus run.first; may include removed messages
 	left  int      // how many of the messages still exist
 	bytes uint64   // the size of the remaining payloads
 
-	texts []string // set while the run is in memory
-	place Place    // nil while the run is in memory
-	at    int64    // the offset of the run in its place
-	ends  []uint32 // the offset at which each payload ends, relative to the start of the run
+	texts []string // the contents of the messages; nil once they are on disk
+	place Place    // the file or other storage that holds the payloads; nil while they are in memory
+	at    int64    // the offset in the payload file at which these payloads begin
+	ends  []uint32 // the offset at which each payload ends, relative to the start of the first payload
 }
 
-// noRun is the empty run that all queues share. Its epoch is 0 and a machine's epochs start at 1, so
-// [payloads.own] always copies it before a change.
+// noRun is the empty sequence of payloads that all queues share. Its copy-on-write epoch is 0 and a
+// machine's epochs start at 1, so [payloads.own] always treats it as shared and copies it before a change.
 var noRun = new(run)
 
 // textOverhead is the approximate overhead of a payload in memory.
@@ -118,7 +121,8 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	p.last = r
 }
 
-// pushPlaced is like [payloads.push], for a payload that is stored in a [Place].
+// pushPlaced is like [payloads.push], for a payload that is stored outside memory, in a [Place] such as a
+// file.
 func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	if p.last.left > 0 {
 		p.full.set(p.last.first, p.last)
@@ -154,16 +158,17 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the first run, because it is usually about to be consumed.
+	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the oldest group of payloads, because its messages are usually about to be consumed.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
 	}
 }
 
-// thinned returns a copy of r whose slices have no elements for removed messages. Without thinning, one
-// long-lived message would keep the slices of its whole run in memory. [Machine.Reserve] would then
-// underestimate the memory in use, because it does not count the elements of removed messages.
+// thinned returns a copy of r, a sequence of consecutive payloads, without the slice elements of removed
+// messages. Otherwise one long-lived message would keep the elements of all of r's messages in memory.
+// [Machine.Reserve] would then underestimate the memory in use, because it does not count the elements of
+// removed messages.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil
@@ -180,20 +185,22 @@ func (r *run) thinned(exists func(number uint64) bool) *run {
 	return &c
 }
 
-// own returns a version of r that the caller may change. It copies r if an image may share it.
+// own returns a version of the payload sequence r that the caller may change. It copies r if a read-only
+// copy of the state (an [Image]) may share it.
 func (p *payloads) own(r *run) *run {
 	if r.epoch == p.epoch {
 		return r
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // A run in a [Place] can share its slices, because only its counts change.
+	if r.place == nil { // If the payloads have been moved out of memory, the copy can share r's slices, because only its counts change.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c
 }
 
-// run returns the run that holds a message number.
+// run returns the sequence of consecutive payloads that holds the payload of the message with the given
+// number.
 func (p *payloads) run(number uint64) *run {
 	if p.last.left == 0 || number < p.last.first {
 		if r := p.full.floor(number); r != nil {
@@ -203,7 +210,7 @@ func (p *payloads) run(number uint64) *run {
 	return p.last
 }
 
-// index returns the position of a message in the run.
+// index returns the index in r.after of the message with the given number.
 func (r *run) index(number uint64) int {
 	distance := number - r.first
 	if distance < uint64(len(r.after)) && uint64(r.after[distance]) == distance {
@@ -213,7 +220,8 @@ func (r *run) index(number uint64) int {
 	return i
 }
 
-// get returns a message's stored text, or its location if it is not in memory.
+// get returns a message's payload, preceded by its trace context and envelope if it has them. If these
+// bytes are not in memory, get returns their location on disk instead.
 func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	r := p.run(number)
 	i := r.index(number)
@@ -224,12 +232,14 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	return "", &placed
 }
 
-// placed returns the location of the i-th payload of a run that is on disk.
+// placed returns the location on disk of the i-th payload of r, a group of consecutive messages' payloads.
+// r must already be on disk.
 func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }
 
-// read returns the parts of a message's stored text, or its location if it is not in memory.
+// read returns a message's trace context, envelope and payload if they are in memory. Otherwise it returns
+// only their location on disk.
 func (p *payloads) read(number uint64, x stored) (trace TraceContext, envelope Envelope, payload string, placed *Placed) {
 	text, placed := p.get(number, x)
 	if placed == nil {
@@ -238,7 +248,7 @@ func (p *payloads) read(number uint64, x stored) (trace TraceContext, envelope E
 	return trace, envelope, payload, placed
 }
 
-// split separates the parts of a stored text.
+// split separates the bytes that are stored for a message into its trace context, envelope and payload.
 func (x stored) split(text string) (TraceContext, Envelope, string) {
 	trace, rest := text[:x.front()], text[x.front():]
 	payload := rest

@@ -17,7 +17,7 @@ func stamped(text string) stored {
 	return stored{uint32(len(text)), new(checksummer).of(text)}
 }
 
-// differ compares p with the reference.
+// differ fails the test unless p holds the same payloads as plain, the reference implementation.
 func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	t.Helper()
 	var from PlaceReader
@@ -111,7 +111,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // Drop the images of the old now.payloads, so that "move" uses only images of the restored one.
+				images = nil // Drop the copies that were taken before the restore, so that the "move" action uses only copies of the restored payloads.
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },
@@ -122,9 +122,9 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 	})
 }
 
-// A compaction copies a run of consecutive payloads to a new file. Meanwhile, most of the run's messages
-// are removed. The remaining payloads must still switch to the new file, or the compaction would have
-// copied them in vain.
+// A compaction copies a run (the payloads of consecutive messages) to a new file. Meanwhile, most of those
+// messages are removed. The remaining messages must still switch to the copies in the new file, or the
+// compaction would have copied their payloads in vain.
 func TestARunThatIsThinnedWhileItIsWrittenMoves(t *testing.T) {
 	p, plain := newPayloads(1), plainPayloads{}
 	for number := uint64(1); number <= 3*runMessages; number++ {

@@ -14,7 +14,8 @@ type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }
 
-// RepairablePlace is a [Place] that is notified when a payload cannot be read from it.
+// RepairablePlace is a [Place] (storage for payloads outside memory, such as a file) that is notified when
+// a payload cannot be read from it.
 type RepairablePlace interface {
 	Place
 	// ReadFailed must not block.
@@ -77,8 +78,8 @@ func (p *Placed) check(b []byte, err error) error {
 	return &UnreadError{err}
 }
 
-// text is like [Placed.check], but also returns the payload. If the check fails, it notifies a
-// [RepairablePlace].
+// text verifies the result (b, err) of a read with [Placed.check], and returns the payload. If the check
+// fails and the payload's storage is a [RepairablePlace], text reports the failure to that storage.
 func (p *Placed) text(b []byte, err error) (string, error) {
 	if err := p.check(b, err); err != nil {
 		if place, ok := p.In.(RepairablePlace); ok {
@@ -245,19 +246,19 @@ func (r *Result) Withhold() (unread, behind []Token) {
 // firstRead is how much a [PlaceReader] reads when it starts at a new position.
 const firstRead = 32 << 10
 
-// PlaceReader reads payloads from a [Place] through a buffer. Its read-ahead grows as long as the reads
-// are sequential.
+// PlaceReader reads payloads through a buffer from a [Place], such as a file, to which they were moved
+// from memory. Its read-ahead grows as long as the reads are sequential.
 type PlaceReader struct {
 	in   Place
 	at   int64
-	data []byte // the buffered bytes, which start at offset "at" in the place
+	data []byte // the buffered bytes, which were read from "in" starting at offset "at"
 }
 
 // Read returns a payload. The error is an [*UnreadError].
 func (r *PlaceReader) Read(p *Placed) (string, error) { return p.text(r.from(p)) }
 
-// Check returns a payload's bytes, which are valid until the next call. Unlike
-// [PlaceReader.Read], it does not notify the place of a failure.
+// Check returns a payload's bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
+// not report a failed read to the [Place], such as a file, that holds the payload.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)
 	if err := p.check(b, err); err != nil {
@@ -266,7 +267,8 @@ func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	return b[:p.Bytes], nil
 }
 
-// from returns the contents of the payload's [Place], starting at the payload's offset.
+// from returns data from the file or other store that holds payload p, starting at the payload's offset.
+// Because it reads ahead, the data may extend beyond the payload.
 func (r *PlaceReader) from(p *Placed) ([]byte, error) {
 	start := p.At - r.at
 	if r.in == p.In && start >= 0 && start+int64(p.Bytes) <= int64(len(r.data)) {

@@ -70,7 +70,7 @@ func TestDamagedPayloadIsNeverDelivered(t *testing.T) {
 	}
 }
 
-// PayloadSizes stays correct when payloads are spilled, and when their queue is deleted.
+// PayloadSizes stays correct when payloads are moved out of memory, and when their queue is deleted.
 func TestPayloadSizes(t *testing.T) {
 	r := newRig(t)
 	r.create("q", nil)
@@ -88,7 +88,7 @@ func TestPayloadSizes(t *testing.T) {
 		}
 	}
 	want(601, 0)
-	moveOut(r.m, 2) // Oldest first, the runs of payloads have 256, 256, 88 and 1 messages. This spills the first and the third.
+	moveOut(r.m, 2) // The payloads form groups of 256, 256, 88 and 1, oldest first. This moves the first and third groups out of memory.
 	want(257, 344)
 	for range 256 {
 		r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))

@@ -12,12 +12,13 @@ type Publication struct {
 	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
 
 	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].
-	AtMs     int64    // the time of the publish
-	StableID StableID // ID plus the cluster's offset, which makes it unique across clusters (see [StableID])
+	AtMs     int64    // ID plus a cluster-specific offset, so that it is unique across clusters (see [StableID])
+	StableID StableID // ID plus a cluster-specific number, which makes it unique across clusters (see [StableID])
 }
 
-// copies holds the publications of a queue's messages. The columns of a row are the message's number, the two
-// parts of the publish id, and SNSEnvelope. Each row also points to the topic's name.
+// copies records, for each message of a queue that was copied from a topic, the [Publication] that created
+// it. The columns of a row are the message's number, the two parts of the publish id, and the SNSEnvelope
+// flag. Each row also points to the topic's name.
 type copies = table[[4]uint64, *string]
 
 // copyOf holds the fields of a [Publication] that the machine stores.

@@ -39,7 +39,8 @@ func (c *Command) route() Route {
 	return *c.Route
 }
 
-// Valid reports whether the route is nil, or its lists are sorted and within their limits.
+// Valid reports whether r is nil, or its lists of excluded subscriptions and of delays are sorted and
+// within their limits.
 func (r *Route) Valid() bool {
 	if r == nil {
 		return true

@@ -16,7 +16,7 @@ type queue struct {
 	settings    Settings
 	nextMessage uint64
 	ids         IDSpace
-	rateMicros  int64 // when the rate limit's bucket is full again; see [queue.allowance]
+	rateMicros  int64 // the time at which the token bucket of the receive rate limit is full again; see [queue.allowance]
 	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
 	totals      Totals
 
@@ -25,7 +25,7 @@ type queue struct {
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
 	late        timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // the message number at which the search for the first message whose retention starts at its creation resumes; see [queue.firstKeptFromCreation]
+	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search for a message whose retention starts at its creation
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -67,7 +67,7 @@ type queueCounts struct {
 	dueMs     int64
 	payloads  PayloadSizes
 	reserve   int64
-	works     bool  // whether the queue has a running job, or dead letters to move
+	works     bool  // whether the queue has a running job, or failed messages to move to its dead-letter queue
 	expiresMs int64 // when retention next ends for a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
 }
 
@@ -84,7 +84,8 @@ func lessTimed(a, b timed) bool {
 	return a.number < b.number
 }
 
-// newQueue returns an empty queue in the machine's epoch.
+// newQueue returns an empty queue. The queue has the machine's current copy-on-write epoch, so the machine
+// can change it without copying it first.
 func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64) *queue {
 	q := &queue{
 		epoch:       m.epoch,
@@ -172,8 +173,9 @@ func (q *queue) digest() uint64 {
 // Every change of a message goes through [queue.insert], [queue.replace] or [queue.remove]. These methods
 // maintain the indexes, the counts and the content digest.
 
-// insert adds a message with its stored text. If placed is not nil, the text is already on disk, and
-// insert records only its location. The tenant is empty for a message without a tenant.
+// insert adds a message. The parameter text is the message's trace context, envelope and payload,
+// concatenated. If placed is not nil, those bytes are already on disk, and insert records only their
+// location. The tenant is empty for a message without a tenant.
 func (q *queue) insert(number uint64, x message, tenant, text string, placed *Placed, origin *Origin) {
 	if tenant != "" {
 		x.tenant = q.tenants.add(tenant, number, &x)
@@ -216,14 +218,16 @@ func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) m
 	return x
 }
 
-// change is like [queue.replace], but for a change that a command causes rather than an expiry.
+// change is like [queue.replace], but for a change that a command causes rather than an expiry. It also
+// numbers the change, so that a bulk job can tell whether the change came after the job's cutoff (see
+// [Point]).
 func (q *queue) change(number uint64, old, x message) {
 	q.countChange(&x)
 	q.replace(number, old, x)
 }
 
-// countChange gives a sequence number to a change of a message, so that a job can tell whether the change
-// came after the job's [Point].
+// countChange gives a sequence number to a change of a message. A bulk job uses the number to tell whether
+// the message changed after the job's cutoff, which is a [Point].
 func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -292,7 +296,8 @@ func (q *queue) unindex(number uint64, x message) {
 	}
 }
 
-// remembered returns the [claim] of a deduplication key whose window has not ended.
+// remembered returns the message number and send time that are stored for a deduplication key. It reports
+// false if the key is unknown or its deduplication window has ended.
 func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 	c, ok := q.claims.get(key)
 	return c, ok && nowMs < c.atMs+q.windowMs()
@@ -300,9 +305,10 @@ func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
 
 func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
 
-// remember claims an unused deduplication key for a message. The key may still have an expired claim. From
-// log version [SparingSweeps] on, that claim stays until [queue.sweep] reaches it. Under earlier versions,
-// this method first removes that claim and all older claims, of which there can be millions.
+// remember records that a message has used a deduplication key, which must not be in use. An expired
+// record (a [claim]) of the same key may still exist. From log version [SparingSweeps] on, that record
+// stays until [queue.sweep] reaches it. Under earlier versions, this method first removes that record and
+// all older ones, of which there can be millions.
 func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 	if q.rules < SparingSweeps {
 		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {
@@ -323,7 +329,7 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		fromMs -= MaxOverlapMs // Include all entries that may have been in flight together. Their keys had not expired, because every window is longer than MaxOverlapMs.
+		fromMs -= MaxOverlapMs // Include all entries that may have been in flight together with the last one. Their deduplication keys had not expired, because every deduplication window is longer than MaxOverlapMs.
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {

@@ -31,7 +31,8 @@ func (a *author) channelOp(t *rapid.T) fsm.Op {
 	)
 }
 
-// channelCommand fills in the fields of a command on documents or claims.
+// channelCommand fills in the fields of a command that changes a document (such as a channel's
+// configuration), a claim on a channel's deduplication key, or a channel's stored read position.
 func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	if c.Op != fsm.OpClaimAndSend && c.Op != fsm.OpMarkAndSend {
 		c.Spool = ""
@@ -82,8 +83,9 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// markFields fills in the fields of a command that advances a mark. They usually name the source's current
-// reader, and an offset at or near the mark.
+// markFields fills in the fields of a command that advances a mark, which is a channel's stored read
+// position in a source such as a Kafka partition. The fields usually name the source's current reader, and
+// an offset at or near that position.
 func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	c.Source = oneOf(t, "source", keys[:2]...)
 	generation, next := a.preview.Mark(c.Name, c.Source)
@@ -118,7 +120,8 @@ func breakClaimBound(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// documentListings returns the queries that show every document and its claims.
+// documentListings returns the queries that list every stored document (channel configurations, connectors
+// and API keys), and show the deduplication keys that each channel has claimed.
 func documentListings() []fsm.Query {
 	return []fsm.Query{
 		{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 10},
@@ -142,7 +145,7 @@ func documentQueries() (queries []fsm.Query) {
 	return queries
 }
 
-// claimStats returns the claim statistics of all channels.
+// claimStats returns, for each channel, the statistics of its claims on deduplication keys.
 func claimStats(m *model.Model) (all []fsm.ClaimStats) {
 	for _, d := range m.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 1000}).Documents {
 		all = append(all, d.Claims)

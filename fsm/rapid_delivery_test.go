@@ -205,8 +205,8 @@ func aSend(t *rapid.T, c fsm.Command) fsm.Command {
 	return c
 }
 
-// repeat draws a retry of an earlier settlement that had Repeatable set. It sometimes alters the retry, so
-// that it no longer matches the original.
+// repeat draws a retry of an earlier successful command that had Repeatable set, such as an ack or a nack.
+// It sometimes alters the retry, so that it no longer matches the original.
 func (a *author) repeat(t *rapid.T) fsm.Command {
 	if len(a.settled) == 0 {
 		return fsm.Command{Op: fsm.OpResume, AtMs: a.preview.NowMs() + 1_000}

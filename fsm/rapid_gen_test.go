@@ -40,7 +40,7 @@ type author struct {
 	delivery bool          // concentrate on the features of log version [fsm.DeliveryOptions]
 	adapter  bool          // among those features, concentrate on the ones that protocol adapters such as SQS use
 	topics   bool          // concentrate on topics
-	routes   []fsm.Route   // the routes of earlier publishes
+	routes   []fsm.Route   // the results of evaluating a topic's filters for earlier publishes
 	tenants  bool          // concentrate on tenants
 }
 

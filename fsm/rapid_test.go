@@ -29,8 +29,8 @@ type subject struct {
 	m          *fsm.Machine
 	sweepLimit int  // 0 for the default
 	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
-	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, [moveOut] spills payloads after each batch, but leaves one in this many runs of payloads in memory
+	wired      bool // if positive, [moveOut] moves payloads out of memory after each batch, but skips one in this many groups of consecutive payloads
+	lean       int  // if positive, [moveOut] moves payloads to simulated files after each batch, but leaves one in this many groups of payloads in memory
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -95,18 +95,18 @@ func (s *subject) restored(t *rapid.T) *fsm.Machine {
 // savedImage is an image that is checked later, or concurrently with the machine's next steps.
 type savedImage struct {
 	of     *subject
-	differ func() string // describes how the image differs from the expected state
+	differ func() string // describes how the saved copy of the state differs from the expected state
 	beside chan string   // receives the result of the differ function, if that function runs concurrently
 }
 
-// trial drives the model and the machines in lockstep.
+// trial applies the same commands to the reference model and to several real state machines, in lockstep.
 type trial struct {
 	model    *model.Model
 	author   author
 	index    uint64
-	main     *subject   // is sometimes restarted from a snapshot, and often has images taken
-	twin     *subject   // like main, but has no restarts or images while it runs
-	subjects []*subject // all machines, including those that sweep differently
+	main     *subject   // is sometimes restarted from a snapshot, and often has read-only copies of its state taken
+	twin     *subject   // like main, but is never restarted or copied with Image while it runs
+	subjects []*subject // all machines under test, including those that process due expiries at a different pace
 	images   []savedImage
 }
 
@@ -201,9 +201,9 @@ func (r *trial) restart(t *rapid.T) {
 	}
 }
 
-// image saves an image of a random machine. Some images show the state as it would be at a later time, if
-// no more commands arrived. Either [trial.readImage] checks the image in a later step, or another
-// goroutine checks it while the test continues.
+// image saves a read-only copy of the state (an [fsm.Image]) of a random machine. Some copies show the
+// state as it would be at a later time, if no more commands arrived. Either [trial.readImage] checks the
+// copy in a later step, or another goroutine checks it while the test continues.
 func (r *trial) image(t *rapid.T) {
 	s := oneOf(t, "machine", r.subjects...)
 	if s.quiet {
@@ -232,9 +232,9 @@ func reading(t *rapid.T, img *fsm.Image, want *model.Model) func() string {
 	return func() string { return readsDiffer(want, queries, img.Read) }
 }
 
-// writing takes two images with the same content, and immediately writes a snapshot of the second. It
-// returns a function that writes a snapshot of the first image, and reports any difference between the two
-// snapshots.
+// writing takes two read-only copies of the same state, img and equal, and immediately writes a snapshot
+// of equal. It returns a function that writes a snapshot of img, and reports any difference between the
+// two snapshots.
 func writing(img, equal *fsm.Image) func() string {
 	var now bytes.Buffer
 	err := snapshot.Write(&now, equal)
@@ -250,7 +250,8 @@ func writing(img, equal *fsm.Image) func() string {
 	}
 }
 
-// readImage checks an image that was taken earlier.
+// readImage picks one of the point-in-time copies of a machine that the test took earlier, checks it, and
+// removes it from r.images.
 func (r *trial) readImage(t *rapid.T) {
 	if len(r.images) == 0 {
 		return
@@ -318,7 +319,8 @@ func TestMachineIsLikeTheModel(t *testing.T) {
 	})
 }
 
-// end checks the remaining images.
+// end checks the read-only copies of the state that the trial has saved but not read yet, and then checks
+// the machines a last time.
 func (r *trial) end(t *rapid.T) {
 	for len(r.images) > 0 {
 		r.readImage(t)

@@ -81,7 +81,7 @@ func (m *Machine) describeTopic(t *queue, nowMs int64) TopicStats {
 	return stats
 }
 
-// countAfter returns the number of deduplication keys that were claimed after atMs.
+// countAfter returns the number of deduplication keys that were stored after atMs.
 func (c *claims) countAfter(atMs int64) uint64 {
 	return uint64(c.len() - sort.Search(c.len(), func(i int) bool { return c.log.at(c.log.head+uint64(i)).atMs > atMs }))
 }

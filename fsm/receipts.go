@@ -13,13 +13,14 @@ const repeatWindowMs = RepeatWindowSeconds * 1000
 // deletes a draining queue and the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
-	sent    tree[sentReceipt] // for each receipt of an OpAckAndSend, the id of the message that it appended
+	sent    tree[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
 	content uint64            // sum of the digests of the entries in the sent tree
 
-	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A new receipt
-	// adds one, unless it is for an ack or a discard, which frees a message. Each ack, discard or expired
-	// receipt subtracts one, down to 0. [Machine.Ration] uses unpaid to limit new receipts while a node is
-	// almost out of memory. It is not replicated, and begins at 0 after a restore.
+	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A receipt is
+	// the record of a request that lets the machine recognize a retry. A new receipt adds one, unless it is
+	// for an ack or a discard, which frees a message. Each ack, discard or expired receipt subtracts one, down
+	// to 0. [Machine.Ration] uses unpaid to limit new receipts while a node is almost out of memory. The count
+	// is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 
@@ -41,7 +42,8 @@ func (r *receipts) image() receipts {
 	return receipts{r.claims.fork(true), r.sent.Copy(), r.content, r.unpaid}
 }
 
-// repay records that the memory for one receipt was freed.
+// repay lowers the estimate of the memory that receipts (the records by which the machine recognizes
+// retried requests) have added. It is called when enough memory for one receipt has been freed.
 func (r *receipts) repay() { r.unpaid = max(r.unpaid-1, 0) }
 
 func (r *receipts) add(key Fingerprint, sent MessageID, atMs int64) {
@@ -58,13 +60,15 @@ func (r *receipts) has(key Fingerprint, nowMs int64) bool {
 	return ok && nowMs < c.atMs+repeatWindowMs
 }
 
-// sentBy returns the message that a settlement appended, or the zero id.
+// sentBy returns the id of the message that was sent by the OpAckAndSend request with the given
+// fingerprint. It returns the zero id if no such request is remembered.
 func (r *receipts) sentBy(key Fingerprint) MessageID {
 	s, _ := r.sent.Get(sentReceipt{key: key})
 	return s.id
 }
 
-// nextDueMs returns when the oldest receipt expires, or never.
+// nextDueMs returns when the oldest receipt expires, or never if there is none. A receipt is the record of
+// a request, kept so that a retry of that request is recognized.
 func (r *receipts) nextDueMs() int64 {
 	if r.claims.len() == 0 {
 		return never
@@ -72,7 +76,8 @@ func (r *receipts) nextDueMs() int64 {
 	return r.claims.oldestMs + repeatWindowMs
 }
 
-// sweep forgets at most limit expired receipts.
+// sweep forgets at most limit expired receipts. A receipt is the record of a recent request, kept so that
+// the machine recognizes a retry of that request.
 func (r *receipts) sweep(nowMs int64, limit int) {
 	for ; limit > 0 && r.nextDueMs() <= nowMs; limit-- {
 		r.repay()
@@ -82,7 +87,9 @@ func (r *receipts) sweep(nowMs int64, limit int) {
 	}
 }
 
-// settleOnce applies a repeatable settlement, unless it has a receipt already.
+// settleOnce applies a command that ends a lease, such as an ack, and has [Command.Repeatable] set. It
+// remembers a successful command in m.receipts, so that a retry returns CodeDuplicate and is not applied
+// again.
 func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 	key := c.receiptKey()
 	if m.receipts.has(key, m.nowMs) {
@@ -98,10 +105,12 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 	return r
 }
 
-// receiptKey identifies a settlement by its encoding in the log. A different operation on the same lease
-// therefore finds no receipt, and is rejected because the lease is stale. The key leaves out the trace
-// context and the [Route], because they can differ between attempts. It also leaves out the failure
-// reason, because the leader removes that text while the cluster is full.
+// receiptKey returns the key under which the machine remembers a command that ends a lease, so that it can
+// recognize a retry. The key is a hash of the command's encoding in the log. A different operation on the
+// same lease therefore does not count as a retry, and is rejected because the lease is stale.
+//
+// The key leaves out the trace context and the [Route], because they can differ between attempts. It also
+// leaves out the failure reason, because the leader removes that text while the cluster is full.
 func (c *Command) receiptKey() Fingerprint {
 	request := *c
 	request.Trace, request.Reason = TraceContext{}, ""
@@ -110,7 +119,9 @@ func (c *Command) receiptKey() Fingerprint {
 	return Fingerprint(sum[:])
 }
 
-// receiptKey returns the key of the receipt for a receive from q with the given [Command.ReceiveKey].
+// receiptKey returns the key under which the machine remembers a receive from q, so that it recognizes a
+// retry. The receiveKey argument is the client's idempotency key for the receive; see
+// [Command.ReceiveKey].
 func (q *queue) receiptKey(receiveKey Fingerprint) Fingerprint {
 	b := append(make([]byte, 0, 32), byte(OpReceive))
 	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(b, q.number), receiveKey[:]...))

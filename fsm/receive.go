@@ -95,7 +95,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
-		untilMs = 0 // A lease of 0 seconds expires at once, so the loop below could deliver its message again. Set the deadlines only after the loop.
+		untilMs = 0 // A lease of 0 seconds expires at once, so the loop below could deliver its message again. Grant the leases without a deadline (0), and end them after the loop.
 	}
 	var number uint64
 	var x message
@@ -180,8 +180,8 @@ func (q *queue) delivery(number uint64, x *message) Delivery {
 	return d
 }
 
-// deliverable counts the visible messages that are first in their group or have no group. It also counts
-// the messages of tenants that already hold as many leases as they may.
+// deliverable counts the visible messages that are first in their group or have no group. The count
+// includes messages whose tenant has reached its limit of concurrent leases.
 func (q *queue) deliverable(nowMs int64) int {
 	return q.deliverableUnnamed(nowMs) + q.messages.visibleNamed(nowMs)
 }
@@ -191,7 +191,8 @@ func (q *queue) deliverableUnnamed(nowMs int64) int {
 }
 
 // nextVisible returns the message that has been ready longest in a queue whose messages have no tenants.
-// While it searches, it applies overdue expiries in time order, and subtracts one from *work for each.
+// While it searches, it ends expired leases and removes messages whose retention has ended. It subtracts
+// one from *work for each, and gives up when *work reaches 0.
 func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
 		if q.groups.len() > 0 { // Remove expired messages first, because an expired message at the head of a group may block the message that is next in line.
@@ -256,7 +257,7 @@ type Prospect struct {
 	WakeAtMs int64  // with CodeEmpty, the time when the outcome can change without another command, or 0 for never
 	Queue    uint64 // the queue's number, or 0 if it does not exist
 
-	RetryAfterMs int64 // with CodeRateLimited, the wait for the next token
+	RetryAfterMs int64 // with CodeRateLimited, the time until the rate limit allows another receive
 	Failures     bool  // with CodeEmpty, whether a receive with [Command.NoFailedState] would still change the state, by dead-lettering or retrying failed messages
 }
 

@@ -2,9 +2,9 @@ package fsm
 
 import "iter"
 
-// keyedLeases indexes the leases that were granted under a receive key. A client sends that key with a
-// receive, so that a retry returns the same leases. An entry is removed when its lease ends. After that,
-// only the machine's [receipts] show that the key was used.
+// keyedLeases indexes the leases that were granted under a receive key, an idempotency key that a client
+// sends with a receive so that a retry returns the same leases. A lease leaves the index when it ends.
+// After that, only the machine's record of recent requests (see [receipts]) shows that the key was used.
 type keyedLeases struct {
 	byKey    tree[keyedLease]
 	byNumber treeMap[uint64, keyedLease]
@@ -13,7 +13,7 @@ type keyedLeases struct {
 
 type keyedLease struct {
 	key      Fingerprint
-	position uint32 // the index in the response
+	position uint32 // the lease's index among the messages that the receive returned
 	number   uint64
 }
 
@@ -28,7 +28,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // Positions can be equal if an expired key was reused before the machine removed its old, expired leases.
+	return a.number < b.number // Positions can be equal if a client reused a receive's expired idempotency key before the machine removed that key's old, expired leases.
 }
 
 func newKeyedLeases() keyedLeases {
@@ -55,8 +55,9 @@ func (k *keyedLeases) remove(number uint64) {
 	}
 }
 
-// leasedUnder yields the messages with a live lease under a receive key, in the order in
-// which they were granted.
+// leasedUnder yields the messages whose live leases were granted to a receive with the given key, in the
+// order in which the leases were granted. A client sends such a key so that a retried receive returns the
+// same leases.
 func (q *queue) leasedUnder(key Fingerprint, nowMs int64) iter.Seq2[uint64, message] {
 	return func(yield func(uint64, message) bool) {
 		q.keyed.byKey.Ascend(keyedLease{key: key}, func(l keyedLease) bool {
@@ -69,9 +70,9 @@ func (q *queue) leasedUnder(key Fingerprint, nowMs int64) iter.Seq2[uint64, mess
 	}
 }
 
-// KnowsReceiveKey reports whether the machine remembers an earlier receive with this key at nowMs. A new
-// receive with the key then repeats the earlier result, so it must be applied even if [Machine.Receivable]
-// finds nothing.
+// KnowsReceiveKey reports whether, at nowMs, the machine remembers an earlier receive with this receive
+// key, which is a key that makes a receive safe to retry. A new receive with the key then repeats the
+// earlier result, so that receive must be applied even if [Machine.Receivable] finds no message.
 func (m *Machine) KnowsReceiveKey(spool, queue string, key Fingerprint, nowMs int64) bool {
 	nowMs = max(nowMs, m.nowMs)
 	q, ok := m.peek(spool, queue, nowMs)
@@ -88,7 +89,8 @@ func (m *Machine) knowsReceiveKey(q *queue, key Fingerprint, nowMs int64) bool {
 	return m.receipts.has(q.receiptKey(key), nowMs)
 }
 
-// recordGrant remembers the leases of a receive under its key.
+// recordGrant remembers the leases that a receive granted. They are stored under the key that the client
+// sent with the receive, so that a retry with the same key gets the same leases.
 func (m *Machine) recordGrant(q *queue, key Fingerprint, granted []Delivery) {
 	m.receipts.add(q.receiptKey(key), MessageID{}, m.nowMs)
 	m.receipts.unpaid++
@@ -97,7 +99,8 @@ func (m *Machine) recordGrant(q *queue, key Fingerprint, granted []Delivery) {
 	}
 }
 
-// replay appends the live leases of a remembered receive key to dst.
+// replay appends to dst a delivery for each live lease that an earlier receive with the given key
+// obtained, so that a retry of that receive gets the same messages.
 func (q *queue) replay(dst []Delivery, key Fingerprint, nowMs int64) []Delivery {
 	for number, x := range q.leasedUnder(key, nowMs) {
 		dst = append(dst, q.delivery(number, &x))

@@ -55,7 +55,7 @@ type MessageRecord struct {
 	DueMs           int64 // depending on State: when the message becomes visible, when its lease expires (0: never), or when it failed (0: unknown)
 	Moves           uint32
 	Retries         uint32
-	LeaseMaxRetries uint32  // if pending, the retry limit that applies if the lease expires; if failed, the [Failure]
+	LeaseMaxRetries uint32  // if pending, the retry limit that applies if the lease expires; if failed, the cause as a [Failure] value
 	Traced          bool    // the payload begins with a [TraceContext], in binary
 	Payload         string  // at most [MaxTextBytes] long
 	Placed          *Placed // the payload's location, if it is not in memory
@@ -69,15 +69,17 @@ type MessageRecord struct {
 	FirstReceivedAtMs int64
 	Reason            string
 	Group             Fingerprint // zero if ungrouped
-	UnblockedAtMs     int64       // when an earlier message of its group was last removed, or 0
-	ReceiveKey        Fingerprint // if pending, the receive key under which it was leased, or zero
+	UnblockedAtMs     int64       // when an earlier message of this message's group was last removed, or 0
+	ReceiveKey        Fingerprint // if leased, the key that makes its receive safe to retry, or zero
 	Position          uint32      // its index among the messages that were leased under ReceiveKey
 
-	// Birth identifies the message as it was before any move. It is set from log version [PayloadIdentity] on,
-	// and only if it cannot be derived from the other fields. See [MessageRecord.BirthIn].
+	// Birth is the message's id and creation time from before any move to another queue. It is set from log
+	// version [PayloadIdentity] on, and only if it cannot be derived from the other fields. See
+	// [MessageRecord.BirthIn].
 	Birth Birth
-	// KeptID is set for a message that was stored before log version [StableIDs] and was moved after the
-	// upgrade to that version. It is the message's [EarlierID].
+	// KeptID is the id that SQS clients saw for the message before the cluster upgraded to log version
+	// [StableIDs] (see [EarlierID]). It is set only if the message was stored before that upgrade and was
+	// moved to another queue after it.
 	KeptID StableID
 	// Publication is nil unless the message is a copy from a topic.
 	Publication *Publication
@@ -92,12 +94,13 @@ type MessageRecord struct {
 	TurnMs int64
 }
 
-// ReceiptRecord is a settlement or receive key that the machine remembers in order to recognize a repeated
-// request. Receipts are saved in the order in which they were made.
+// ReceiptRecord is the saved form of a receipt, by which the machine recognizes the retry of a request
+// that it has already applied. The request either ended a lease, as an ack does, or was a receive with an
+// idempotency key. Receipts are saved in the order in which they were made.
 type ReceiptRecord struct {
 	Key  Fingerprint
 	AtMs int64
-	Sent MessageID // the message that an ack-and-send appended
+	Sent MessageID // the message that was sent, if the remembered request was an ack-and-send
 }
 
 // ClaimRecord is one stored deduplication key. A snapshot lists a queue's ordinary keys first, and then
@@ -120,7 +123,8 @@ type DocumentRecord struct {
 	Document    string
 }
 
-// ChannelRecord is a channel without its [ChannelClaimRecord] and [MarkRecord] entries.
+// ChannelRecord is a channel without its deduplication keys ([ChannelClaimRecord]) and its stored read
+// positions ([MarkRecord]).
 type ChannelRecord struct {
 	DocumentRecord
 	Totals ClaimTotals
@@ -139,7 +143,7 @@ type ChannelClaimRecord struct {
 	Key          Fingerprint
 	Owner        Owner
 	ClaimedAtMs  int64
-	LapsesAtMs   int64 // when an unsettled claim expires; 0 once it is settled
+	LapsesAtMs   int64 // when the claim on the key expires unless its delivery succeeds; 0 once it has succeeded
 	WindowEndsMs int64
 	Settled      bool
 }

@@ -39,7 +39,8 @@ type SavedTopic struct {
 // Spool returns the name of the topic's spool.
 func (s SavedTopic) Spool() string { return s.q.spool }
 
-// Stats describes the topic and its subscriptions as of nowMs, which is the image's time or later.
+// Stats describes the topic and its subscriptions as of nowMs. That time must not be earlier than the log
+// time of the [Image], the point-in-time copy of the machine that s comes from.
 func (s SavedTopic) Stats(nowMs int64) TopicStats { return s.m.describeTopic(s.q, nowMs) }
 
 // Record returns the topic's state without its deduplication keys.

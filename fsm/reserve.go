@@ -7,12 +7,12 @@ package fsm
 const (
 	chargedBytes   = 64 // the largest size of a message's record and index entries
 	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
-	groupedBytes   = 24 // extra for a message in an ordered group, whose removal leaves a gap in the queue's compact storage (see [untouched])
+	groupedBytes   = 24 // extra for a message in an ordered group; removing such messages leaves unused capacity in the slices of [untouched]
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
 	tenantRowBytes = 48 // a tenant's record and its entry in the delivery order, without its name
 
-	// The tables of a small queue allocate leaves that stay mostly empty. To cover those leaves, each queue is
-	// charged queueBytes, plus startBytes for each of its first startMessages messages.
+	// A queue's tables are trees, and in a small queue their leaves stay mostly empty. To cover that unused
+	// memory, each queue is charged queueBytes, plus startBytes for each of its first startMessages messages.
 	queueBytes    = 2560
 	startBytes    = 128
 	startMessages = 16
@@ -35,26 +35,31 @@ func (q *queue) reserve() int64 {
 	return int64(max(0, charged-used))
 }
 
-// These limits apply while a cluster is almost out of memory. They bound the new state that
-// [Machine.Reserve] does not cover. One kind of such state is a receipt: the record of a settlement or a
-// receive that lets a client repeat the request safely (see [receipts]).
+// These limits apply while a cluster is almost out of memory. They bound the new state that is not covered
+// by the memory set aside for stored messages (see [Machine.Reserve]). One kind of such state is a
+// receipt: the record of a receive, or of a request that ends a lease, which lets a client repeat that
+// request safely (see [receipts]).
 const (
 	spareReceipts = 50_000
-	spareMessages = 10_000 // All queues share this allowance. It limits moved messages, leases under a receive key, and the groups and tenants that ack-and-sends add.
+	spareMessages = 10_000 // All queues share this allowance. It limits moved messages, leases granted to receives with an idempotency key, and the groups and tenants that OpAckAndSend adds.
 	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
 )
 
 // Ration returns how many messages a command may handle while a node is almost out of memory. If it
-// returns 0, the command must wait. The limit applies to commands that add state which [Machine.Reserve]
-// does not cover. Such commands get a small allowance, so that consumers can keep working until memory is
-// free. Plain receives and settlements are never limited. For sends, see [Machine.Grows].
+// returns 0, the command must wait.
+//
+// The limit applies to commands that need memory beyond what is set aside for leases, retries, delays and
+// failures (see [Machine.Reserve]). Such commands get a small allowance, so that consumers can keep
+// working until memory is free. Plain receives and plain commands that end a lease, such as acks, are
+// never limited. For sends, see [Machine.Grows].
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
 
-// RationExceptReceipts is like [Machine.Ration], without a limit on receipts. It is for nodes that would have
-// enough memory if they did not count the [Machine.Reserve] as used. Receipts may use that reserved memory,
-// because they expire soon.
+// RationExceptReceipts is like [Machine.Ration], but does not limit receipts, the records by which the
+// machine recognizes retried requests. It is for nodes that are short of memory only because they count
+// [Machine.Reserve], the memory set aside for stored messages to grow, as used. Receipts may use that
+// memory, because they expire soon.
 func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, true)
 }
@@ -86,7 +91,7 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		if c.Envelope.Tenant() != "" {
 			return m.spare(q.tenants.len())
 		}
-	case OpDeadLetter, OpWork: // A move needs memory to record the message's [Origin]. It can also divide an ordered group or a [run] of adjacent payloads between two queues, and each queue needs a record for its part.
+	case OpDeadLetter, OpWork: // Moving a message to another queue needs memory to record where it came from (its [Origin]). A move can also divide an ordered group, or a sequence of adjacent payloads (a [run]), between two queues. Each queue then needs memory to track its part.
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {
 			return m.spare(to.messages.len())
 		}
@@ -98,12 +103,14 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	return MaxReceiveCount
 }
 
-// removes reports whether a settlement deletes its message. A deletion frees about enough memory for two
-// receipts: one for the settlement, and one for the receive before it.
+// removes reports whether the command is an ack or a discard, which deletes its message. The machine
+// remembers recent requests in order to recognize their retries (see [receipts]). A deletion frees about
+// enough memory to remember two requests: this command, and the receive before it.
 func (c *Command) removes() bool { return c.Op == OpAck || c.Op == OpDiscard }
 
-// spare divides spareMessages equally among the queues. It returns one queue's share minus the amount
-// already used, or 0 if the share is used up.
+// spare returns how many more items, such as moved messages, a queue may add while the node is almost out
+// of memory. The allowance spareMessages is divided equally among the queues. The result is one queue's
+// share minus the amount already used, or 0 if the share is used up.
 func (m *Machine) spare(used int) uint32 {
 	share := min(max(spareMessages/(m.queues.Len()-m.topicCount), 1), MaxReceiveCount)
 	return uint32(max(share-used, 0))

@@ -12,8 +12,8 @@ import (
 const yearMs = 1000 * fsm.MaxRetentionSeconds
 
 // churn moves every message of a backlog through one state after another. The machine compresses its
-// message tables, so the test uses random delays and lease lengths, and settles in random order. The
-// tables then compress badly, and take as much memory as a client can make them take.
+// message tables, so the test uses random delays and lease lengths, and ends the leases in random order.
+// The tables then compress badly, and take as much memory as a client can make them take.
 type churn struct {
 	*load
 	random *rand.Rand

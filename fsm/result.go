@@ -77,7 +77,7 @@ type Code uint8
 const (
 	CodeOK             Code = 0
 	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or settlement, or claims a key that a channel has already processed. For a send, ID is the original message.
-	CodeEmpty          Code = 2 // a receive found no visible message, or no job is running
+	CodeEmpty          Code = 2 // a receive found no visible message, or no bulk job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
 	CodeSpoolSuspended Code = 12
@@ -106,10 +106,10 @@ const (
 	// read position), the code means that the mark is not at the expected position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
-	CodeClaimInFlight   Code = 31 // another owner holds the claim; RetryAfterMs is the time until it lapses
-	// CodeClaimLost means that the command's owner has no claim on the channel's deduplication key, or that
-	// its claim cannot be released. For a command on a mark, it means that another reader has taken over the
-	// source, such as a Kafka partition.
+	CodeClaimInFlight   Code = 31 // another owner holds the channel's deduplication key; RetryAfterMs is the time until that hold times out
+	// CodeClaimLost means that the delivery named as the command's owner does not hold the channel's
+	// deduplication key, or cannot release that key. For a command on a channel's stored read position, it
+	// means that another reader has taken over the source, such as a Kafka partition.
 	CodeClaimLost   Code = 32
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
@@ -122,7 +122,7 @@ const (
 	CodeJobLimit       Code = 43 // the queue has the maximum number of running jobs; Max is set
 	CodeTargetNotFound Code = 44 // the target queue does not exist
 
-	CodeReceiveKeySpent   Code = 45 // the leases that were granted under the receive key have all ended
+	CodeReceiveKeySpent   Code = 45 // the receive repeats the retry key of an earlier receive whose leases have all ended
 	CodePredecessorFailed Code = 46 // [Result.Item] returns this for a send of an OpSendInOrder that follows a refused send
 	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
 
@@ -132,7 +132,7 @@ const (
 	CodeTopicLimit           Code = 51 // Max is set
 	CodeSubscriptionNotFound Code = 52
 	CodeSubscriptionLimit    Code = 53 // Max is set
-	CodeNoSubscription       Code = 54 // a publish would store no copy, and the topic has RequireMatch set
+	CodeNoSubscription       Code = 54 // no subscribed queue would get a copy of the published message, and the topic has RequireMatch set
 	CodeCopiesTooLarge       Code = 55 // Max is set
 	CodeStaleRoute           Code = 56 // the topic's filters have changed since the [Route] was computed
 )
@@ -179,7 +179,7 @@ type Result struct {
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
 	// These fields are set from log version [DeliveryOptions] on.
-	AtMs     int64    // the log time at which a receive or a renewal succeeded, or at which a keyed receive was repeated
+	AtMs     int64    // the log time at which a receive or a lease renewal succeeded, or at which a receive was repeated with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
@@ -198,7 +198,7 @@ type Result struct {
 // Delivery is one of the messages that a command leased.
 type Delivery struct {
 	ID                MessageID
-	StableID          StableID // set from log version [StableIDs] on
+	StableID          StableID // stays the same when the message moves to another queue; set from log version [StableIDs] on
 	Moves             uint32   // the message's count of state changes, needed to build its lease token
 	Retries           uint32
 	LeaseExpiresAtMs  int64 // 0 if the lease never expires
@@ -206,7 +206,7 @@ type Delivery struct {
 	FirstReceivedAtMs int64 // when the message was first received from this queue; set from log version [DeliveryOptions] on
 	Trace             TraceContext
 	Payload           string
-	Envelope          Envelope     // like Payload, it may need [Result.Load]
+	Envelope          Envelope     // like Payload, empty until [Result.Load] is called if the payload is on disk
 	Reason            string       // the latest failure reason
 	Origin            *Origin      // where the message failed before it was moved, or nil
 	Publication       *Publication // nil unless the message is a copy from a topic

@@ -54,7 +54,8 @@ func (q *queue) retried(x message, atMs int64, why Failure) message {
 	return after
 }
 
-// afterLease returns x as it is after its lease has expired.
+// afterLease returns the message x as it is after its lease has expired: either waiting for a retry, or
+// failed.
 func (q *queue) afterLease(x message) message { return q.kept(x, q.retried(x, x.dueMs, FailedByLease)) }
 
 // capturePolicy copies the queue's current retry policy into a leased message.

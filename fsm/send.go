@@ -115,8 +115,8 @@ func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 	return Result{}
 }
 
-// storedText returns the text that is stored for the command's message. It does not copy a
-// payload that has no trace context or envelope.
+// storedText returns what is stored for the command's message: its trace context, envelope and payload,
+// concatenated. It does not copy a payload that has no trace context or envelope.
 func (c *Command) storedText() string { return c.Trace.binary + c.Envelope.binary + c.Payload }
 
 // enqueue stores the message of an accepted send, and records its deduplication key. If q is a topic, it

@@ -1,6 +1,7 @@
 package fsm
 
-// settle applies the commands that identify one message by a token.
+// settle applies a command that identifies one message by a lease token or a handle, such as an ack, a
+// nack, a release or a lease renewal.
 func (m *Machine) settle(sp *spool, c *Command) Result {
 	if c.Op == OpAckAndSend {
 		return m.ackAndSend(sp, c)

@@ -133,8 +133,8 @@ func (c *Command) suspends(already bool) bool {
 	return already
 }
 
-// spoolInfo applies a spool's overdue expiries and describes the spool. That changes sp, so sp must not be
-// shared with an [Image].
+// spoolInfo applies a spool's overdue expiries and describes the spool. Applying the expiries changes sp,
+// so sp must not be shared with a read-only copy of the state (an [Image]).
 func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
 	m.sweepSpool(sp, nil)
 	return sp.info()

@@ -24,14 +24,16 @@ func EarlierID(id MessageID, o *Origin) StableID {
 	return StableID(id)
 }
 
-// IDSpace determines the stable ids of the messages that are sent to a queue. It is zero before log
-// version [StableIDs], and never changes once it is set.
+// IDSpace determines the [StableID] of each message that is sent to a queue. A stable id stays the same
+// when the message moves to another queue. The IDSpace is zero before log version [StableIDs], and never
+// changes once it is set.
 type IDSpace struct {
 	Offset StableID
 	From   uint64 // messages with a lower number were sent before log version [StableIDs], and get no offset
 }
 
-// Of returns a message's stable id. The parameter id is the id that the message got when it was sent.
+// Of returns a message's [StableID], which stays the same when the message is moved to another queue. The
+// parameter id is the id that the message got when it was sent.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)
@@ -74,8 +76,9 @@ func (id StableID) digest(number uint64) uint64 {
 	return uint64(digest(29).word(number).word(id.Queue).word(id.Message))
 }
 
-// keepID records a moved message's stable id if that id is an [EarlierID]. Any other stable id needs no
-// record, because it can be derived from the message's [Birth].
+// keepID records the [StableID] of a message that was moved to q, if that id predates log version
+// [StableIDs] (see [EarlierID]). Any other stable id needs no record, because it can be derived from the
+// id that the message got when it was first sent (see [Birth]).
 func (q *queue) keepID(number uint64, id StableID) {
 	if id != (StableID{}) && id.Queue < q.ids.Offset.Queue {
 		q.keptIDs.set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})

@@ -13,21 +13,24 @@ func (id MessageID) String() string {
 	return strconv.FormatUint(id.Queue, 10) + "-" + strconv.FormatUint(id.Message, 10)
 }
 
-// Stored identifies a message's payload that is stored in a [Place].
+// Stored identifies a message and the location of its payload, which was moved out of memory to a [Place]
+// such as a file.
 type Stored struct {
 	ID MessageID
 	Placed
 }
 
-// Extent describes consecutive payloads of one queue in a place.
+// Extent describes consecutive payloads of one queue in a [Place], which is a store outside memory, such
+// as a file.
 type Extent struct {
 	First MessageID // the id of the extent's first message, which may have been removed since
 	Bytes int64     // the size of the payloads whose messages still exist
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields each extent with the [Place] that stores it. Its running time depends on the number of
-// extents, not on the number of messages.
+// Extents yields each [Extent], a range of consecutive payloads of one queue that are stored outside
+// memory, together with the [Place] (such as a file) that holds the range. Its running time depends on the
+// number of extents, not on the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
@@ -36,22 +39,24 @@ func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	}
 }
 
-// Stored yields the payloads that are stored in a [Place] instead of in memory, in the order of their ids.
+// Stored yields the payloads that are stored outside memory, in a [Place] such as a file, in the order of
+// their messages' ids.
 func (i *Image) Stored() iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool { return q.storedIn(r, yield) })
 	}
 }
 
-// StoredIn is like [Image.Stored], for one place.
+// StoredIn yields the payloads that the given [Place], such as a payload file, holds, in the order of
+// their message ids.
 func (i *Image) StoredIn(place Place) iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool { return r.place != place || q.storedIn(r, yield) })
 	}
 }
 
-// StoredInEach is like [Image.StoredIn], for several places. It walks the extents once for all
-// of them.
+// StoredInEach returns, for each of the places (payload files), an iterator over the payloads stored
+// there. It is like calling [Image.StoredIn] for each place, but scans the queues only once.
 func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	type extent struct {
 		q *queue
@@ -77,14 +82,16 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	return all
 }
 
-// StoredBetween is like [Image.Stored], for the messages whose [Birth] time is between fromMs and toMs. It
-// also yields each message's birth time.
+// StoredBetween is like [Image.Stored], but yields only the on-disk payloads of messages that were first
+// sent between fromMs and toMs (see [Birth]). It also yields the time at which each message was first
+// sent.
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {
-			// Skip the run if its last message was created in this queue before fromMs. The run's other messages were
-			// created even earlier. A message is born when it is created, or earlier if it was moved from another
-			// queue, so all of them were born before fromMs.
+			// r is a sequence of consecutive payloads. Skip r if its last message was created in this queue before
+			// fromMs, because its other messages were created no later. A message was first sent (its birth time) when
+			// it was created, or earlier if it was moved from another queue. All messages of r were therefore first
+			// sent before fromMs.
 			older := false
 			q.messages.ascend(r.first+uint64(r.after[len(r.after)-1]), func(_ uint64, x message) bool {
 				older = x.createdAtMs < fromMs
@@ -99,8 +106,9 @@ func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	}
 }
 
-// NextStored appends the payloads of the first extent that starts at or after an id. It appends
-// nothing if there is none.
+// NextStored appends to dst the payloads of the first [Extent] that starts at or after the message id
+// from. An extent is a sequence of consecutive payloads of one queue in one file. NextStored appends
+// nothing if there is no such extent.
 func (m *Machine) NextStored(dst []Stored, from MessageID) []Stored {
 	m.placedRuns(from, func(q *queue, r *run) bool {
 		q.storedIn(r, func(s Stored) bool {

@@ -11,9 +11,9 @@ type numberedPlace int
 
 func (numberedPlace) ReadAt([]byte, int64) (int, error) { return 0, fsm.ErrBadCopy }
 
-// This test looks up payloads in two ways: by the [fsm.Place] that stores them, and by the id that their
-// messages got when they were first sent. It uses a dead-letter queue in which every payload forms a
-// separate [fsm.Extent].
+// This test looks up payloads in two ways: by the storage location ([fsm.Place]) that holds them, and by
+// the time at which their messages were first sent. It uses a dead-letter queue in which consecutive
+// payloads are in different locations, so that each forms a separate [fsm.Extent].
 func TestPayloadsAreFoundByPlaceAndByBirth(t *testing.T) {
 	m := fsm.New()
 	do := func(c fsm.Command) fsm.Result {

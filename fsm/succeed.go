@@ -6,7 +6,8 @@ import "slices"
 // issued some of these numbers, but this cluster does not know what became of those messages.
 type Gap struct{ From, To uint64 }
 
-// issued reports whether the queue is known to have had a message with this number.
+// issued reports whether the queue is known to have had a message with this number. It reports false for
+// the numbers that a restore skipped (see [Gap]).
 func (q *queue) issued(number uint64) bool {
 	inGap := func(g Gap) bool { return g.From <= number && number < g.To }
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
@@ -17,8 +18,9 @@ func (q *queue) issued(number uint64) bool {
 // was taken.
 const successionGap = 1_000_000_000
 
-// gapOf returns how many numbers a new cluster skips. The gap depends on the cluster's id, so that two
-// clusters that are restored from the same backup issue different numbers.
+// gapOf returns how many queue and message numbers a restored cluster skips, so that it reuses none that
+// the old cluster issued. The amount depends on the new cluster's id, so that two clusters that are
+// restored from the same backup issue different numbers.
 func gapOf(clusterID string) uint64 {
 	return successionGap * (1 + uint64(digest(5).text(clusterID))%10_000)
 }
@@ -32,10 +34,10 @@ func gapOf(clusterID string) uint64 {
 // messages, publishes, subscriptions and document versions each skip ahead by a large gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
-	m.receipts = newReceipts() // Forget the recent settlements and keyed receives, because their leases are now invalid.
+	m.receipts = newReceipts() // Forget the records that recognize a repeated ack, nack, receive or similar request, because their leases are now invalid.
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // The revision counts document changes. Keep a revision of 0, because a nonzero one requires snapshot format 2, which the oldest nodes cannot read.
+	if m.revision > 0 { // The revision counts changes to stored configurations. Leave it at 0 if it is 0, because a nonzero revision requires snapshot format 2, which the oldest nodes cannot read.
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {

@@ -19,7 +19,7 @@ const (
 // machine, so the table copies it before changing it.
 type table[R row, V comparable] struct {
 	epoch  uint64
-	shared bool // the pages slice is shared with an image
+	shared bool // whether the pages slice is shared with a point-in-time copy of the table
 	pages  []part[page[R, V]]
 	rows   int
 	bytes  int // the size of all leaves
@@ -165,7 +165,8 @@ func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
 	return ref, false
 }
 
-// own returns a leaf that may be changed. It first copies the leaf and its page if an image may share them.
+// own returns a leaf that may be changed. It first copies the leaf and its page if a point-in-time copy of
+// the state (an [Image]) may share them.
 func (t *table[R, V]) own(p, l int) *leaf[R, V] {
 	at := &t.ownPage(p).leaves[l]
 	if at.to.epoch != t.epoch {
@@ -304,7 +305,8 @@ func (t *table[R, V]) mergeLeaves(p, l int) {
 	t.dropLeaf(p, l+1)
 }
 
-// dropLeaf takes a leaf out of its page. The page must not be shared with an image.
+// dropLeaf takes a leaf out of its page. It changes the page in place, so the page must not be shared with
+// a read-only copy of the state (an [Image]).
 func (t *table[R, V]) dropLeaf(p, l int) {
 	in := t.pages[p].to
 	in.leaves = slices.Delete(in.leaves, l, l+1)

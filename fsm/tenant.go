@@ -20,17 +20,18 @@ type tenant struct {
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
 
-// tenants tracks the named tenants of a queue. It does not track the messages of the unnamed tenant.
+// tenants tracks the tenants of a queue. It does not track the messages without a tenant name, which
+// together count as one unnamed tenant.
 type tenants struct {
 	ids     treeMap[string, tenantID]
 	lastID  tenantID
 	records table[[8]uint64, string]
-	waiting table[[3]uint64, struct{}] // waiting messages by tenant, visibility time and number
-	turns   table[[3]uint64, struct{}] // the turn time (turnMs) of each tenant that has a waiting message
+	waiting table[[3]uint64, struct{}] // waiting (visible or delayed) messages, ordered by tenant, visibility time and message number
+	turns   table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
 
-	messages int    // the number of messages in any state
+	messages int    // the tenants that have a waiting message, ordered by their number of leases and then by how long they have waited
 	pending  uint64 // the number of leased messages
-	content  uint64 // a hash of this state: the sum of one digest per entry of turns and one [tenantDigest] per message
+	content  uint64 // a hash of this state: the sum of one digest per row of the turns table and one [tenantDigest] per message
 }
 
 func newTenants(epoch uint64) tenants {
@@ -96,7 +97,8 @@ func (s *tenants) freeID() tenantID {
 	return s.lastID
 }
 
-// replace records a message's new state. If the change grants a lease, grantedMs is the time of the grant.
+// replace updates the record of a message's tenant when the message changes from old to x. If the change
+// grants a lease, grantedMs is the time of the grant.
 func (s *tenants) replace(number uint64, old, x *message, grantedMs int64) {
 	was := s.get(x.tenant)
 	t := was
@@ -115,16 +117,18 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone sets a tenant's turn time to grantedMs, the time at which it last got a lease, unless the turn
-// time is already later. A tenant without waiting messages needs no update. When it next has a waiting
-// message, its turn time is set to that message's visibility time, which cannot be earlier than grantedMs.
+// postpone moves a tenant back in the delivery order after it got a lease at grantedMs. It raises turnMs,
+// the time that orders tenants with equally many leases, to at least grantedMs. A tenant without waiting
+// messages needs no update. When it next has a waiting message, turnMs is set to that message's visibility
+// time, which cannot be earlier than grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)
 	}
 }
 
-// restoreTurn sets a tenant's turn time from a snapshot. See [tenants.saved].
+// restoreTurn restores from a snapshot a tenant's turn time, which decides the order in which tenants with
+// equally many leases are served. See [tenants.saved].
 func (s *tenants) restoreTurn(name string, turnMs int64) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)
@@ -134,9 +138,10 @@ func (s *tenants) restoreTurn(name string, turnMs int64) {
 	}
 }
 
-// saved returns the tenant name and the turn time that a snapshot records with a message. The turn time is
-// recorded only with the tenant's earliest waiting message, and only if it is later than that message's
-// visibility time. Otherwise turnMs is 0.
+// saved returns the tenant name and the turn time that a snapshot records with a message. The turn time
+// decides the order in which tenants with equally many leases are served. It is recorded only with the
+// tenant's earliest waiting message, and only if it is later than that message's visibility time.
+// Otherwise turnMs is 0.
 func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) {
 	t := s.get(id)
 	if t.candidate.number == number && t.turnMs > t.candidate.atMs {
@@ -145,8 +150,9 @@ func (s *tenants) saved(number uint64, id tenantID) (name string, turnMs int64) 
 	return t.name, 0
 }
 
-// enter adds a message to its tenant's count for the message's state. It also adds a waiting message to
-// s.waiting, and makes it the tenant's candidate if it has the earliest visibility time.
+// enter adds a message to its tenant's count for the message's state. If the message is waiting (visible
+// or delayed), enter also adds it to s.waiting, and updates t.candidate, the tenant's waiting message with
+// the earliest visibility time.
 func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	switch x.state {
 	case StatePending:

@@ -18,7 +18,8 @@ func FingerprintOf(key string) Fingerprint {
 	return Fingerprint(sum[:16])
 }
 
-// TokenSort distinguishes leases from handles.
+// TokenSort distinguishes the two kinds of token: a lease identifies one delivery of a message, and a
+// handle identifies a message without leasing it.
 type TokenSort uint8
 
 // The sorts of token. Their numeric values are part of the token format.
@@ -27,9 +28,9 @@ const (
 	Handle TokenSort = 2
 )
 
-// Token identifies a message at one point in its life. Moves is the number of state changes that the message
-// had been through by then. A lease identifies a delivery, and a handle identifies a message in any state. Both
-// become stale with the message's next state change.
+// Token identifies a message at one point in its life. Moves is the number of state changes that the
+// message had been through by then. There are two sorts of token: a [Lease] identifies a delivery, and a
+// [Handle] identifies a message in any state. Both become stale with the message's next state change.
 type Token struct {
 	Sort    TokenSort
 	Moves   uint32

@@ -4,8 +4,8 @@ package fsm
 // queue shares its leases fairly among those tenants. TENANTS.md explains the rule.
 
 // turn is a tenant's position in the line for the next lease. A receive considers only the turns whose
-// atMs is not in the future. It serves the lowest of those turns, comparing first load, then atMs, then
-// number.
+// atMs is not in the future. Among those, it serves the tenant with the fewest leases. Ties go to the
+// earliest atMs, and then to the lowest message number.
 type turn struct {
 	load   uint64 // the number of the tenant's leases
 	atMs   int64  // when the tenant's next message became ready or the tenant last got a lease, whichever is later
@@ -18,8 +18,9 @@ func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
 }
 
-// firstTurn returns the lowest turn among the named tenants that hold at least minLoad leases. Messages
-// without a tenant are not considered; see [queue.unnamedTurn].
+// firstTurn returns the earliest position in the line for the next lease (see [turn]) among the tenants
+// that hold at least minLoad leases. Messages without a tenant are not considered; see
+// [queue.unnamedTurn].
 func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
 	k, ok := s.turns.ceiling(rowKey{first: minLoad})
 	return turn{k.first, int64(k.second), k.third}, ok
@@ -42,24 +43,27 @@ func (q *queue) load(id tenantID) uint64 {
 	return q.tenants.get(id).pending
 }
 
-// unnamedTurn returns the turn of the unnamed tenant, which stands for all messages without a tenant. It
-// reports false if that tenant has no message to offer, or has reached the lease limit.
+// unnamedTurn returns the position in the line for the next lease (the [turn]) of the messages without a
+// tenant, which together count as one unnamed tenant. It reports false if that tenant has no message to
+// offer, or has reached the lease limit per tenant.
 func (q *queue) unnamedTurn() (turn, bool) {
 	first, ok := q.firstUnnamed()
 	t := turn{q.load(0), max(first.atMs, q.unnamedGrantMs), first.number}
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns groups the named tenants by load (number of leases), and yields the earliest turn of each
-// group, in ascending order of load. It stops at the first load that has reached the lease limit. The loop
-// is short: with n leases in total, there are at most √(2n) + 1 different loads.
+// namedTurns yields the tenants that are first in line for a lease, each as a [turn] (a position in that
+// line). It ignores messages without a tenant. It groups the tenants by their number of leases, and yields
+// the first tenant of each group, starting with the fewest leases. It stops at the first group that has
+// reached the lease limit. The loop is short: with n leases in total, there are at most √(2n) + 1 groups.
 func (q *queue) namedTurns(yield func(turn) bool) {
 	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
 		t, ok = q.tenants.firstTurn(t.load + 1)
 	}
 }
 
-// nextTurn returns the turn of the tenant that gets the next lease. The caller must have applied all
+// nextTurn chooses the tenant that gets the next lease. It returns that tenant's position in the line of
+// tenants (a [turn]), which includes the number of its next message. The caller must have applied all
 // overdue expiries.
 func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	unnamed, ok := q.unnamedTurn()
@@ -76,8 +80,9 @@ func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	return unnamed, ok
 }
 
-// nextInTurn is like [queue.nextVisible], for a queue that has named tenants or a lease limit per tenant.
-// The caller must have applied all overdue expiries.
+// nextInTurn returns the next message of the tenant that gets the next lease. It takes the place of
+// [queue.nextVisible] in a queue that has named tenants or a lease limit per tenant. The caller must have
+// applied all overdue expiries.
 func (q *queue) nextInTurn(nowMs int64) (uint64, message, bool) {
 	t, ok := q.nextTurn(nowMs)
 	if !ok {
@@ -117,9 +122,10 @@ func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 // succeed, firstMs is the earliest time at which one can.
 //
 // If the queue limits the leases per tenant, the count is a lower bound, because an exact count would have
-// to visit every tenant. Instead, grantable groups the named tenants that could get a lease now by their
-// load. In each group, it counts all the leases that the tenant with the earliest turn could get, and one
-// lease for every other tenant.
+// to visit every tenant. Instead, grantable groups the tenants that could get a lease now by how many
+// leases they hold. It visits only the tenant that is next in line in each group, and counts all the
+// leases that this tenant could get. Every other tenant counts as one lease, although it might get more.
+// Messages without a tenant are counted separately.
 func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	firstMs = never
 	limit := uint64(q.settings.TenantConcurrency)
@@ -146,8 +152,8 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 }
 
 // quietSinceMs finds the longest-waiting tenant that has a visible message but no lease, and returns the
-// time at which that tenant began to wait for its [turn]. It returns 0 if there is no such tenant, or if
-// the queue has no named tenant.
+// time at which that tenant began to wait for its next lease. It returns 0 if there is no such tenant, or
+// if the queue has no named tenant.
 func (q *queue) quietSinceMs(nowMs int64) int64 {
 	if t, ok := q.nextTurn(nowMs); ok && t.load == 0 && q.tenants.len() > 0 {
 		return t.atMs

@@ -62,7 +62,7 @@ const (
 	RateLimitedWaits Version = 28
 
 	// ReplayEpochs concerns the replay of a channel's dead-letter topic. It adds Kafka's leader epoch to the
-	// replay's stored position (its mark). A node with an earlier version would advance the mark without
+	// replay's stored read position. A node with an earlier version would advance that position without
 	// updating the epoch.
 	ReplayEpochs Version = 28
 
@@ -176,8 +176,8 @@ func (op Op) needs() Version {
 	return LastVersion + 1 // No known version has this command.
 }
 
-// AdoptRules returns the command by which a cluster adopts a version. The caller sets founding while the
-// cluster is being bootstrapped. The command then also installs that version's queue defaults.
+// AdoptRules returns the command that upgrades a cluster to log version v. The caller sets founding while
+// the cluster is being bootstrapped. The command then also installs that version's queue defaults.
 func AdoptRules(v Version, founding bool) Command {
 	c := Command{Op: OpAdoptRules, Rules: v}
 	if founding && v >= LaterDefaults {
@@ -211,9 +211,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 	return Result{}
 }
 
-// valid reports whether a command is valid under the rules that the cluster has adopted. The check uses
-// those rules instead of [LastVersion], so that a later release that replays old log entries rejects the
-// same commands as the release that first applied them.
+// valid reports whether a command is valid under the log version that the cluster has switched to
+// (m.rules). The check uses that version instead of [LastVersion], so that a later release that replays
+// old log entries rejects the same commands as the release that first applied them.
 func (m *Machine) valid(c *Command) bool {
 	return c.valid() && (c.Op == OpAdoptRules || c.Needs() <= max(BaseVersion, m.rules))
 }

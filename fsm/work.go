@@ -1,6 +1,7 @@
 package fsm
 
-// messageCredit is how much [Job.Credit] a rate-limited job spends to move one message.
+// messageCredit is how much a rate-limited job takes from its token bucket, [Job.Credit], to move one
+// message. The bucket counts thousandths of a message.
 const messageCredit = 1000
 
 // work handles the next few messages of a queue's current bulk [Job]. It sets ID.Queue in the result to
@@ -110,8 +111,9 @@ func (m *Machine) acceptsMoves(spool, name string) bool {
 	return ok && to.state == QueueActive
 }
 
-// creditAt returns the content of a rate-limited job's token bucket at nowMs. The bucket starts empty and
-// holds at most one second's worth of messages, so an outage is not followed by a burst.
+// creditAt returns the content of a rate-limited job's token bucket at nowMs, in thousandths of a message.
+// The bucket starts empty and holds at most one second's worth of messages, so an outage is not followed
+// by a burst.
 func (j *Job) creditAt(nowMs int64) uint64 {
 	elapsedMs := min(nowMs-max(j.CreditAtMs, j.OpenedAtMs), 1000)
 	return min(j.Credit+uint64(elapsedMs)*uint64(j.PerSecond), messageCredit*uint64(j.PerSecond))

@@ -41,8 +41,8 @@ func earlier(a, b int64) int64 {
 	return min(a, b)
 }
 
-// line is the history of one queue or spool, with a point for each recorded change. The first point holds
-// the level at the start of the time span that the history covers.
+// line is the history of one queue or spool, with a point for each recorded change of its statistics. The
+// first point holds the statistics at the start of the time span that the history covers.
 type line struct {
 	points []point
 	seenMs int64
@@ -55,8 +55,8 @@ type point struct {
 
 func (l *line) last() *point { return &l.points[len(l.points)-1] }
 
-// forget drops the points that are not needed to give the levels from fromMs on. Of the points at or
-// before fromMs, it keeps only the last, which gives the level at fromMs.
+// forget drops the points that are not needed to report the statistics from fromMs on. Of the points at or
+// before fromMs, it keeps only the last, which holds the statistics that apply at fromMs.
 func (l *line) forget(fromMs int64) {
 	over := 0
 	for over+1 < len(l.points) && l.points[over+1].atMs <= fromMs {
@@ -85,19 +85,21 @@ func (l *line) levels(timesMs []int64) []Level {
 	return all
 }
 
-// lines holds the lines of all queues or all spools. A queue or spool that has always been empty
-// has no line.
+// lines holds a time series of statistics for each queue, or for each spool. A queue or spool that has
+// always been empty has no entry.
 type lines[K comparable] map[K]*line
 
-// reading is the current level of a queue or spool that has existed since sinceMs.
+// reading holds the current statistics of a queue or spool, and the time since which that queue or spool
+// has existed.
 type reading struct {
 	sinceMs int64
 	Level
 }
 
-// note records the level at atMs of every queue, or of every spool, and forgets the history before fromMs.
-// New lines always get their first point. Of the existing lines whose level has changed, at most limit get
-// a new point, starting with those whose last point is oldest.
+// note records the statistics at atMs of every queue, or of every spool, and forgets the history before
+// fromMs. Each has its own time series. A new series always gets its first point. Of the existing series
+// whose statistics have changed, at most limit get a new point, starting with those whose last point is
+// oldest.
 func (ls lines[K]) note(atMs, fromMs int64, now iter.Seq2[K, reading], limit int) {
 	type change struct {
 		*line

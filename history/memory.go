@@ -25,15 +25,16 @@ var resolutions = [...]struct{ length, step time.Duration }{
 // Step returns the time between two samples.
 func (p Period) Step() time.Duration { return resolutions[p].step }
 
-// A sample records only the queues and spools whose counts have changed. These constants limit how many it
-// records, and the others wait for a later sample. With these limits, the histories of the hour and the
-// day together use at most about 8 MB.
+// Each periodic sample of the statistics records only the queues and spools whose counts have changed.
+// These constants limit how many of them one sample records, and the others wait for a later sample. With
+// these limits, the samples of the last hour and the last day together use at most about 8 MB.
 const (
 	maxQueueChanges = 200
 	maxSpoolChanges = 50
 )
 
-// Memory holds the history of all queues and spools. It is safe for concurrent use.
+// Memory holds past samples of the message counts of all queues and spools (namespaces of queues). It is
+// safe for concurrent use.
 type Memory struct {
 	mu      sync.Mutex
 	periods [len(resolutions)]past
@@ -79,7 +80,8 @@ func (a *Answer) Beyond(b *Answer) bool {
 	return len(a.TimesMs) > 0 && (len(b.TimesMs) == 0 || a.TimesMs[0] < b.TimesMs[0])
 }
 
-// QueuePast is the history of a queue. Its levels are zero before the queue was created.
+// QueuePast is the history of a queue's statistics. The entries of Levels are zero for times before the
+// queue was created.
 type QueuePast struct {
 	Name, UID string
 	Levels    []Level

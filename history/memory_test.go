@@ -118,8 +118,8 @@ func TestLength(t *testing.T) {
 	}
 }
 
-// If more queues change than one step can record, their changes are recorded late, but no queue is left
-// out. The spool's sum is always correct.
+// If more queues change than one sample can record, their changes are recorded in later samples, but no
+// queue is left out. The sum over all queues of the spool is always correct.
 func TestManyQueues(t *testing.T) {
 	m := New()
 	const busy, steps = 10 * maxQueueChanges, 60

@@ -59,8 +59,8 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	return nil
 }
 
-// rejectOwnChannel rejects the request if it comes from one of this cluster's own channels. A channel's
-// http step may not call its own cluster.
+// rejectOwnChannel rejects the request if one of this cluster's own channels sent it. A channel is a
+// processing pipeline that can make HTTP requests, but may not call its own cluster.
 func (c *request) rejectOwnChannel() *problem {
 	if mark := c.r.Header[host.MarkHeader]; len(mark) > 0 && c.s.channels != nil && c.s.channels.OwnCall(mark[0]) {
 		return problemOwnChannel

@@ -77,8 +77,9 @@ func (c *request) planSends(items []batch.Send) *batchPlan {
 	return b
 }
 
-// groupItems returns the item indexes of each group. If a group has an invalid item, the list ends before
-// that item, and the group's later items are marked as rejected.
+// groupItems returns the item indexes of each message group. If a group has an invalid item, that group's
+// list ends before the item. groupItems then sets an error on the group's later items, so that they are
+// rejected too.
 func groupItems(items []batch.Send) (groups map[string][]int) {
 	var broken map[string]bool
 	for i := range items {
@@ -165,9 +166,10 @@ func receiveBatch(c *request) *problem {
 		}
 		c.items = len(deliveries)
 		if i := slices.IndexFunc(deliveries, func(d batch.Delivery) bool { return d.LeaseExpiresAtMs != 0 }); i >= 0 {
-			// The header can describe only one lease, so use the first lease that has a deadline. The leases of a
-			// batch normally have the same deadline. They can differ only if the request repeats a receive key, and so
-			// gets the leases of an earlier receive.
+			// The header for the remaining lease time can describe only one lease, so use the first lease that has a
+			// deadline. The leases of a batch normally have the same deadline. They can differ only if the request
+			// repeats an earlier receive with the same idempotency key (receive key), and so gets that receive's
+			// leases.
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)

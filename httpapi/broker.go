@@ -57,10 +57,11 @@ type DeliveryBroker interface {
 	// Receive, it releases the new leases if ctx has ended. The exception is a command with an idempotency key
 	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
-	// AwaitKey is like Await, but also calls wake when another receive with the same [fsm.Command.ReceiveKey]
-	// leases messages.
+	// AwaitKey is like [Broker.Await], but also calls wake when another receive with the same idempotency key
+	// ([fsm.Command.ReceiveKey]) leases messages.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
-	// Rules returns the log version that the cluster has adopted, according to this node's own state.
+	// Rules returns the version of the log's format and rules that the cluster has adopted, according to this
+	// node's own state.
 	Rules() fsm.Version
 }
 

@@ -34,7 +34,8 @@ func kafkaOf(s *channel.KafkaStatus) *kafkaJSON {
 	return out
 }
 
-// knownLag returns nil for a negative lag, which means that the lag is unknown.
+// knownLag returns a pointer to a Kafka consumer lag, or nil if the lag is unknown. A negative argument
+// stands for an unknown lag.
 func knownLag(lag int64) *int64 {
 	if lag < 0 {
 		return nil

@@ -25,8 +25,8 @@ func replayChannel(c *request) *problem {
 	ctx, cancel := context.WithTimeout(context.Background(), replayTime)
 	defer cancel()
 	control := http.NewResponseController(c.w)
-	// Clear the write deadline, because the last delivery can run past replayTime, up to its channel's
-	// timeout.
+	// Clear the write deadline, because the replay can outlast replayTime: the last dead-lettered record that
+	// it starts may take as long as the channel's timeout to process.
 	_ = control.SetWriteDeadline(time.Time{})
 	r, err := c.s.channels.Replay(ctx, c.document)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))

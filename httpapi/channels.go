@@ -26,16 +26,16 @@ type Channels interface {
 	// Deliver passes a delivery to a channel. The error is a *channel.Refusal, or an error from one of the
 	// callbacks in d.
 	Deliver(ctx context.Context, name string, d *channel.Delivery) ([]byte, error)
-	// Replay delivers the dead letters from a channel's Kafka topics to that channel again. The error is a
-	// *channel.Refusal, or host.ErrNoTopic.
+	// Replay passes the dead-lettered records of a channel's Kafka topics through that channel again. The
+	// error is a *channel.Refusal, or host.ErrNoTopic.
 	Replay(ctx context.Context, name string) (channel.Replayed, error)
 	// Status returns the status of a channel on this node. It reports false if this node does
 	// not know the channel.
 	Status(name string) (host.Status, bool)
 	// Quarantined returns the channels that this node does not run, with the reasons.
 	Quarantined() map[string]string
-	// Degraded returns the channels whose key store is failing, each with a description of how that affects
-	// its deliveries.
+	// Degraded returns the channels whose store of deduplication keys is failing. For each channel, it
+	// describes how the failure affects the channel's deliveries.
 	Degraded() map[string]string
 	// OwnCall reports whether to reject a request because one of this cluster's own channels sent it. mark is
 	// the value of the header by which channels identify their requests.
@@ -71,8 +71,9 @@ type channelStatusJSON struct {
 	Kafka    *kafkaJSON  `json:"kafka,omitempty"`
 }
 
-// claimsJSON counts the claims that a channel's deliveries have made on deduplication keys in the
-// replicated key store.
+// claimsJSON counts the deduplication keys that the cluster itself stores for a channel. A delivery claims
+// (locks) its key while it runs. The claim is settled if the delivery succeeds, is released if the
+// delivery fails, and lapses if neither happens in time.
 type claimsJSON struct {
 	Open          uint64 `json:"open"`
 	Settled       uint64 `json:"settled"`
@@ -96,8 +97,9 @@ func (c *request) readDocumentName() *problem {
 	return nil
 }
 
-// checkDocument validates a configuration and returns it as compact JSON. It also returns the lowest log
-// version that supports the configuration.
+// checkDocument validates the channel or connector configuration in the request body, and returns it as
+// compact JSON. It also returns the lowest version of the Raft log's format and rules that supports the
+// configuration.
 func (c *request) checkDocument() (text string, since fsm.Version, p *problem) {
 	body := input.TrimByteOrderMark(c.payload)
 	if !utf8.ValidString(body) {
@@ -207,9 +209,10 @@ const keyRulesLink = `<https://github.com/spoolraft/spoolraft/blob/main/docs/gui
 
 var origins = http.NewCrossOriginProtection()
 
-// deliver passes the request to a channel. The server authenticates and validates other operations before
-// they run. For a delivery, the channel decides which checks apply, and runs them through callbacks. The
-// delivery continues if the client disconnects, because the channel's steps may already have had effects.
+// deliver passes the request to a channel, which is a pipeline of processing steps. For other operations,
+// the server authenticates and validates a request before its handler runs. Here the channel decides which
+// checks apply, and runs them through callbacks. The channel keeps processing the request if the client
+// disconnects, because its steps may already have had effects.
 func deliver(c *request) *problem {
 	authenticate := func() error {
 		if p := c.authorize(c.op.scope); p != nil {
@@ -278,8 +281,9 @@ func deliver(c *request) *problem {
 	return nil
 }
 
-// respondDelivery responds to a delivery with the response that one of the channel's steps received. It
-// sends only the parts that the channel is configured to return.
+// respondDelivery responds to a request that a channel (a deduplicating pipeline) has processed. It
+// forwards the response that one of the pipeline's steps received. The arguments hold only those parts of
+// that response that the channel is configured to return.
 func (c *request) respondDelivery(a *channel.Answer, body string) {
 	for name, values := range a.Header {
 		c.w.Header()[name] = values

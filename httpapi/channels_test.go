@@ -54,7 +54,8 @@ func (fakeChannels) OwnCall(string) bool                 { return false }
 func (fakeChannels) Check(string, *channel.Config) error { return nil }
 func (fakeChannels) Await(string, uint64)                {}
 
-// channelServer is a server that runs channels, together with an HTTP server for their steps.
+// channelServer is an API server that runs channels, together with a backend HTTP server that the channels
+// call when they process a delivery. Each such call is a "step".
 type channelServer struct {
 	*Server
 	steps  string // the URL of the server for steps
@@ -190,8 +191,8 @@ func TestWebhooks(t *testing.T) {
 	}
 }
 
-// TestStepResponsesAreForwarded checks that a delivery returns a step's response if the channel
-// is configured to do so.
+// TestStepResponsesAreForwarded checks that a channel (a deduplicating pipeline) forwards the response
+// that its HTTP step received to the channel's own caller, if it is configured to do so.
 func TestStepResponsesAreForwarded(t *testing.T) {
 	t.Parallel()
 	c := newChannelServer(t)
@@ -236,8 +237,8 @@ func TestAWebhookReachesAQueueWithItsHeaders(t *testing.T) {
 	t.Setenv("SPOOLRAFT_SECRET_HOOK", "It's a Secret to Everybody")
 	c := newChannelServer(t)
 	wantStatus(t, do(c, "PUT", testQueue, "{}"), 201)
-	// The first channel stores its messages with ordinary sends. The second also claims a
-	// deduplication key.
+	// The first channel configuration stores its messages with ordinary sends. The second also deduplicates
+	// them by the X-GitHub-Delivery header.
 	for _, more := range []string{"", `"deduplication": {"header": "X-GitHub-Delivery"}, `} {
 		wantStatus(t, do(c, "PUT", testChannel, `{`+more+`"steps": [{"enqueue": {"queue": "orders"}}], "signature": {"form": "github", "secrets": ["${SPOOLRAFT_SECRET_HOOK}"]}}`), 200)
 		wantStatus(t, do(c, "POST", testDelivery+"?shop=1", "Hello, World!", "Content-Type", "application/json", "X-GitHub-Event", "push", "X-GitHub-Delivery", "1",

@@ -16,8 +16,8 @@ type Cluster interface {
 	// Overview returns the leader's view of the cluster, or this node's view if the leader is
 	// unreachable.
 	Overview(ctx context.Context) ClusterOverview
-	// Remove permanently removes a node from the cluster. If instance is not empty, the node
-	// must have that instance id.
+	// Remove permanently removes a node from the cluster. If instance is not empty, it must match the node's
+	// instance id, the random id that was created with its data directory.
 	Remove(ctx context.Context, node, instance string) error
 	// Transfer transfers leadership to a node, or to any suitable node if to is empty. It
 	// returns the new leader.
@@ -144,8 +144,8 @@ func transferLeadership(c *request) *problem {
 	return nil
 }
 
-// backupPieceTimeout limits how long a client may take to read one piece of a backup. The
-// backup as a whole has no time limit.
+// backupPieceTimeout limits how long each write of a backup to the client may take. The backup as a whole
+// has no time limit.
 const backupPieceTimeout = 30 * time.Second
 
 func backup(c *request) *problem {
@@ -177,7 +177,8 @@ func confirmBackup(c *request) *problem {
 	return nil
 }
 
-// backupWriter checks the API key and renews the write deadline before each write.
+// backupWriter writes a backup to an HTTP response. Before each write, it checks that the API key still
+// permits the request, and renews the write deadline.
 type backupWriter struct {
 	c       *request
 	control *http.ResponseController

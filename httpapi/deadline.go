@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// deadlineStep is how long one context is handed out to new commands before a fresh one replaces it.
+// deadlineStep is how long [deadlines] gives the same timeout context to new commands, which saves a timer
+// per request, before it creates a fresh context.
 const deadlineStep = time.Second
 
 // deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later. Requests that

@@ -171,8 +171,8 @@ func TestReceiveKey(t *testing.T) {
 	})
 }
 
-// keyWaiter is a broker that panics if a long poll waits through Await, which ignores receive keys,
-// instead of through AwaitKey.
+// keyWaiter is a broker that panics if a long poll waits through Await instead of AwaitKey. Only AwaitKey
+// takes the receive key, the idempotency key that makes a receive safe to retry.
 type keyWaiter struct{ currentBroker }
 
 func (keyWaiter) Await(string, string, func()) (leave func()) {
@@ -180,7 +180,7 @@ func (keyWaiter) Await(string, string, func()) (leave func()) {
 }
 
 // TestLongPollsShareAReceiveKey checks that an abandoned long poll and its retry together lease only one
-// message.
+// message. Both requests carry the same receiveKey parameter, by which the server recognizes the retry.
 func TestLongPollsShareAReceiveKey(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, keyWaiter{currentBroker{b}})
@@ -281,8 +281,9 @@ func TestOrderedGroups(t *testing.T) {
 	})
 }
 
-// TestGroupsAreStoredAsAPrefix checks that no later item of a group is stored after one was rejected,
-// whether the handler or the state machine rejected it.
+// TestGroupsAreStoredAsAPrefix checks that once a batch send rejects a message of an ordered group, it
+// stores no later message of that group. This must hold whether the HTTP handler or the state machine
+// rejected the message.
 func TestGroupsAreStoredAsAPrefix(t *testing.T) {
 	eachEncoding(t, func(t *testing.T, c client) {
 		for _, bad := range []sentItem{

@@ -125,8 +125,8 @@ func (w blockedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// Escaping makes each response larger than the whole memory pool for responses, so only one response may
-// be in memory at a time.
+// The payloads are full of "&", and XML escaping makes each response larger than the whole memory pool for
+// responses. The server may therefore hold only one response in memory at a time.
 func TestEscapedResponsesWaitForMemory(t *testing.T) {
 	const size, receives = 10_000, 4
 	synctest.Test(t, func(t *testing.T) {

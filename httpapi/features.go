@@ -11,7 +11,8 @@ type featuresJSON struct {
 }
 
 // listFeatures responds with the features that all nodes of the cluster support. It derives them from the
-// cluster's log version, which it reads from this node's local state.
+// version of the state machine's rules that the cluster has adopted, which it reads from this node's local
+// state.
 func listFeatures(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p

@@ -30,8 +30,8 @@ func findMessages(c *request) *problem {
 		return unreadable(fsm.ErrNoState)
 	}
 	q := fsm.Query{Kind: fsm.QueryFind, Message: c.query.id}
-	// Before log version [fsm.StableIDs], an SQS MessageId encodes the native message id, so QueryFind can
-	// look it up.
+	// Use QueryFindStable only once the cluster has upgraded to log version [fsm.StableIDs]. Until then, an
+	// SQS MessageId encodes the message's ordinary id, so QueryFind can look it up.
 	if c.query.stableID && c.s.delivery.Rules() >= fsm.StableIDs {
 		q.Kind = fsm.QueryFindStable
 	}

@@ -144,8 +144,9 @@ func (c *request) rejectUnknownHeaders(takes headerSet) *problem {
 	return nil
 }
 
-// readTokens verifies and decodes the lease or the handle. An operation that accepts both
-// requires exactly one of them.
+// readTokens verifies and decodes the request's token. That is either a lease or a handle, which
+// identifies a message without leasing it. An operation that accepts both kinds requires exactly one of
+// them.
 func (c *request) readTokens(takes headerSet) *problem {
 	leases, handles := c.r.Header[headerLease], c.r.Header[headerHandle]
 	if len(leases) > 0 && len(handles) > 0 {

@@ -143,9 +143,10 @@ func formatPoint(p fsm.Point) string {
 	return fmt.Sprintf("%s-%s-0%d", digits[:cut], digits[cut:], p.AtMs)
 }
 
-// shortQueue shortens a queue number to at most nine digits for the token of [formatPoint]. After a backup
-// is restored, new queue and message numbers have 13 or more digits each, which would leave too few digits
-// for the point's Changes field.
+// shortQueue shortens a queue number to at most nine digits, so that it fits in the token that
+// [formatPoint] builds from an [fsm.Point]. That token has a limited length. After a backup is restored,
+// new queue and message numbers have 13 or more digits each, which would leave too few digits for
+// [fsm.Point.Changes].
 //
 // The token only has to distinguish a queue from earlier queues of the same name, so the remainder of a
 // division is enough. A restore advances the numbers by a multiple of one billion, so a divisor of one
@@ -153,8 +154,8 @@ func formatPoint(p fsm.Point) string {
 // below one billion.
 func shortQueue(number uint64) uint64 { return 1 + (number-1)%999_999_937 }
 
-// lengthBias is added to each length in a packed token, so that the length always has two digits and
-// no leading zero.
+// lengthBias is added to the digit counts of the queue number and the message number, which [formatPoint]
+// writes at the start of a packed token. Each count then has exactly two digits and no leading zero.
 const lengthBias = 10
 
 func parsePoint(s string) (p fsm.Point, ok bool) {
@@ -172,7 +173,7 @@ func parsePoint(s string) (p fsm.Point, ok bool) {
 	if len(at) > 1 && at[0] == '0' {
 		digits := queue + message
 		take := func(n uint64) (taken string) {
-			n = min(n, uint64(len(digits))) // If the token is too short, no digits remain for Changes, and parsing that field rejects the token.
+			n = min(n, uint64(len(digits))) // If s is too short, no digits remain for p.Changes, so parsing that field fails below.
 			taken, digits = digits[:n], digits[n:]
 			return taken
 		}

@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// work runs one step of the queue's job, as the leader would.
+// work advances the bulk job of the queue "orders", such as a move of its messages, by one step, as the
+// leader would.
 func (b *localBroker) work(count uint32) {
 	b.apply(fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "orders", Count: count})
 }

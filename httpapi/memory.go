@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// One API key's requests may use the memory limit divided by bodiesDivisor for their bodies, and
-	// the limit divided by responsesDivisor for their responses. The share for bodies is small,
-	// because a body is copied several times on its way through the cluster, and the bodies from all
-	// nodes must fit in the leader's queue.
+	// One API key's requests may use the memory limit divided by bodiesDivisor for their bodies, and the limit
+	// divided by responsesDivisor for their responses. The share for bodies is small for two reasons. A body
+	// is copied several times on its way through the cluster, and the leader must have room to queue the
+	// bodies from all nodes.
 	bodiesDivisor    = 32
 	responsesDivisor = 16
 	// The size of one response is limited to the memory limit divided by deliveredDivisor, so that several
-	// responses fit in the share for responses.
+	// responses fit in the memory that responsesDivisor allows for responses.
 	deliveredDivisor = 8 * responsesDivisor
 	// memoryTimeout is how long a request waits for other requests to release memory.
 	memoryTimeout = 5 * time.Second
@@ -35,9 +35,9 @@ var channelSeed = maphash.MakeSeed()
 func channelOwner(name string) uint64 { return maphash.String(channelSeed, name) }
 
 // unverified returns the id to which a request's memory is charged while the client has named an API key
-// or a channel, but has not yet proved that it knows the secret. It combines the id of that key or channel
-// (named) with the client's address. A client without the secret therefore cannot use up the share of a
-// client at another address that has the secret.
+// or a channel, but has not yet proved that it knows the matching secret. The result combines named, the
+// id of that key or channel, with the client's address. A client without the secret therefore cannot use
+// up the memory share of a legitimate client at another address.
 func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
 
 // chargeTo sets the owner of the request's memory.
@@ -85,13 +85,13 @@ func (c *request) holdWhileWriting(length int) {
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
-	if c.bodyMemory.Bytes() > pieceBytes { // A small body's memory is not made reclaimable, because that would take the pool's lock on the fast path.
+	if c.bodyMemory.Bytes() > pieceBytes { // Let the pool take a large body's memory back from a slow client. Skip small bodies, to keep the pool's lock off the fast path.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 }
 
-// reserveEncoded raises the response reservation of a receive to the given number of bytes, which is the
-// size of the encoded messages. If bytes <= allowed, the reservation grows without waiting. To grow beyond
+// reserveEncoded raises the memory that is reserved for a receive's response to bytes, the size of the
+// encoded messages. If bytes is at most allowed, the reservation grows without waiting. To grow beyond
 // that, reserveEncoded waits for memory, and reports false if it gets none.
 func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	held := c.responseMemory.Bytes()
@@ -102,10 +102,10 @@ func (c *request) reserveEncoded(bytes, allowed int64) bool {
 	return true
 }
 
-// rejectGranted responds to a receive that has leased messages but has no memory to encode them. Without a
-// receive key, [request.releaseLeases] releases the leases afterward, so the response says that nothing
-// was changed. With a receive key, the leases are kept so that a retry can get them, and the response
-// reports an unknown outcome.
+// rejectGranted responds to a receive that has leased messages but has no memory to encode them. If the
+// receive has an idempotency key (a receive key), the leases are kept so that a retry can get them, and
+// the response reports an unknown outcome. Otherwise, [request.releaseLeases] releases the leases
+// afterward, so the response says that nothing was changed.
 func (c *request) rejectGranted() error {
 	if c.hasReceiveKey() {
 		c.reject(problemUnconfirmed)

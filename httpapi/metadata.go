@@ -16,9 +16,10 @@ import (
 const (
 	// maxAttributesHeader is the limit of Spooler-Attributes, in requests and responses.
 	maxAttributesHeader = 2 << 10
-	// maxPassedAttributes replaces maxAttributesHeader in an ack-and-send request. The limit is higher so that
-	// a consumer can pass on large attributes. A sender can put those in the body of a send-batch request, but
-	// an ack-and-send has only the header.
+	// maxPassedAttributes limits the size of the Spooler-Attributes header in an ack-and-send request. It is
+	// higher than the usual limit, maxAttributesHeader, so that a consumer can pass on the large attributes of
+	// a message that it has received. The original sender can put such attributes in the body of a send-batch
+	// request, but an ack-and-send can carry them only in the header.
 	maxPassedAttributes = maxHeaderBytes / 2
 	// maxMetadataHeaders limits the total size of the values of all metadata headers. It leaves enough space
 	// for the status line and the other headers to fit into 4 KiB, which is all that nginx buffers by default.
@@ -71,7 +72,7 @@ func (c *request) readEnvelope() *problem {
 }
 
 // decodeReason decodes a percent-encoded failure reason. It repairs malformed text instead of rejecting
-// it, because a badly encoded reason must not make the settlement fail.
+// it, because the server must not reject a nack or fail request just for a badly encoded reason.
 func decodeReason(text string) string {
 	var b strings.Builder
 	for {

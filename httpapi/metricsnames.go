@@ -16,9 +16,10 @@ const hiddenName = "(hidden)"
 
 var (
 	nameLabels = []string{"spool", "channel", "queue", "topic"}
-	// Series that have one of the partialLabels are omitted instead of merged. The number of queues and topics
-	// that get their own series is limited, so a sum over those series could be incomplete. The alertMetrics
-	// are merged despite having such a label, so that the alerts on them still fire.
+	// Hiding the names in labels normally merges the series that differ only in those names. Series that have
+	// one of the partialLabels are omitted instead: only a limited number of queues and topics get their own
+	// series, so a sum over them could be incomplete. The alertMetrics are merged despite having such a label,
+	// so that the alerts on them still fire.
 	partialLabels = []string{"queue", "topic"}
 	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
 )
@@ -62,8 +63,9 @@ func hasLabel(f *dto.MetricFamily, names []string) bool {
 	return slices.ContainsFunc(f.GetMetric()[0].GetLabel(), func(l *dto.LabelPair) bool { return slices.Contains(names, l.GetName()) })
 }
 
-// merge hides the names in a family of gauges or counters, and combines the series whose labels become
-// equal. The "before" parameter holds the values that the counters had in the previous Gather.
+// merge replaces the values of the labels in nameLabels with hiddenName, in a family of gauges or
+// counters. It then combines the series whose labels have become equal. The "before" parameter holds the
+// values that the counters had in the previous Gather.
 func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
 	parts, merged := f.Metric, make(map[string]*dto.Metric)
 	f.Metric = nil
@@ -92,7 +94,8 @@ func (n *nameless) merge(f *dto.MetricFamily, before map[string]float64) {
 	}
 }
 
-// increase records the value of a counter, and returns how much it has grown.
+// increase records the current value of the counter series id, and returns how much the counter has grown
+// since the previous Gather. The argument before holds the values from that Gather.
 func (n *nameless) increase(id string, value float64, before map[string]float64) float64 {
 	n.parts[id] = value
 	if value < before[id] { // The counter has restarted.
@@ -101,9 +104,9 @@ func (n *nameless) increase(id string, value float64, before map[string]float64)
 	return value - before[id]
 }
 
-// isAmount reports whether the series of a gauge are merged by adding them. Times, ratios and flags
-// are merged by taking their maximum instead. A flag is recognized by its help text, which begins with
-// "1 if" or "1 while".
+// isAmount reports whether a gauge's values are added when several of its series are merged into one. For
+// times, ratios and flags, the merged series takes the maximum instead. A flag is recognized by its help
+// text, which begins with "1 if" or "1 while".
 func isAmount(f *dto.MetricFamily) bool {
 	return !strings.HasSuffix(f.GetName(), "_seconds") && !strings.HasSuffix(f.GetName(), "_ratio") && !strings.HasPrefix(f.GetHelp(), "1 ")
 }

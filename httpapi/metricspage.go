@@ -37,7 +37,8 @@ func newMetricsPage(from prometheus.Gatherer, encoding string) *metricsPage {
 	return p
 }
 
-// since returns a page that was started after the given time. It fails only if ctx ends.
+// since returns a metrics page whose rendering began after the given time. It renders a new page if the
+// cached one is older. It fails only if ctx ends.
 func (p *metricsPage) since(ctx context.Context, after time.Time) (*recordedResponse, error) {
 	select {
 	case <-p.lock:

@@ -84,8 +84,9 @@ func TestParkedRequestsKeepTheirConnection(t *testing.T) {
 }
 
 // TestPipelinedRequestsDuringLongPoll checks that a request that arrives during a long poll is served
-// after it. The request may arrive before or after parking. The poll may be served by net/http, or by
-// package plain, which serves simple requests faster.
+// after the poll. The request may arrive before or after the poll is parked, that is, moved with its
+// connection to a goroutine that needs little memory. The poll may be served by net/http, or by package
+// plain, which serves simple requests faster.
 func TestPipelinedRequestsDuringLongPoll(t *testing.T) {
 	for i := range 4 {
 		before, end := i%2 == 0, "\r\n"
@@ -136,8 +137,9 @@ func TestParkedRequestClosesIfAsked(t *testing.T) {
 	}
 }
 
-// TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests. It also checks that a
-// shutdown closes a connection that is idle after an earlier parked request.
+// TestShutdownEndsParkedRequests checks that a shutdown responds to parked requests, which are long polls
+// whose connections the server has hijacked from net/http. It also checks that a shutdown closes a
+// connection that is idle after an earlier parked request.
 func TestShutdownEndsParkedRequests(t *testing.T) {
 	p := newParkable(t)
 	idle, waiting := dial(t, p.addr), dial(t, p.addr)
@@ -162,7 +164,8 @@ func TestShutdownEndsParkedRequests(t *testing.T) {
 	}
 }
 
-// TestParkedRequestPanics checks that a panic in a parked request still produces a response.
+// TestParkedRequestPanics checks that a panic still produces a response if it occurs in a parked request,
+// which is a long poll whose connection has been taken over from net/http.
 func TestParkedRequestPanics(t *testing.T) {
 	p := newParkable(t)
 	c := dial(t, p.addr)
@@ -225,8 +228,9 @@ func TestDisconnectAfterStrayBytes(t *testing.T) {
 	}
 }
 
-// TestSlowReaders checks the write timeout for a client that is slow to read the response to a parked
-// request. The client normally gets the usual timeout, but only a short timeout during a shutdown.
+// TestSlowReaders checks the write timeout for a client that is slow to read the response to a long poll
+// whose connection was taken over from net/http (parked). The client normally gets the usual timeout, but
+// only a short timeout during a shutdown.
 func TestSlowReaders(t *testing.T) {
 	p := newParkable(t, func(c *Config) { c.MaxPayloadBytes = fsm.MaxPayloadBytes })
 	p.clients.Closing = time.Nanosecond

@@ -87,8 +87,9 @@ func TestFastPathMatchesNetHTTP(t *testing.T) {
 	}
 }
 
-// TestSwitchFromFastPath checks that a connection keeps working when it carries both fast-path requests
-// and requests for net/http. It sends the bytes in two writes, and varies where the first write ends.
+// TestSwitchFromFastPath checks that a connection keeps working when it carries both requests that
+// net/http serves and requests on the fast path, which bypasses net/http's server. It sends the bytes in
+// two writes, and varies where the first write ends.
 func TestSwitchFromFastPath(t *testing.T) {
 	plain := head("Content-Length: 5") + "12345"
 	other := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -162,8 +163,8 @@ func holding() (b *fakeBroker, proposed, decided chan struct{}) {
 	}}, proposed, decided
 }
 
-// TestShutdownFinishesPlainRequests checks that a shutdown finishes the requests on the fast
-// path and closes idle connections.
+// TestShutdownFinishesPlainRequests checks that a shutdown closes idle connections, and finishes the
+// requests on the fast path, which bypasses net/http's server.
 func TestShutdownFinishesPlainRequests(t *testing.T) {
 	b, proposed, decided := holding()
 	s := newTestServer(t, b)
@@ -251,8 +252,8 @@ func TestBrokenResponseClosesConnection(t *testing.T) {
 	c.wantClosed()
 }
 
-// TestFastPathWithAnotherHandler checks that a handler in front of the API may write nothing,
-// hijack the connection or panic.
+// TestFastPathWithAnotherHandler checks that a handler in front of the API may write nothing, hijack the
+// connection or panic, even on the fast path, which serves requests without net/http's server.
 func TestFastPathWithAnotherHandler(t *testing.T) {
 	var log syncBuffer
 	s := newTestServer(t, &fakeBroker{}, func(c *Config) { c.Logger = slog.New(slog.NewJSONHandler(&log, nil)) })

@@ -60,7 +60,8 @@ var (
 	pageParams = paramLimit.bit() | paramAfterName.bit()
 	listParams = paramMatch.bit() | pageParams
 
-	// receiveOptions are the parameters of a receive that need log version [fsm.DeliveryOptions].
+	// receiveOptions are the parameters of a receive that work only once the cluster's log format has reached
+	// the version [fsm.DeliveryOptions].
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()
 )
 
@@ -288,8 +289,8 @@ func (q *queryValues) setFilter(p param, value string) (mistake string) {
 		}
 		q.to = value
 	case paramInstance:
-		// Reject an empty instance, because it would match any node of that name and so disable the check that the
-		// client asked for.
+		// An instance tells apart nodes that have had the same name. Reject an empty instance, because it would
+		// match any node of that name and so disable the check that the client asked for.
 		if !validNode(value) {
 			return "must be the instance of a node"
 		}

@@ -31,8 +31,9 @@ func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 	}
 }
 
-// scopedReceiveKey binds a receive key to the request's API key. A receive that repeats an earlier receive
-// key gets the same leases, so another client could otherwise obtain them by using that key.
+// scopedReceiveKey binds the receive's idempotency key (its receive key) to the request's API key. A
+// receive that repeats an earlier receive key gets the same leases. Without the binding, a client with
+// another API key could obtain those leases by using the same receive key.
 func (c *request) scopedReceiveKey() fsm.Fingerprint {
 	apiKey, _ := bearer(c.r.Header["Authorization"])
 	digest := apikey.DigestOf(apiKey)
@@ -85,9 +86,10 @@ func (c *request) finishReceive(r *fsm.Result, err error, deliver func(*fsm.Resu
 	switch {
 	// A client that appears to have disconnected may have closed only its sending side and still be reading.
 	// On a plain.Conn, a TCP reset after the write shows that the client is really gone. Other connections
-	// offer no such check, so respond as if there were no message, and release the leases below. A receive
-	// with a receive key gets its messages anyway, because a 204 would wrongly say that the key is still
-	// unused.
+	// offer no such check, so respond as if there were no message, and release the leases below.
+	//
+	// A receive that has an idempotency key (a receive key) gets its messages anyway, because a 204 would
+	// wrongly say that no messages were leased under that key.
 	case closed && conn == nil && !c.hasReceiveKey():
 		c.respondEmpty()
 	case deliver(r) == nil && !(closed && (conn == nil || conn.IsReset())):
@@ -107,8 +109,8 @@ func (c *request) respondEmpty() {
 	}
 }
 
-// deliver writes a granted message and flushes it. An error means that the client cannot have
-// received the message.
+// deliver writes the response for a message that was just leased to the client, and flushes it. An error
+// means that the client cannot have received the message.
 func (c *request) deliver(r *fsm.Result) error {
 	c.setMessageID(r.ID)
 	c.set(headerLease, c.sealer.Seal(tokenOf(fsm.Lease, r)))
@@ -160,8 +162,8 @@ func (c *request) flush() error {
 }
 
 // releaseLeases releases the leases that could not be delivered to the client. If the release fails, the
-// leases expire normally. Leases that were granted under a receive key are not released, because a retry
-// of the receive may already have returned them to the client.
+// leases expire normally. It releases nothing if the receive has an idempotency key (a receive key),
+// because a retry with that key may already have returned the same leases to the client.
 func (c *request) releaseLeases(r *fsm.Result) {
 	if c.hasReceiveKey() {
 		return

@@ -49,7 +49,7 @@ type request struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // the send options from the headers; also holds the delay of a settlement such as a nack, and the deduplication key of a message search
+	send         input.Send // the send options from the headers; other requests reuse it for the delay of a nack or similar, and for the deduplication key to search for
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none
@@ -176,7 +176,8 @@ func (c *request) readSubject() *problem {
 }
 
 // end recovers from a panic, records the request in the metrics and the log, and returns the request to
-// the pool. For a parked long poll, end instead starts the goroutine that resumes the poll.
+// the pool. If the request is a long poll whose connection was taken over from net/http (see
+// [waiter.park]), end instead starts the goroutine that continues the poll.
 func (c *request) end() {
 	if v := recover(); v != nil {
 		c.logPanic(v)
@@ -297,7 +298,8 @@ func (c *request) problemOf(r *fsm.Result) *problem {
 	return problemOfResult(r, c.queue)
 }
 
-// targetOf returns the queue that a job or a dead-letter setting moves messages to.
+// targetOf returns the queue to which the command directs messages: the destination of a bulk job, or else
+// the dead-letter queue in the command's settings.
 func targetOf(command *fsm.Command) string {
 	if command.JobOrder != nil {
 		return command.To

@@ -29,7 +29,7 @@ type operation struct {
 	cluster      bool             // concerns the cluster instead of a spool
 	spools       bool             // lists or manages spools rather than their contents, so it also works on a suspended spool
 	ownChecks    bool             // the handler itself checks the API key and validates the request
-	documentKind fsm.DocumentKind // set if it concerns a channel, a connector or an API key
+	documentKind fsm.DocumentKind // the kind of stored configuration that the operation concerns, if any: a channel, a connector or an API key
 	scope        Scope
 	orScope      Scope // another scope that is enough by itself
 	headers      headerSet

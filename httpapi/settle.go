@@ -11,8 +11,9 @@ import (
 // message by its lease, or by a handle, which refers to a message in any state (see [fsm.Token]).
 func settle(c *request) *problem {
 	if c.op.command == fsm.OpRelease {
-		// Both /release and /take-back use OpRelease, which needs a lease. The caller of /take-back ends another
-		// consumer's lease and has only a handle, so treat the handle as a lease.
+		// Both /release and /take-back use OpRelease, which needs a lease token. The caller of /take-back ends
+		// another consumer's lease, so it has only a handle, a token that identifies the message without leasing
+		// it. Treat that handle as a lease token.
 		c.token.Sort = fsm.Lease
 	}
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {

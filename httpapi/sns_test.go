@@ -301,8 +301,9 @@ func TestSNSListingsHavePagesOfAHundred(t *testing.T) {
 	}
 }
 
-// Earlier releases accept a MessageGroupId for a standard queue, so a send with that parameter must
-// succeed at every step of an upgrade.
+// A MessageGroupId in a send to a standard queue becomes the message's tenant, but only once the whole
+// cluster supports tenants. Earlier releases accept that parameter too, so such a send must succeed at
+// every step of an upgrade.
 func TestSQSGroupBecomesTheTenantOnceTheClusterIsUpgraded(t *testing.T) {
 	r := newSQSRigAt(t, fsm.Tenants-1)
 	r.wantSNS("503 ServiceUnavailable", "CreateTopic&Name=t")

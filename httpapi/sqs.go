@@ -265,7 +265,8 @@ func problemOfSQS(e *wire.Error) *problem {
 	return &problem{kind: e.Code, outcome: e.Outcome, sqs: e}
 }
 
-// sqsErrorOf translates the problems of the checks that SQS shares with /v1.
+// sqsErrorOf converts an error response of the /v1 API to an SQS error. Such responses come from the
+// request checks that both APIs share.
 func sqsErrorOf(p *problem) *wire.Error {
 	kind := wire.MalformedRequest
 	switch p.status {

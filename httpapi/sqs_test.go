@@ -345,8 +345,8 @@ func TestSQSLongPolls(t *testing.T) {
 func TestSQSLongPollOutwaitsARateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, asked, allowedAt := newSQSRig(t), 0, time.Now().Add(3*time.Second)
-		// Before log version [fsm.RateLimitedWaits], a rate-limited long poll simply sleeps until the next
-		// delivery is allowed.
+		// In a cluster that has not yet adopted version [fsm.RateLimitedWaits] of the state machine's rules, a
+		// rate-limited long poll simply sleeps until the next delivery is allowed.
 		r.broker.rules = fsm.RateLimitedWaits - 1
 		r.ok("SendMessage", oneMessage)
 		r.broker.intercept = func(*fsm.Command) *fsm.Outcome {

@@ -129,8 +129,8 @@ func (c *request) rereadTopic(number uint64) (fsm.TopicStats, *problem) {
 	case p == nil && answer.Topics[0].Number == number:
 		return answer.Topics[0], nil
 	case p != nil && p.status != http.StatusNotFound:
-		// The command has already been applied. The usual error for a failed read says that nothing was changed,
-		// so report an unconfirmed outcome instead.
+		// The change to the topic has already been applied, and only reading the topic back has failed. The usual
+		// error for a failed read says that nothing was changed, so report an unconfirmed outcome instead.
 		return fsm.TopicStats{}, problemUnconfirmed
 	default:
 		return fsm.TopicStats{}, nil

@@ -72,16 +72,16 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
-	if c.bodyMemory.Bytes() > 0 { // The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim that memory, or a client could hold it for the whole poll.
+	if c.bodyMemory.Bytes() > 0 { // The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim the body's memory. Otherwise a client could hold that memory for the whole poll.
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 	w.await(retryAfterMs)
 	return w.run(w.sleep)
 }
 
-// run alternates between calling sleep and retrying the receive, until it has a response. An error
-// from sleep means that the request was parked, the server is shutting down or the client has
-// disconnected.
+// run alternates between calling sleep and retrying the receive, until it has a response. An error from
+// sleep means that the server is shutting down, that the client has disconnected, or that the request was
+// parked. A parked request has been taken from net/http and continues in another goroutine.
 func (w *waiter) run(sleep func() error) *problem {
 	for {
 		switch sleep() {
@@ -151,7 +151,8 @@ func (w *waiter) wake() {
 	}
 }
 
-// sleep waits until wake is called or nextAt arrives. It parks the request when parkTimer fires.
+// sleep waits until wake is called or nextAt arrives. When parkTimer fires, it tries to move the long poll
+// from net/http to a goroutine that needs little memory, and returns errParked if that succeeds.
 func (w *waiter) sleep() error {
 	timer := time.NewTimer(time.Until(w.nextAt))
 	defer timer.Stop()
@@ -173,9 +174,9 @@ func (w *waiter) sleep() error {
 	}
 }
 
-// listen is the variant of [waiter.sleep] for a parked request. It reads from the connection to detect a
-// disconnect, and buffers any pipelined bytes. Once that buffer is full, listen calls [waiter.sleep]
-// instead.
+// listen is the variant of [waiter.sleep] for a parked long poll, whose connection has been taken over
+// from net/http. It reads from the connection to detect a disconnect, and buffers any pipelined bytes.
+// Once that buffer is full, listen calls [waiter.sleep] instead.
 func (w *waiter) listen() error {
 	if w.conn.IsFull() {
 		return w.sleep()

@@ -49,8 +49,9 @@ func TestCoverageTableIsTrue(t *testing.T) {
 	}
 }
 
-// exists reports whether the name refers to a valid harness run, or to an existing schedule or
-// test.
+// exists reports whether name refers to something that can be run: a known workload and faults ("jepsen
+// WORKLOAD + FAULTS"), a schedule file of the cluster simulator ("sim NAME"), or a Go test
+// ("PACKAGE.TEST").
 func exists(t *testing.T, name string) bool {
 	if run, ok := strings.CutPrefix(name, "jepsen "); ok {
 		w, faults, _ := strings.Cut(run, " + ")

@@ -99,8 +99,8 @@ func (m *matrix) options(i int, errOut io.Writer) (*options, error) {
 	return parse(args, errOut)
 }
 
-// matrixCommand executes all runs, prints the table and saves it as JSON. A failed run does not
-// stop the others.
+// matrixCommand runs each workload with each fault, prints a table of the results and saves it as JSON. A
+// failed run does not stop the others.
 func matrixCommand(ctx context.Context, args []string, out, errOut io.Writer) error {
 	m, err := parseMatrix(args, errOut)
 	if err != nil {
@@ -193,7 +193,7 @@ func (m *matrix) runOne(ctx context.Context, i int, errOut io.Writer) cell {
 	return c
 }
 
-// count copies the verdict and statistics of a run into the cell.
+// count copies the verdict and statistics of a test run into c, the run's entry in the test matrix.
 func (c *cell) count(s *report.Summary) {
 	c.Verdict = verdictPassed
 	if !s.Passed() {

@@ -105,8 +105,8 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 	return nil
 }
 
-// searches returns the methods that must each detect the bug: a harness run, the simulator, or
-// both.
+// searches returns the methods that must each detect the deliberately planted bug m: a run of the fault
+// harness, a run of the simulator, or both.
 func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.Mutant) (finding, error)) {
 	if m.Args != nil {
 		all = append(all, p.runHarness)

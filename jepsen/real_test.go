@@ -31,8 +31,9 @@ var shortRuns = map[string]string{
 // run mostly waits.
 const parallelRuns = 3
 
-// TestRealServer executes the short runs. It also builds servers with deliberate bugs that are quick to
-// find, and verifies that the harness detects each bug.
+// TestRealServer runs each configuration in shortRuns against real server processes, where the harness
+// must find no violation. It also builds servers with deliberate bugs that are quick to find, and verifies
+// that the harness detects each bug.
 func TestRealServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds servers and starts processes")

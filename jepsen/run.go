@@ -164,8 +164,9 @@ func (o *options) backlogBytes() int64 {
 	return o.backlogMiB << 20
 }
 
-// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. The usable space is
-// exactly twice the backlog. A node stores other data too, so a second copy of the backlog does not fit.
+// diskBytes returns the size of each node's disk, or 0 if it is effectively unlimited. For the backlog
+// workload, the space above minFreeBytes is exactly twice the size of the queued messages. A node stores
+// other data too, so a second copy of those messages does not fit.
 func (o *options) diskBytes() int64 {
 	if o.workload != workload.Backlog {
 		return 0

@@ -46,8 +46,9 @@ func birthMachine(t testing.TB) *fsm.Machine {
 	return wanderer(t, fsm.PayloadIdentity, func(*fsm.Machine, string) {})
 }
 
-// The birth must survive every move and every snapshot. Before log version [fsm.PayloadIdentity], a
-// message records only the queue where it last failed, so its birth is lost after some moves.
+// A message's original id and creation time (its [fsm.Birth]) must survive every move between queues and
+// every snapshot. Before log version [fsm.PayloadIdentity], a message records only the queue where it last
+// failed, so those original values are lost after some moves.
 func TestABirthOutlastsEveryMove(t *testing.T) {
 	want := fsm.Birth{ID: fsm.MessageID{Queue: 2, Message: 1}, AtMs: startMs}
 	for rules, moves := range map[fsm.Version]int{fsm.PayloadIdentity: 5, fsm.DeliveryOptions: 3} {

@@ -3,10 +3,10 @@ package snapshot
 import "github.com/spoolraft/spoolraft/fsm"
 
 // This file encodes the data that snapshot format version 4 added: new fields in queue and message
-// records, and [fsm.ReceiptRecord], which remembers a settlement or receive key so that its request can be
-// repeated.
+// records, and [fsm.ReceiptRecord]. That record remembers a receive with a retry key, or a request that
+// ended a lease (such as an ack), so that the client can safely repeat the request.
 
-// maxGapBytes is the longest encoding of an [fsm.Gap].
+// maxGapBytes is the longest encoding of an [fsm.Gap], a range of message numbers that a restore skipped.
 const maxGapBytes = 20
 
 func appendQueueV4(dst []byte, q *fsm.QueueRecord) []byte {

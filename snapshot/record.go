@@ -22,7 +22,7 @@ const (
 
 	recordMark = 9 // a channel's position in a source, such as a Kafka partition; from format version 3 on
 
-	recordReceipt = 10 // a settlement or receive key that is remembered in order to recognize a repeated request; from format version 4 on
+	recordReceipt = 10 // a receive, or a request that ended a lease, remembered so that its retry is recognized; from format version 4 on
 
 	recordKeyStores = 11 // the stores that may hold a channel's deduplication keys; from format version 5 on
 	recordTopic     = 12 // from format version 5 on
@@ -37,7 +37,8 @@ const (
 	settingsV5 fsm.Version = 28
 )
 
-// counts holds the number of records of each kind. The end block stores these numbers.
+// counts holds the number of snapshot records of each kind. The snapshot's last block stores these
+// numbers.
 type counts struct {
 	spools, queues, messages, claims   uint64
 	channels, channelClaims, documents uint64 // documents counts the records of connectors, API keys, key stores and topics

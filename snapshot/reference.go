@@ -14,7 +14,8 @@ import (
 // files. Such a snapshot can be used only together with those files.
 const referring = 1 << 16
 
-// Places finds the files that a snapshot refers to.
+// Places maps between the payload files that a snapshot refers to and the names under which the snapshot
+// records them.
 type Places interface {
 	Name(fsm.Place) string
 	Place(name string) (fsm.Place, error)
@@ -49,10 +50,13 @@ func (n *numbered) append(dst []byte, p *fsm.Placed) []byte {
 	return dst
 }
 
-// refers reports whether the snapshot refers to payload files.
+// refers reports whether the snapshot refers to payloads in separate files, instead of containing all
+// payloads itself.
 func (d *decoder) refers() bool { return d.files != nil && d.files.places != nil }
 
-// placed decodes what [numbered.append] wrote. The result is valid until the next call.
+// placed decodes a payload's length and checksum and, if the snapshot refers to payload files, the
+// payload's offset and file. It is the inverse of [numbered.append]. The result is valid until the next
+// call.
 func (d *decoder) placed() *fsm.Placed {
 	p := &d.lastPlaced
 	*p = fsm.Placed{In: fsm.Nowhere, Bytes: d.uint32()}
@@ -100,14 +104,15 @@ func Inline(w io.Writer, r io.Reader, places Places) error {
 	return inline(w, r, places, from.Read)
 }
 
-// Outline copies a snapshot, and replaces each reference with the payload's length and checksum. The node
-// that receives the copy must obtain the payloads separately. The cluster must be at log version
-// [fsm.PayloadRepair] or later.
+// Outline copies a snapshot, and replaces each reference into a payload file with just the payload's
+// length and checksum. The node that receives the copy must obtain the payloads separately. The cluster
+// must be at log version [fsm.PayloadRepair] or later.
 func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
 
-// OutlineBytes returns the number of bytes that [Outline] writes.
+// OutlineBytes returns the number of bytes that [Outline] writes: the size of the snapshot with each
+// reference to a payload replaced by that payload's length and checksum.
 func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)
@@ -121,14 +126,16 @@ func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 }
 
 // Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. For
-// each message it calls place, which may change the payload's location. If the location is [fsm.Nowhere],
-// the snapshot left the payload out, and place must set a location. If the snapshot is still at log
-// version [fsm.BaseVersion], the copy includes all payloads and place is not called.
+// each message it calls the place callback, which may change the location of the message's payload. If the
+// location is [fsm.Nowhere], the snapshot left the payload out, and the callback must set a location. If
+// the snapshot is still at log version [fsm.BaseVersion], the copy includes all payloads and the callback
+// is not called.
 func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
 	return rewrite(w, r, nil, to, place)
 }
 
-// InlineBytes returns the number of bytes that [Inline] writes. It reads no payloads.
+// InlineBytes returns the number of bytes that [Inline] writes: the size of the snapshot with each
+// reference to a payload replaced by the payload itself. It reads no payloads.
 func InlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	zeros := ""

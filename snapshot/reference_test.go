@@ -113,7 +113,8 @@ func TestReferring(t *testing.T) {
 	}
 }
 
-// A snapshot with references cannot be read if any of its files is missing.
+// A snapshot that refers to payload files, instead of containing the payloads, cannot be read if any of
+// those files is missing.
 func TestReferringNeedsItsFiles(t *testing.T) {
 	m := waitingMachine(t)
 	files := shelved(m)

@@ -173,8 +173,8 @@ func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Ma
 	return m, err
 }
 
-// Load is like [ReadWithin], but also returns the summary. It stops if the callback relieve returns an
-// error.
+// Load reads a snapshot like [ReadWithin], but also returns the snapshot's summary. After each block it
+// calls relieve, which may move payloads from memory to disk, and it stops if relieve returns an error.
 func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Machine, Summary, error) {
 	in, header, err := begin(r, places)
 	if err != nil {
@@ -293,7 +293,7 @@ func (r *restore) records(payload []byte) error {
 // previous record, or 0 if there is none.
 func follows(kind, last byte) bool {
 	if last == recordTopic {
-		last = recordClaim // A topic may be followed by the same records as a deduplication key (recordClaim).
+		last = recordClaim // Any kind of record that may follow a deduplication key's record (recordClaim) may also follow a topic's record.
 	}
 	switch kind {
 	case recordSpool:

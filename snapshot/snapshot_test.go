@@ -113,7 +113,9 @@ func smallMachine(t testing.TB) *fsm.Machine {
 	return f.m
 }
 
-// channelMachine extends smallMachine with channels, connectors and claims in every state.
+// channelMachine extends smallMachine with channels, a connector (the configuration of a store for
+// deduplication keys), and a channel's deduplication keys in every state: in flight, completed and
+// released.
 func channelMachine(t testing.TB) *fsm.Machine {
 	f := &feeder{t: t, m: smallMachine(t), nowMs: startMs + 1_000}
 	f.index = f.m.AppliedIndex()

@@ -23,7 +23,7 @@ const (
 type connection struct {
 	store     channel.Store
 	close     func() error          // nil for a store that is never closed
-	lastError atomic.Pointer[error] // the error of the latest test, or nil if it succeeded
+	lastError atomic.Pointer[error] // the error of the latest health probe or key lookup, or nil if it succeeded
 
 	evictions atomic.Pointer[evictions] // the store's latest report of keys that it dropped before their deduplication window ended; nil if there is none
 
@@ -32,7 +32,7 @@ type connection struct {
 	gate
 }
 
-// setHealth records the result of the latest test of the store.
+// setHealth records the result of the latest health probe or key lookup in the deduplication store.
 func (c *connection) setHealth(err error) {
 	if err != nil {
 		c.lastError.Store(&err)
@@ -41,7 +41,8 @@ func (c *connection) setHealth(err error) {
 	}
 }
 
-// end closes the store after its last delivery.
+// end rejects new deliveries on the connection, waits for the running ones to finish, and then closes the
+// store.
 func (c *connection) end() {
 	if c.shut() {
 		_ = c.close()
@@ -82,7 +83,8 @@ func (l *link) failure() error {
 	return err
 }
 
-// end stops the link. Its connection is closed after the last delivery that uses it.
+// end stops the link's attempts to connect to its external store. If the link has a connection, that
+// connection is closed after the last delivery that uses it.
 func (l *link) end() {
 	l.cancel()
 	if c, _ := l.state(); c != nil {
@@ -90,8 +92,9 @@ func (l *link) end() {
 	}
 }
 
-// connect starts a link for each new or changed connector of an external store, and keeps the links of
-// unchanged connectors. It returns the links that are now obsolete.
+// connect starts a [link], which manages the connection to an external store of deduplication keys, for
+// each new or changed connector (a store's configuration). It keeps the links of unchanged connectors, and
+// returns the links that are now obsolete.
 func (h *Host) connect(documents []fsm.DocumentInfo) (replaced []*link) {
 	h.connectors = make(map[string]*channel.Connector, len(documents))
 	kept := make(map[string]*link)

@@ -16,7 +16,8 @@ type failure struct {
 	at  time.Time
 }
 
-// observe counts an event of a claim, and tracks whether the channel's store is failing.
+// observe counts something that happened to a deduplication key of the named channel, such as a claim or a
+// release. It also tracks whether the channel's key store is failing.
 func (h *Host) observe(name string, e channel.Event, err error) {
 	h.metrics.observe(name, e)
 	x := h.table.Load().channels[name]

@@ -57,7 +57,8 @@ func (h *Host) deliverRecord(ctx context.Context, conn *connection, ch *channel.
 	return guarded(h, func() ([]byte, error) { return h.deliver(ctx, ch, d) })
 }
 
-// deliverRecords is like deliverRecord for a batch of records.
+// deliverRecords delivers a batch of records from an ingress, such as a Kafka consumer, to a channel. It
+// turns a panic into an error.
 func (h *Host) deliverRecords(ctx context.Context, r *channel.Reading, ds []*channel.Delivery) []error {
 	errs, err := guarded(h, func() ([]error, error) { return r.Deliver(ctx, ds), nil })
 	if err != nil { // The batch panicked. Report only its first record, as failed, so that this record is retried alone.

@@ -19,8 +19,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// MarkHeader is added to each request that an http step of a channel makes, unless the server is in the
-// allowlist. It lets a cluster recognize requests from its own channels, even behind a proxy.
+// MarkHeader is added to each HTTP request that a step of a channel's workflow makes, unless the server is
+// in the allowlist. It lets a cluster recognize requests from its own channels, even behind a proxy.
 const MarkHeader = "Spoolraft-Channel"
 
 // Egress is the allowlist of servers that http steps may call. An empty list allows every
@@ -163,8 +163,9 @@ func (h *Host) Check(name string, config *channel.Config) error {
 	return nil
 }
 
-// OwnCall reports whether a request with this [MarkHeader] value comes from one of this
-// cluster's channels and must be rejected.
+// OwnCall reports whether a request comes from one of this cluster's own channels and must be rejected.
+// The argument is the value of the request's [MarkHeader], which identifies the cluster whose channel sent
+// the request.
 func (h *Host) OwnCall(mark string) bool {
 	if mark != markOf(h.config.Node.ClusterID()) {
 		return false

@@ -37,7 +37,8 @@ func (c *connection) checkEvictions(ctx context.Context) {
 	c.evictions.Store(now)
 }
 
-// warning returns a description of a risk to the channel's keys, or "".
+// warning returns a warning if the channel's store may evict deduplication keys before their window ends,
+// or "" if the store has reported no such risk.
 func (x *hosted) warning() string {
 	if e := x.evictions(); e != nil {
 		return e.Warning

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// recordTimeout bounds a write of a [storeHistory], which delays the loading of channels.
+	// recordTimeout limits how long a write of a channel's list of key stores (its [storeHistory]) may take,
+	// because the loading of channels waits for that write.
 	recordTimeout = 2 * time.Second
 	// settleMargin extends the time for which a channel still looks up deduplication keys in its previous
 	// store. The margin covers deliveries that were running during the switch, which may still record their
@@ -49,7 +50,8 @@ type retiredStore struct {
 
 func (s retiredStore) until() time.Time { return time.UnixMilli(s.UntilMs) }
 
-// parseHistory returns an empty history if the document is empty.
+// parseHistory decodes the JSON list of the stores that may have a channel's deduplication keys. It
+// returns an empty history if the document is empty.
 func parseHistory(document string) (s storeHistory) {
 	_ = json.Unmarshal([]byte(document), &s)
 	return s
@@ -70,7 +72,8 @@ func (s storeHistory) using(l location, retention time.Duration, now time.Time) 
 	return s
 }
 
-// locationOf returns the store that a channel is configured to use. It reports false if there is none.
+// locationOf returns the store in which a channel is configured to keep its deduplication keys. It reports
+// false if there is none.
 func (h *Host) locationOf(config *channel.Config) (location, bool) {
 	switch {
 	case config == nil || config.Deduplication == nil:
@@ -87,13 +90,14 @@ func (h *Host) locationOf(config *channel.Config) (location, bool) {
 	return location{Backend: channel.BackendRaft}, true
 }
 
-// recorder keeps the replicated store histories up to date during one call of [Host.load]. Every node
+// recorder keeps each channel's [storeHistory] up to date during one call of [Host.load]. A history is a
+// replicated document that lists the stores that may have the channel's deduplication keys. Every node
 // tries to write the same changes. Each write names the document's expected version, so only the first
 // node's write succeeds.
 type recorder struct {
 	h      *Host
-	stored map[string]fsm.DocumentInfo // the stored histories for which [recorder.update] has not been called yet
-	failed bool                        // a write must be tried again later
+	stored map[string]fsm.DocumentInfo // by channel name, the [storeHistory] documents for which [recorder.update] has not been called yet
+	failed bool                        // whether writing a history must be tried again later
 }
 
 func (h *Host) newRecorder(histories []fsm.DocumentInfo) *recorder {
@@ -121,7 +125,8 @@ func (r *recorder) update(name string, config *channel.Config) storeHistory {
 	return history
 }
 
-// dropUnused deletes the histories of deleted channels.
+// dropUnused deletes the documents that list the deduplication key stores of channels that no longer
+// exist. Call it after [recorder.update] has been called for every existing channel.
 func (r *recorder) dropUnused() {
 	for name, d := range r.stored {
 		r.write(fsm.Command{Op: fsm.OpDeleteDocument, Name: name, Version: d.Version})
@@ -130,8 +135,9 @@ func (r *recorder) dropUnused() {
 
 func (r *recorder) write(c fsm.Command) {
 	node := r.h.config.Node
-	// Histories cannot be stored until the cluster has upgraded to log version fsm.KeyStores. That upgrade
-	// does not make the host reload its channels, so set r.failed, which makes [Host.load] schedule a retry.
+	// A channel's list of key stores (its [storeHistory]) cannot be written until the cluster has upgraded to
+	// log version fsm.KeyStores. That upgrade does not make the host reload its channels, so set r.failed,
+	// which makes [Host.load] schedule a retry.
 	if r.failed = r.failed || node.Rules() < fsm.KeyStores; r.failed {
 		return
 	}

@@ -271,13 +271,14 @@ func TestASuccessThatRedisMissedIsADuplicateAtEveryNode(t *testing.T) {
 		r, store := newFakeRedisRig(t, twoEnqueues)
 		store.settleFails.Store(true)
 		r.expect("k", "")
-		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not have the claim.
+		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not know the key "k".
 		r.awaitLoaded(0)
 		r.expect("k", channel.KindDuplicate)
 	})
 }
 
-// isolatedNode cannot claim keys in the replicated store while isolated is set.
+// isolatedNode is a node that cannot claim deduplication keys in the cluster's replicated store while its
+// isolated field is set.
 type isolatedNode struct {
 	*node
 	isolated atomic.Bool
@@ -304,7 +305,7 @@ func TestASuccessThatEveryStoreMissedIsSettledWhenTheQuorumReturns(t *testing.T)
 		r.expect("k", channel.KindDuplicate)
 		first.isolated.Store(false)
 		time.Sleep(5 * time.Second)
-		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not have the claim.
+		r.startHost(r.node, newFakeRedis().open) // The new host uses an empty Redis, which does not know the key "k".
 		r.awaitLoaded(0)
 		r.expect("k", channel.KindDuplicate)
 	})

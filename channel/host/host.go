@@ -16,8 +16,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// laterTimeout limits how long a stopping node keeps retrying the requests that settle or release its
-// claims on deduplication keys.
+// laterTimeout limits how long a stopping node keeps retrying the requests that mark its channels'
+// deduplication keys as processed or release them.
 const laterTimeout = 2 * time.Second
 
 // Node is the part of a cluster member that channels need.

@@ -19,7 +19,7 @@ type plan struct {
 	problem problem     // why the channel cannot be loaded as configured; zero if it can
 	loading bool        // whether the first attempt to connect to the channel's store is still in progress
 
-	generation uint64 // how often the channel has switched stores; see [storeHistory]
+	generation uint64 // how often the channel has switched to another store of deduplication keys; see [storeHistory]
 }
 
 // same reports whether two plans are equal, ignoring the detail of a problem.
@@ -53,7 +53,8 @@ func parse(d fsm.DocumentInfo, was *hosted) *channel.Config {
 	return config
 }
 
-// plan returns the plan with which a channel would be loaded now.
+// plan returns what a channel would be loaded with now: the version of its configuration, its store of
+// deduplication keys, and any problem that prevents loading it as configured.
 func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	p := plan{version: d.Version}
 	switch {
@@ -75,7 +76,8 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	return p
 }
 
-// newHosted loads a channel, or quarantines it.
+// newHosted loads a channel on this node. If the channel cannot run, the result has a nil channel field,
+// and so accepts no deliveries.
 func (h *Host) newHosted(name string, p plan, config *channel.Config, previous []previousStore) *hosted {
 	x := &hosted{plan: p, name: name, config: config, previous: previous, since: time.Now()}
 	if config == nil || p.loading || p.problem.reason != "" && p.conn == nil {

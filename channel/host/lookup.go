@@ -133,14 +133,15 @@ func storeChanged() *channel.Refusal {
 	}
 }
 
-// lookUpPrevious looks up a key in the channel's previous stores. It skips a failing store, unless
-// [hosted.requires] reports that the channel needs that store.
+// lookUpPrevious looks up a deduplication key in the stores that the channel used before it switched to
+// its current one. It skips a failing store, unless [hosted.requires] reports that the channel needs that
+// store.
 func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
 	for _, s := range x.previous {
 		d, err := unclaimed, error(nil)
 		switch {
 		case !time.Now().Before(s.until):
-		case s.link == nil && !x.config.Deduplication.Deny: // With Deny set, OtherStores.Cluster has already read the replicated store.
+		case s.link == nil && !x.config.Deduplication.Deny: // A nil link means the replicated store. If Deny is set, OtherStores.Cluster has already looked there.
 			d, _ = h.lookUpInCluster(ctx, x, c)
 		case s.link == nil:
 		case x.requires(s):

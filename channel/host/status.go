@@ -78,7 +78,8 @@ func (x *hosted) status() Status {
 	return s
 }
 
-// Quarantined returns the reason for each channel that is quarantined on this node.
+// Quarantined returns the channels that this node cannot load, and that therefore reject all deliveries.
+// It maps each channel's name to the reason.
 func (h *Host) Quarantined() map[string]string { return h.reasons((*hosted).quarantined) }
 
 // Degraded returns the reason for each channel that cannot deduplicate deliveries as

@@ -35,7 +35,8 @@ func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch
 // The metadata of a Kafka offset commit identifies who made the commit. It has one of these two forms.
 // Both are stored in Kafka and must not change.
 const (
-	// tagPrefix is followed by [ingress.clusterTag] and the topic's ID.
+	// tagPrefix begins the form of commit metadata that names a cluster and a topic. It is followed by
+	// [ingress.clusterTag] and the topic's ID.
 	tagPrefix = "spoolraft:2 "
 	// plainTag names neither a cluster nor a topic. It exists for nodes that predate log version
 	// [fsm.ChannelOptions], which recognize only this form. Such a node would mistake a commit with any other
@@ -44,7 +45,8 @@ const (
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
-// tag returns the metadata of this cluster's commits for a topic.
+// tag returns the metadata string that this spoolraft cluster attaches to its Kafka offset commits for a
+// topic. The string identifies the cluster and the topic.
 func (i *ingress) tag(id kadm.TopicID) string {
 	return fmt.Sprintf("%s%x %x", tagPrefix, i.clusterTag(), id[:])
 }
@@ -56,15 +58,15 @@ func (i *ingress) clusterTag() []byte {
 	return sum[:8]
 }
 
-// author identifies the origin of a commit.
+// author says who committed a consumer group's offset to Kafka.
 type author uint8
 
 const (
 	noAuthor     author = iota // there is no commit, or it was made for an earlier topic of this name
 	thisCluster                // the commit has this cluster's tag
-	otherCluster               // the commit has another cluster's tag
+	otherCluster               // the commit's metadata names another spoolraft cluster
 	someCluster                // the commit has plainTag
-	outsider                   // the commit is by an operator, another program, or an earlier release that stored no position in the Raft log
+	outsider                   // the commit has plainTag, which does not say which spoolraft cluster made it
 )
 
 // commit is a consumer group's committed position in a partition.
@@ -94,8 +96,9 @@ func (i *ingress) commitOf(all kadm.OffsetResponses, at place, id kadm.TopicID) 
 	return c
 }
 
-// sameTopic reports whether a commit's tag may belong to the topic with the given ID. Topics have no ID
-// until Kafka is upgraded to 2.8, so a missing ID on either side counts as a match.
+// sameTopic reports whether a Kafka offset commit may belong to the topic with the given ID. The tag is
+// the commit's metadata string, which ends with a topic ID. Topics have no ID until Kafka is upgraded to
+// 2.8, so a missing ID on either side counts as a match.
 func sameTopic(tag string, id kadm.TopicID) bool {
 	names := func(id kadm.TopicID) bool { return strings.HasSuffix(tag, fmt.Sprintf(" %x", id[:])) }
 	return id == noTopicID || names(id) || names(noTopicID)

@@ -135,7 +135,8 @@ func (i *ingress) identify() (metadata, bool) {
 	}
 }
 
-// withDefaults fills in the optional functions of an intake.
+// withDefaults fills in defaults for the optional functions of in, through which an ingress delivers
+// records to a channel.
 func withDefaults(in channel.Intake) channel.Intake {
 	if in.Mark == nil {
 		in.Mark = in.Read

@@ -23,8 +23,8 @@ const (
 	// groupHeader names the consumer group in which the record failed. Several groups may share a dead-letter
 	// topic.
 	groupHeader = "Spoolraft-Group"
-	// droppedHeader names the parts that were removed because the letter was too large for its
-	// topic.
+	// droppedHeader names the parts of the record that were omitted because the dead-lettered record was too
+	// large for the dead-letter topic.
 	droppedHeader = "Spoolraft-Dropped"
 )
 
@@ -100,8 +100,9 @@ func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, wh
 	return dropped, err
 }
 
-// letterOf builds a dead letter. Each attempt to write it needs a new [kgo.Record], because the Kafka
-// client measures a record's timeout from that record's first attempt.
+// letterOf builds the copy of a failed record that is written to the dead-letter topic. Each attempt to
+// write that copy needs a new [kgo.Record], because the Kafka client measures a record's timeout from that
+// record's first attempt.
 func (i *ingress) letterOf(topic string, record *kgo.Record, why error, dropped string) *kgo.Record {
 	letter := &kgo.Record{Topic: topic, Key: record.Key, Value: record.Value, Headers: slices.Clone(record.Headers)}
 	if dropped != dropNothing {

@@ -19,8 +19,8 @@ const unverifiedCommit = "continuing at a Kafka offset that an earlier release c
 	"this is normal after an upgrade, but after a restore it skips records: reset the consumer group to stored_offset"
 
 // locate decides at which position to continue reading a partition. It stores that position in the Raft
-// log and in Kafka before any record is processed. It retries until it succeeds or the [run] r is told to
-// stop.
+// log and in Kafka before any record is processed. It retries until it succeeds or r, the partition's
+// background task, is told to stop.
 func (s *session) locate(r *run) {
 	for wait := s.newBackoff(); ; {
 		err := s.tryLocate(r.working, r.partition)
@@ -40,8 +40,9 @@ func (s *session) locate(r *run) {
 	}
 }
 
-// tryLocate makes one attempt to locate a partition. It is safe to interrupt at any point, because
-// the next attempt reaches the same decision, on this node or another.
+// tryLocate makes one attempt to decide at which position to continue reading a Kafka partition, and to
+// store that position. It is safe to interrupt at any point, because the next attempt reaches the same
+// decision, on this node or another.
 func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	log, err := s.logOf(ctx, p.at)
 	if err != nil {
@@ -59,7 +60,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch after takeMark. Until then, another node could still store this partition's records and commit a later offset.
+	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch the commits only after takeMark has made this node the only writer of the partition's read position. Until then, another node could still store this partition's records and commit a later offset.
 	if err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	}
 	s.advance(p, to)
 	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
-	if err := s.commit(ctx, only); err != nil { // An operator's commit overrides the mark. Replace it, or the next locate would repeat the operator's reset.
+	if err := s.commit(ctx, only); err != nil { // An offset that an operator commits to Kafka overrides the position in the Raft log. Replace that commit, or the next call would repeat the operator's reset.
 		return err
 	}
 	return p.mark.adopt(ctx)
@@ -95,20 +96,20 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 	switch {
 	case c.by == noAuthor:
 	case c.by == otherCluster && m != nil, m.restored() && c.by != thisCluster && c.Offset > marked.Offset:
-		// Ignore the commit. Another spoolraft cluster processed the records up to it, so this cluster does not
-		// have the resulting messages.
+		// Ignore the offset that was committed to Kafka. Another spoolraft cluster processed the records up to
+		// that offset, so this cluster does not have the resulting messages.
 		s.in.Logger.Warn("ignoring a Kafka offset that was committed for another spoolraft cluster",
 			"topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset)
 	default:
 		if c.by == someCluster && marked != nowhere && m.owner() == 0 && c.Offset > marked.Offset {
-			// Neither the commit nor the mark says which spoolraft cluster wrote it, so the commit may come from
-			// another cluster. The commit's offset is about to replace the mark's offset. Log the mark's offset, so
-			// that an operator can reset the group to it.
+			// Neither the commit in Kafka nor the position stored in the Raft log (marked) says which spoolraft
+			// cluster wrote it, so the commit may come from another cluster. The commit's offset is about to replace
+			// the stored offset. Log the stored offset, so that an operator can reset the consumer group to it.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
-		// Check whether Kafka has truncated its log below the commit, even if the mark is further ahead. The check
-		// needs a leader epoch, and a mark that an earlier release stored has none. For such a mark, only the
-		// commit can reveal the truncation.
+		// Check whether Kafka has truncated its log below the committed offset, even if the position stored in the
+		// Raft log (marked) is further ahead. The check needs a Kafka leader epoch, and a position that an earlier
+		// release stored has none. In that case, only the committed offset can reveal the truncation.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
 		if err != nil || c.by == outsider || to != c.position || !markIsBetter {

@@ -40,7 +40,8 @@ func (i *ingress) take(ctx context.Context, source string) (*channel.Reading, er
 	return reading, nil
 }
 
-// set stores a counter's value, unless it has that value already.
+// set stores value in r, a counter in the replicated state (see [ingress.take]), unless the counter has
+// that value already.
 func set(ctx context.Context, r *channel.Reading, value int64) error {
 	if r.Next() == value {
 		return nil
@@ -56,27 +57,29 @@ type mark struct {
 	// read the partition. Its lower 32 bits are the offset's Kafka leader epoch plus one. In both parts, zero
 	// means unknown.
 	origin *channel.Reading
-	// self is the value that identifies this cluster in origin.
+	// self is the number that identifies this spoolraft cluster in the upper bits of the origin field.
 	self int64
-	// epochs says whether the mark stores leader epochs. It is false while the cluster may have older nodes,
-	// which move the offset without updating the epoch. The stale epoch would then make the Kafka partition
-	// look truncated.
+	// epochs says whether Kafka's leader epoch is stored with the offset. It is false while the cluster may
+	// have nodes of an older release, which move the offset without updating the epoch. The stale epoch would
+	// then make the Kafka partition look truncated.
 	epochs bool
 }
 
 const epochBits = 1<<32 - 1
 
-// takeMark makes this node the only writer of a partition's mark, in place of the partition's previous
-// reader. It returns nil if the partition cannot have a mark. The mark stores epochs once the cluster has
-// upgraded to the log version that epochsSince names.
+// takeMark makes this node the only writer of a partition's mark, which is its read position as stored in
+// the Raft log. The partition's previous reader can then no longer change the mark. takeMark returns nil
+// if the partition cannot have a mark. The mark includes Kafka's leader epoch once the cluster has
+// upgraded to the log version epochsSince.
 func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *partitionLog, epochsSince fsm.Version) (*mark, error) {
 	if log.topicID == noTopicID {
 		return nil, nil
 	}
-	// Take the origin counter, which holds the epoch, before the offset counter. Between the two steps, the
-	// previous reader can still move the offset, but can no longer record a new epoch. A reader always records
-	// an epoch before it moves the offset into that epoch (see [mark.enter]). The offset that this node gets
-	// is therefore never in a later epoch than the one that it gets.
+	// Become the only writer of the origin counter, which holds the Kafka leader epoch, before doing the same
+	// for the offset counter. Between the two steps, the partition's previous reader can still move the
+	// offset, but can no longer record a new epoch. A reader always records an epoch before it moves the
+	// offset into that epoch (see [mark.enter]). The offset that this node reads therefore never belongs to a
+	// later epoch than the epoch that this node reads.
 	source := sourceOf(cluster, group, log.topicID, log.at.partition)
 	origin, err := i.take(ctx, "origin of "+source)
 	if origin == nil {
@@ -89,15 +92,17 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// Rules can be out of date, because this node may not have applied the upgrade to epochsSince yet. An
-		// epoch in the mark also proves the upgrade, because no node stores an epoch before it.
+		// Rules returns the cluster's log version as this node knows it, which can be out of date: this node may
+		// not have applied the upgrade to epochsSince yet. A Kafka leader epoch in the stored read position also
+		// proves the upgrade, because no node stores an epoch before the upgrade.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }
 
 func (m *mark) owner() int64 { return m.origin.Next() &^ epochBits }
 
-// position returns the stored position, or [nowhere] if the partition has never been read.
+// position returns the read position that the cluster has stored for the Kafka partition, or [nowhere] if
+// the partition has never been read.
 func (m *mark) position() position {
 	if m == nil || m.offset.Next() == 0 && m.owner() == 0 {
 		return nowhere
@@ -105,11 +110,12 @@ func (m *mark) position() position {
 	return position{Offset: m.offset.Next(), Epoch: int32(m.origin.Next()&epochBits - 1)}
 }
 
-// restored reports whether another cluster wrote the mark. If so, this cluster was restored from that
-// cluster's backup.
+// restored reports whether another cluster wrote this stored read position. If so, this cluster was
+// restored from that cluster's backup.
 func (m *mark) restored() bool { return m != nil && m.owner() != 0 && m.owner() != m.self }
 
-// adopt records that this cluster has taken the partition over.
+// adopt records in the Raft log that this spoolraft cluster is the latest to read the Kafka partition. It
+// keeps the stored leader epoch.
 func (m *mark) adopt(ctx context.Context) error {
 	if m == nil {
 		return nil
@@ -117,7 +123,8 @@ func (m *mark) adopt(ctx context.Context) error {
 	return set(ctx, m.origin, m.self|m.origin.Next()&epochBits)
 }
 
-// enter records the leader epoch of the next records. Call it before moving the offset past those records.
+// enter stores the Kafka leader epoch of the next records with the partition's read position. Call it
+// before moving the stored offset past those records.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
 	if !m.epochs {
 		return nil

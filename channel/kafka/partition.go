@@ -30,14 +30,14 @@ type partition struct {
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
-	fetchFailed bool  // no records have arrived since a fetch failed
-	rechecked   int64 // the last offset at which a decrease of the leader epoch caused a relocation; keeps the same record from causing another
+	fetchFailed bool  // the offset of the last record whose lower leader epoch caused the read position to be chosen again; keeps the same record from causing that twice
+	rechecked   int64 // the last offset at which a decrease of the leader epoch made this node choose its read position anew; keeps the same record from causing that again
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
 	unlocated  atomic.Bool // the last attempt to choose the partition's position failed
 
-	// Only the current run uses these fields.
+	// Only the partition's current background task (its [run]) uses these fields.
 	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs, or the spoolraft cluster is too old to store positions
 	reportedUpTo int64 // countDeleted has already reported the unread records that Kafka deleted below this offset
 }
@@ -49,13 +49,15 @@ func (p *partition) moved() bool { return p.position != p.committed }
 // fetch the partition during a run.
 type run struct {
 	*partition
-	working    context.Context // when it ends, the run starts no further record and stops waiting
-	delivering context.Context // when it ends, the delivery in progress is canceled
+	working    context.Context // when it ends, the task starts no further record and stops waiting
+	delivering context.Context // when it ends, this background task starts no further Kafka record and stops waiting
 	leave, cut context.CancelFunc
 	done       chan struct{}
 }
 
-// begin starts a run. The caller holds the session's mutex.
+// begin pauses fetching for a partition and starts a background task (a [run]) that processes the given
+// records. If necessary, the task then chooses the position at which reading continues. The caller holds
+// the session's mutex.
 func (s *session) begin(p *partition, records []*kgo.Record) {
 	s.member.PauseFetchPartitions(named(p.at))
 	r := &run{partition: p, done: make(chan struct{})}
@@ -74,8 +76,9 @@ func (s *session) begin(p *partition, records []*kgo.Record) {
 	}()
 }
 
-// conclude ends a run and arranges for its partition to be fetched again. If the partition's read position
-// must be chosen again first, conclude reports false and leaves the run active.
+// conclude ends r, the background task that works on a partition, and arranges for the partition to be
+// fetched again. If the partition's read position must be chosen again first, conclude reports false and
+// leaves r active.
 func (s *session) conclude(r *run, finished, located bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,8 +97,9 @@ func (s *session) conclude(r *run, finished, located bool) bool {
 	return true
 }
 
-// relocate causes the partition's read position to be chosen again. If the partition has an active run,
-// that happens when the run ends. The caller holds the session's mutex.
+// relocate causes the partition's read position to be chosen again. If a background task (a [run]) is
+// working on the partition, the position is chosen when that task ends. The caller holds the session's
+// mutex.
 func (s *session) relocate(p *partition) {
 	if p.mustLocate = true; p.run == nil {
 		s.begin(p, nil)
@@ -113,9 +117,9 @@ func (s *session) processAll(r *run, batch []*kgo.Record) bool {
 		if !finished {
 			return false
 		}
-		// Store the position in the Raft log. An exactly-once enqueue has already stored it together with the
-		// message. Every other record, including a dead letter or a transaction marker, depends on the moveTo call
-		// below.
+		// Store the partition's read position in the Raft log. For a record that was enqueued exactly once, the
+		// position is already stored together with the message. For every other record, including a dead-lettered
+		// record or a transaction marker, only the moveTo call below stores it.
 		if batch = batch[n:]; len(batch) == 0 || time.Since(saved) >= commitEvery {
 			if !s.stored(r, r.mark.moveTo(r.working, r.position)) {
 				return false
@@ -148,8 +152,8 @@ func (s *session) processSome(r *run, batch []*kgo.Record) (n int, finished bool
 	return n, n > 0
 }
 
-// stored reports whether a position was written to the Raft log, given the write's error. It logs an
-// unexpected error.
+// stored reports whether the read position of a Kafka partition was written to the Raft log, given the
+// write's error. It logs an unexpected error.
 func (s *session) stored(r *run, err error) bool {
 	if err != nil && r.working.Err() == nil && !errors.Is(err, channel.ErrReplaced) {
 		s.warn(err, "cannot store the position of a Kafka partition; retrying", "topic", r.at.topic, "partition", r.at.partition)
@@ -157,7 +161,7 @@ func (s *session) stored(r *run, err error) bool {
 	return err == nil
 }
 
-// advance sets the position that the next commit sends.
+// advance sets the partition's read position, which the next offset commit sends to Kafka.
 func (s *session) advance(p *partition, to position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,8 +188,8 @@ func together(batch []*kgo.Record) []*kgo.Record {
 	return batch
 }
 
-// deliver delivers records and returns their results, up to the first failure. It returns nil if
-// the run ends while it waits for the concurrency limit.
+// deliver passes Kafka records to the channel and returns their results, up to the first failure. It
+// returns nil if the partition's task r is stopped while it waits for the concurrency limit.
 func (s *session) deliver(r *run, records []*kgo.Record) []error {
 	if !s.turns.take(r.working) {
 		return nil

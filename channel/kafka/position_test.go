@@ -21,9 +21,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// eachKind runs a test in four variants. If steps is false, the channel is exactly-once. If steps is true,
-// it is not, and it gets its records one by one. Both modes run with and without a backlog of Kafka
-// records that wait to be stored (see [queue.hold]).
+// eachKind runs a test in four variants. If steps is false, the channel reads exactly once. If steps is
+// true, the channel has no exactly-once reading and gets its Kafka records one by one. Both modes run with
+// and without a backlog of Kafka records that wait to be stored (see [queue.hold]).
 func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {

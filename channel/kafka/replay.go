@@ -34,9 +34,9 @@ type replay struct {
 	*ingress
 	group    string
 	metadata metadata
-	ends     map[place]int64 // the end of each partition when the replay began; nil until they are listed
-	left     int64           // letters that remained at the last count
-	advanced bool            // the number of remaining letters has decreased, through this replay or a concurrent one
+	ends     map[place]int64 // dead-lettered records that remain to be replayed
+	left     int64           // the dead-lettered records that remained to be replayed at the last count
+	advanced bool            // the count of dead letters left to replay has decreased, through this replay or a concurrent one
 	result   channel.Replayed
 
 	mu      sync.Mutex // guards the fields below, because the Kafka client calls [replay.assigned] in its own goroutine
@@ -71,7 +71,7 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.result.Remaining = r.left
-		} else { // an error would stop the caller from replaying the rest, so report unreadable topics only when no other letters are left
+		} else { // an error would stop the caller from replaying the rest, so report unreadable topics only when no other dead-lettered records are left
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -146,7 +146,8 @@ func (r *replay) join() (err error) {
 	return err
 }
 
-// countLeft counts the dead letters that no replay has committed yet.
+// countLeft sets r.left to the number of dead-lettered records that remain to be replayed: those between
+// the replay group's committed offsets and the end offsets in r.ends.
 func (r *replay) countLeft(ctx context.Context) error {
 	commits, err := r.fetchCommits(ctx, r.group)
 	if err != nil {
@@ -163,7 +164,7 @@ func (r *replay) countLeft(ctx context.Context) error {
 		}
 		start, err := starts.of(at)
 		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
-		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition below the committed offset, new letters reuse the lost offsets. Count from the point of truncation then.
+		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition below the committed offset, new dead-lettered records reuse the lost offsets. Count the records left to replay from the truncation point, so that those are included.
 			var log *partitionLog
 			if log, err = r.logOf(ctx, at); err == nil {
 				next, err = r.keepInHistory(ctx, log, next)
@@ -178,8 +179,8 @@ func (r *replay) countLeft(ctx context.Context) error {
 	return nil
 }
 
-// next replays the next dead letter, if one arrives, and reports whether it moved the replay's position
-// past that letter. A delivery that has begun is completed even if ctx ends.
+// next replays the next dead-lettered record, if one arrives, and reports whether it moved the replay's
+// read position past that record. A delivery that has begun is completed even if ctx ends.
 func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	polling, cancel := context.WithTimeout(ctx, replayWait)
 	defer cancel()
@@ -187,7 +188,7 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	fetches := r.member.PollRecords(polling, 1)
 	for _, letter := range fetches.Records() {
 		if letter.Offset >= r.ends[place{letter.Topic, letter.Partition}] {
-			continue // the letter arrived or failed again during this replay
+			continue // the record was dead-lettered, or dead-lettered again, after this replay began
 		}
 		if err := r.pass(context.WithoutCancel(ctx), letter); err != nil {
 			return false, fmt.Errorf("dead letter %s: %w", originOf(letter), err)
@@ -206,8 +207,8 @@ func (r *replay) next(ctx context.Context) (passed bool, err error) {
 	return passed, ctx.Err()
 }
 
-// pass replays a letter if it belongs to this channel. Unless that fails, it moves the replay's position
-// past the letter.
+// pass replays a dead-lettered Kafka record if it belongs to this channel. Unless that fails, pass moves
+// the replay's read position past the record.
 func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 	at := place{letter.Topic, letter.Partition}
 	r.mu.Lock()
@@ -218,32 +219,33 @@ func (r *replay) pass(ctx context.Context, letter *kgo.Record) error {
 			return err
 		}
 	}
-	// The position is stored both in the Raft log (m) and as the group's committed offset in Kafka. Either is
-	// enough to keep the next replay from repeating the letter, so attempt both writes even if one fails.
+	// Store the position after this dead-lettered record both in the Raft log (through m) and as the group's
+	// committed offset in Kafka. Either is enough to keep the next replay from delivering the record again, so
+	// attempt both writes even if one fails.
 	if err := cmp.Or(m.moveTo(ctx, after(letter)), r.commit(ctx, at, after(letter))); err != nil {
 		return fmt.Errorf("cannot store the position after it: %w", err)
 	}
 	return nil
 }
 
-// isOurs reports whether a letter came from this channel's group. Other groups may use the same
-// dead-letter topic.
+// isOurs reports whether a dead-lettered record came from this channel's Kafka consumer group. Other
+// groups may use the same dead-letter topic.
 func (r *replay) isOurs(letter *kgo.Record) bool {
 	if group, ok := lastHeader(letter, groupHeader); ok {
 		return string(group) == r.config.Group
 	}
-	origin, ok := lastHeader(letter, originHeader) // letters from the first release have no group header, so compare their source topic instead
+	origin, ok := lastHeader(letter, originHeader) // dead letters from the first release have no group header, so compare their source topic instead
 	topic, _, _ := strings.Cut(string(origin), "/")
 	return !ok || slices.Contains(r.config.Topics, topic)
 }
 
-// redeliver delivers a dead letter. An error means that the letter must wait for a later
-// replay.
+// redeliver delivers a dead-lettered record to the channel again. An error means that the record must wait
+// for a later replay.
 func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) error {
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.requeue(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
-	once := r.in.Read != nil && m != nil // if true, one Raft log entry both stores the letter's message and advances the replay's position
+	once := r.in.Read != nil && m != nil // if true, one Raft log entry both enqueues the dead-lettered record's message and advances the replay's stored read position
 	if once {
 		if err := m.enter(ctx, letter.LeaderEpoch); err != nil {
 			return err

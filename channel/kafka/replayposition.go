@@ -67,7 +67,7 @@ func (r *replay) locate(ctx context.Context, at place) (position, error) {
 		return nowhere, err
 	}
 	r.marks[at] = mark
-	return to, r.commit(ctx, at, to) // Replace an operator's commit with the replay's own, or the next replay would apply the same reset again.
+	return to, r.commit(ctx, at, to) // Overwrite any offset that an operator committed, or the next replay would reset its position to that offset again.
 }
 
 // logOf returns a partition's log with its current leader epoch.
@@ -93,8 +93,9 @@ func (i *ingress) saveReplayed(ctx context.Context) bool {
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Try again later if a replay is running. The call of takeMark below makes this function a mark's only
-	// writer. The running replay could then no longer move that mark, and would stop.
+	// Try again later if a replay of dead-lettered records is running. The call of takeMark below makes this
+	// function the only writer of the replay's stored read position. The running replay could then no longer
+	// advance that position, and would stop.
 	if !i.replaying.TryLock() {
 		return false
 	}

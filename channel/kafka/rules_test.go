@@ -122,7 +122,7 @@ func TestARecordResumesItsOwnClaimAfterACrash(t *testing.T) {
 			t.Error(err)
 		}
 		hasClaimed()
-		<-t.Context().Done() // this delivery never settles or releases its key
+		<-t.Context().Done() // this delivery keeps its key claimed, and never marks it as processed or releases it
 		return nil, t.Context().Err()
 	})
 	<-claimed
@@ -198,7 +198,8 @@ func TestAPermanentlyRejectedRecordIsNotRetried(t *testing.T) {
 	}
 }
 
-// settling notifies the test before each settlement.
+// settling wraps a store of deduplication keys. It notifies the test before each call of Settle, which
+// records a key as done.
 type settling struct {
 	channel.Store
 	before func()

@@ -195,7 +195,7 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.relocate(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
-			p.rechecked = records[0].Offset // the record's leader epoch is below the position's, so Kafka was rolled back, for example to a disk snapshot
+			p.rechecked = records[0].Offset // the record's leader epoch is below that of the read position, so Kafka was rolled back, for example to a disk snapshot
 			s.relocate(p)
 		default:
 			p.outOfRange.Store(false)
@@ -280,7 +280,7 @@ func (s *session) assigned(_ context.Context, offsets map[string]map[int32]kgo.O
 	defer s.mu.Unlock()
 	for topic, numbers := range offsets {
 		for n := range numbers {
-			numbers[n] = kgo.NewOffset().At(0) // a placeholder that needs no lookup and is never fetched
+			numbers[n] = kgo.NewOffset().At(0) // a placeholder that needs no offset lookup; the real position is chosen before the first fetch
 			if at := (place{topic, n}); s.partitions[at] == nil {
 				s.partitions[at] = &partition{at: at, position: nowhere, committed: nowhere, rechecked: -1}
 				delete(s.dropped, at)

@@ -71,21 +71,26 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is what earlier releases store in place of an [ingress.brokersTag]. Either value tells
-// [ingress.beginTopic] that a topic's start positions are already recorded. Those releases only test for a
-// value above 0, so they also understand a brokersTag.
+// unknownBrokers is what earlier releases store in place of an [ingress.brokersTag], which is a hash of
+// the configured broker addresses. Either value tells [ingress.beginTopic] that a topic's start positions
+// are already recorded. Those releases only test for a value above 0, so they also understand a
+// brokersTag.
 const unknownBrokers = 1
 
-// brokersTag identifies the configured brokers. It is greater than [unknownBrokers].
+// brokersTag returns a hash of the configured broker addresses, with which [ingress.beginTopic] detects
+// that the addresses have changed. The hash is always greater than [unknownBrokers], so the two cannot be
+// confused.
 func (i *ingress) brokersTag() int64 {
 	sum := fsm.FingerprintOf(fmt.Sprintf("%q", slices.Sorted(slices.Values(i.config.Brokers))))
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)
 }
 
-// beginTopic stores the start position of each partition of a topic. It does not store them again for the
-// same Kafka cluster id, or for the same broker addresses. If the same brokers now report a different
-// cluster id, Kafka has been rebuilt and all of its records are new. The channel then reads them all,
-// because a partition without a start position is read from its beginning.
+// beginTopic stores the position at which the channel starts to read each partition of a topic. It stores
+// no positions if it has already handled the topic for the same Kafka cluster id, or for the same broker
+// addresses.
+//
+// If the same brokers now report a different cluster id, Kafka has been rebuilt and all of its records are
+// new. The new partitions then get no start position, so the channel reads them from the beginning.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -119,7 +124,7 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 // spoolraft cluster starts at that commit. If the group has no commits for the topic at all, each
 // partition starts at its end.
 func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) (kadm.Offsets, error) {
-	if topic.Err != nil && !missing(topic.Err) { // a missing topic has no old records
+	if topic.Err != nil && !missing(topic.Err) { // A topic that does not exist yet is no error, because it has no old records to skip.
 		return nil, fmt.Errorf("%s: %w", topic.Topic, topic.Err)
 	}
 	starts := kadm.Offsets{}

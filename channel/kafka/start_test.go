@@ -150,8 +150,9 @@ func (q *queue) setMark(source string, value uint64) uint64 {
 }
 
 // The current build must read from the start positions that the previous release stored, although that
-// release stored none for an empty partition and stored no Kafka leader epochs. The topic must also stay
-// marked as begun, so that the previous release does not choose new start positions after a rollback.
+// release stored none for an empty partition and stored no Kafka leader epochs. The topic's "begun" flag,
+// which says that its start positions were chosen, must also stay set. Otherwise the previous release
+// would choose new start positions after a rollback.
 func TestStartsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	t.Parallel()
 	for start, want := range []string{"a b c", "b c"} {

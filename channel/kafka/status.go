@@ -11,7 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// status is what the ingress reports about itself.
+// status is what a channel's Kafka consumer ([ingress]) reports about itself.
 type status struct {
 	mu        sync.Mutex
 	stats     channel.KafkaStatus

@@ -14,8 +14,8 @@ func newTurns(concurrency int) turns {
 	return make(turns, concurrency)
 }
 
-// take waits for the caller's turn, which lasts until the caller calls [turns.give]. It reports false if
-// ctx ends first.
+// take acquires a slot of the semaphore, which the caller holds until it calls [turns.give]. It reports
+// false if ctx ends first.
 func (t turns) take(ctx context.Context) bool {
 	if t == nil || ctx.Err() != nil {
 		return ctx.Err() == nil

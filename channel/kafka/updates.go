@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/channel"
 )
 
-// updatesLogged is the minimum time between log lines about records that were wrongly skipped as
-// duplicates; see [updates].
+// updatesLogged is the minimum time between log lines about Kafka records that were wrongly skipped as
+// duplicates. Such a record is an update that has the same key as an earlier record; see [updates].
 const updatesLogged = time.Minute
 
 // updates detects records that were wrongly skipped as duplicates. A channel can use a Kafka record's key

@@ -153,8 +153,8 @@ func (w *world) committed(partition int32) int64 {
 	return max(0, at.At)
 }
 
-// uncommitted commits the node's positions now, and fails the test if the partition's commit is then
-// beyond offset.
+// uncommitted makes the ingress commit its read positions to Kafka now, and fails the test if the
+// partition's committed offset is then beyond offset.
 func (w *world) uncommitted(i *ingress, partition int32, offset int64) {
 	w.Helper()
 	if err := i.session.Load().commit(context.Background(), everyPartition); err != nil {

@@ -151,9 +151,11 @@ func (s *store) Close() error { return s.client.Close() }
 // milliseconds, and the claim lapses when the key's TTL falls to that number. For example, a claim with a
 // TTL of 60,000 ms and a REST of 50,000 lapses in 10 seconds.
 
-// rejectTaken is the common first part of the Lua scripts "claim" and "lookup". Both scripts return two
-// values. The first value is 0 for a free key, -1 for a duplicate, and otherwise the milliseconds until
-// the other claim lapses. The second value is the owner that holds the key.
+// rejectTaken is the common first part of the Lua scripts "claim" and "lookup". It returns early if the
+// deduplication key has already been processed, or if another owner still has it reserved. Both scripts
+// return two values. The first value is 0 for a free key, -1 for a processed key (a duplicate), and
+// otherwise the milliseconds until the other owner's reservation lapses. The second value is the owner
+// that holds the key.
 const rejectTaken = `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if rest == 'settled' then return {-1, owner} end
@@ -169,7 +171,8 @@ return {0, ''}`)
 var lookup = redis.NewScript(rejectTaken + `
 return {0, ''}`)
 
-// The Lua scripts "settle" and "release" return 0 if the owner does not hold the claim.
+// The Lua script "settle" marks a deduplication key as processed, and "release" frees a key that is not
+// processed yet. Both return 0 if the given owner does not hold the key.
 var settle = redis.NewScript(`
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if owner ~= ARGV[1] then return 0 end

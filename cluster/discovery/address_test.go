@@ -77,8 +77,9 @@ func TestConfirmedAddress(t *testing.T) {
 		is("a copy was started", clone)
 		d.Confirm(original)
 		is("the original speaks", original)
-		// A later confirmation must replace an earlier one. An ordinary restart needs this too: a delayed message
-		// can confirm the old process after the new one has announced itself.
+		// Confirm records which process is accepted as a member, and a later call must override an earlier one. An
+		// ordinary restart needs this too: a delayed message can confirm the old process after the new one has
+		// announced itself.
 		d.Confirm(clone)
 		is("the later start speaks", clone)
 	}

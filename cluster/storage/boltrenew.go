@@ -47,7 +47,7 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-const boltCopyBytes = 1 << 20 // the maximum size of one transaction
+const boltCopyBytes = 1 << 20 // the approximate size of one transaction in copyBolt
 
 func copyBolt(from, to string, check func(bucket, key, value []byte) error) error {
 	options := boltOptions()

@@ -154,8 +154,8 @@ func (i *Identity) start(dir string, now time.Time) error {
 
 func (i *Identity) MemberID() member.ID { return member.IDOf(i.NodeID, i.InstanceID) }
 
-// MadeLenient reports whether the first release created dir. Such a node may keep using
-// settings that are rejected for newer directories.
+// MadeLenient reports whether the first release of spoolraft created the data directory dir. A node that
+// runs on such a directory may keep using settings that are rejected for newer directories.
 func MadeLenient(dir string) bool {
 	path := filepath.Join(dir, IdentityFile)
 	data, err := os.ReadFile(path)

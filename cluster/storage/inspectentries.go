@@ -139,14 +139,15 @@ func forget(m *fsm.Machine) error {
 
 // state is a state machine and the last log index that was applied to it.
 type state struct {
-	m     *fsm.Machine // nil if there is no starting state, or the replay met damage
+	m     *fsm.Machine // nil if there is no starting state, or if the replay of the log found damage
 	index uint64
 
 	relieve func(*fsm.Machine) error // takes payloads out of memory
 	err     error                    // the error from relieve, which ends the replay
 }
 
-// begin finds a state from which to replay the log.
+// begin sets s to a state from which the log can be replayed, preferably that of the newest readable
+// snapshot before the index from.
 func (s *state) begin(i *Inspection, from uint64) {
 	first, _ := i.Bounds()
 	before, after := []raft.SnapshotMeta{}, []raft.SnapshotMeta{}

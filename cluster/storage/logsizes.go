@@ -8,15 +8,15 @@ import (
 	"sync"
 )
 
-// sizeMarkBytes is the distance in log bytes between two consecutive [sizeMark] values, unless a single
-// write is larger.
+// sizeMarkBytes is the maximum number of log bytes between two consecutive positions that [logSizes]
+// remembers, unless a single write is larger.
 const sizeMarkBytes = 128 << 10
 
 // logSizes converts a number of bytes to a number of log entries. Raft's setting for how much log to
 // retain is a number of entries, but entry sizes range from bytes to megabytes.
 type logSizes struct {
 	mu    sync.Mutex
-	marks []sizeMark // ascending; the last is the end of the log
+	marks []sizeMark // byte positions of sampled entries, ascending; the last is the end of the log
 }
 
 // sizeMark is the position of an entry's end, counted in bytes from an arbitrary origin.
@@ -72,7 +72,7 @@ func (s *logSizes) within(first uint64, bytes int64) uint64 {
 // EntriesWithin returns how many of the newest entries fit into the given number of bytes. If the whole
 // log fits, it assumes that the remaining space holds entries of the average size.
 func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
-	first, _ := s.FirstIndex() // After an error, first is 0. That is harmless, because it only delays dropping old size marks.
+	first, _ := s.FirstIndex() // After an error, first is 0. That is harmless: within uses it only to forget the sizes of deleted entries, which a later call can do.
 	return s.sizes.within(first, bytes)
 }
 

@@ -43,7 +43,7 @@ type checkedLog struct {
 	Late                           *lateFlush
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
-	abandoned                      atomic.Uint64                     // the index of the last entry in the log files that may be damaged, or 0
+	abandoned                      atomic.Uint64                     // the log files that hold entries up to this index may be damaged; 0 if none is
 	standIn                        atomic.Pointer[raft.Log]          // replaces a damaged last entry until Raft has started; see GetLog
 	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
 	writeFailure                   atomic.Pointer[error]             // the error of the last write, if the disk was full
@@ -136,8 +136,8 @@ func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 	return s.Snapshot().Index < last && last <= applied
 }
 
-// Abandoned returns the index of the last entry in the files that may be damaged, or 0. The entries up to
-// that index should be removed once a snapshot covers them.
+// Abandoned returns the index of the last entry in the log files that may be damaged, or 0 if there are no
+// such files. The entries up to that index should be removed once a snapshot covers them.
 func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
 // refused records that the disk had no space for the entries, and returns err for Raft. If the entries
@@ -209,7 +209,8 @@ func (s *checkedLog) timed(what string) (end func()) {
 	}
 }
 
-// stored records in the mark file that the log is fsynced up to last.
+// stored records that the log is fsynced up to index last. It writes the index to the mark file, a small
+// separate file that later reveals whether the log has lost entries at its end.
 func (s *checkedLog) stored(last uint64) {
 	if err := s.mark.set(last); err != nil {
 		// Stop the node instead of returning the error. The entries are stored, but an error would make Raft
@@ -309,8 +310,8 @@ func checkEntry(path string, index uint64, l *raft.Log) error {
 }
 
 // DeleteRange implements raft.LogStore. Raft deletes the tail of the log when another leader's entries or
-// a snapshot replace it. In that case DeleteRange first lowers the index in the mark file, so that the
-// shorter log does not look damaged.
+// a snapshot replace it. In that case DeleteRange first lowers the index in the mark file, which records
+// how far the log has been written. Otherwise the shorter log would look as if it had lost entries.
 func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	s.Late.Settled()
 	first, err := s.FirstIndex()
@@ -407,7 +408,7 @@ func (s *checkedLog) dropAtStart(first, last uint64) error {
 // releases left such a gap in Bolt when they installed a snapshot. [checkedLog.IsMonotonic] explains why
 // those entries are unsafe.
 func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
-	if s.wal != nil { // No release left a gap in the WAL.
+	if s.wal != nil { // No release left a range of missing entries in the WAL, only in Bolt.
 		return first, nil
 	}
 	for i := covered; i > first; i-- {
@@ -418,9 +419,9 @@ func (s *checkedLog) dropBeforeGap(first, covered uint64) (uint64, error) {
 	return first, nil
 }
 
-// verify reads the log after the newest snapshot, and checks it against that snapshot and the mark file.
-// It skips earlier entries, because there can be many and only lagging followers need them. Those entries
-// are checked when they are read.
+// verify reads the log after the newest snapshot. It checks the log against that snapshot and against the
+// mark file, which records how far the log had been written. It skips earlier entries, because there can
+// be many and only lagging followers need them. Those entries are checked when they are read.
 func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 	s.base.Store(newest)
 	first, err := s.FirstIndex()

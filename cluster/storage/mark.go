@@ -22,8 +22,9 @@ func (m mark) write(note []byte) error {
 	return err
 }
 
-// Read returns the mark's content, or nil if the content is missing or invalid. The argument bytes is the
-// length of the content.
+// Read returns the content of the file, which records how far a store has been written. It returns nil if
+// the content is missing or has a wrong checksum. The argument bytes is the length of the content, without
+// the checksum.
 func (m mark) Read(bytes int) []byte {
 	b := make([]byte, bytes+4)
 	if _, err := m.f.ReadAt(b, 0); err != nil || binary.BigEndian.Uint32(b[bytes:]) != crc32.Checksum(b[:bytes], castagnoli) {
@@ -34,7 +35,8 @@ func (m mark) Read(bytes int) []byte {
 
 func (m mark) Close() error { return m.f.Close() }
 
-// logMark remembers the index of the last entry stored.
+// logMark is a small file that records the index of the last entry stored in the Raft log. A log that ends
+// before that index has lost data.
 type logMark struct{ mark }
 
 func OpenLogMark(path string) (*logMark, error) {
@@ -46,8 +48,9 @@ func (m *logMark) set(index uint64) error {
 	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
 }
 
-// lower moves the mark back to index. It fsyncs the mark, because a mark that stayed beyond the end of the
-// log after a power failure would be taken as a sign of damage.
+// lower reduces the last log index that the mark file records to index. It fsyncs the file. Otherwise a
+// power failure could leave a recorded index beyond the end of the log, and the log would seem to have
+// lost entries.
 func (m *logMark) lower(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err

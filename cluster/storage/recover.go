@@ -112,11 +112,11 @@ func (r *Remains) replay(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 	return s.m, cmp.Or(s.err, r.unusable())
 }
 
-// Close lets a node use the directory again.
+// Close closes the data directory and releases its lock, so that a node can use the directory again.
 func (r *Remains) Close() { r.i.Close() }
 
-// Recover bootstraps a single-node cluster from the remaining state, in a directory that must
-// be absent or empty. The old directory is kept, but no node can start on it again. The cluster
+// Recover bootstraps a single-node cluster from the stopped node's data. It writes to the directory into,
+// which must be absent or empty. The old directory is kept, but no node can start on it again. The cluster
 // and the node's instance get new ids, so that no member of the old cluster can take part.
 func (r *Remains) Recover(into string) (clusterID string, err error) {
 	return r.RecoverContext(context.Background(), into)

@@ -40,7 +40,8 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 	return gap{}, nil
 }
 
-// gap is a segment without entries.
+// gap is an empty segment that stands in for a sealed segment that cannot be opened, but whose entries the
+// newest snapshot covers.
 type gap struct{}
 
 func (gap) GetLog(uint64) (*types.PooledBuffer, error) { return nil, types.ErrNotFound }

@@ -13,8 +13,8 @@ const (
 	// unless the write ended within the range that was already zeroed.
 	smallWriteBytes = 32 << 10
 	zeroAheadBytes  = 256 << 10
-	// dropStepBytes is a multiple of the kernel's largest page size, because the kernel drops
-	// only whole pages.
+	// dropStepBytes is the unit in which fsynced data is dropped from the page cache. It is a multiple of the
+	// kernel's largest page size, because the kernel drops only whole pages.
 	dropStepBytes = 2 << 20
 )
 
@@ -55,8 +55,8 @@ type osFile interface {
 type segmentFile struct {
 	osFile
 	size    int64 // the preallocated size
-	end     int64 // the end of the last write
-	zeroed  int64 // the end of the zeros
+	end     int64 // the end of the range that was filled with zeros ahead of the writes
+	zeroed  int64 // the end of the zeros that were written ahead of the entries
 	dropped int64
 }
 

@@ -52,7 +52,7 @@ func (t tailKeeper) settle(state types.PersistentState, commit func(types.Persis
 		indexStart, err = t.seal(info)
 	}
 	if errors.Is(err, os.ErrNotExist) || err == errLostEntries {
-		return state, nil // The WAL creates a missing file, and [checkedLog.verify] reports what is lost.
+		return state, nil // If the file is missing, the WAL library creates it. [checkedLog.verify] reports any lost entries.
 	}
 	if err != nil {
 		return state, asDamage(filepath.Join(t.dir, segment.FileName(info)), "it cannot be opened", err)
@@ -122,11 +122,12 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
-// erase overwrites f with zeros from the given offset to its end. It skips pieces that already read as
-// zeros, because they may be holes, and writing to a hole would need free disk space.
+// erase overwrites f with zeros from the given offset to its end, one block of len(zeros) bytes at a time.
+// It skips blocks that already read as zeros, because they may be holes in a sparse file, and writing to a
+// hole would need free disk space.
 //
-// A reader of the segment stops at the first zeroed piece. erase therefore zeroes and fsyncs the pieces in
-// ascending order, so that the reader stops at the offset even if a crash leaves later pieces unerased.
+// A reader of the segment stops at the first zeroed block. erase therefore zeroes and fsyncs the blocks in
+// ascending order, so that the reader stops at the offset even if a crash leaves later blocks unerased.
 func erase(f types.WritableFile, from int64) error {
 	piece := make([]byte, len(zeros))
 	for at := from; ; at += int64(len(piece)) {

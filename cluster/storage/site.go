@@ -19,7 +19,8 @@ type site struct {
 	building string // the temporary directory whose content finally becomes dir
 }
 
-// findSite prepares the site for dir. It rejects a directory that is not empty.
+// findSite chooses the temporary directory in which the new data directory dir will be built, and removes
+// what an earlier attempt left there. It returns an error if dir exists and is not empty.
 func findSite(dir string) (site, error) {
 	dir = filepath.Clean(dir)
 	entries, err := os.ReadDir(dir)
@@ -38,8 +39,8 @@ func findSite(dir string) (site, error) {
 	return inside, inside.clear()
 }
 
-// siteBeside returns a site whose data is built in a sibling of the given directory. The directory
-// itself must not exist when [site.settle] moves the data into place.
+// siteBeside returns a site that builds the new data directory dir in a temporary directory beside it. dir
+// must not exist when [site.settle] moves the finished data there.
 func siteBeside(dir string) (site, error) {
 	s := site{dir, dir + ".tmp"}
 	return s, s.clear()

@@ -69,8 +69,8 @@ func (s *stagedEntries) reset() {
 	}
 }
 
-// replace returns the staged entries that correspond to the empty entries that the WAL is appending. It is
-// called only during [stagingWAL.StoreLogs].
+// replace returns the encoded entries that must be written in place of the WAL's placeholders, which are
+// entries with the same indexes but no data. It is called only during [stagingWAL.StoreLogs].
 func (s *stagedEntries) replace(empty []types.LogEntry) []types.LogEntry {
 	first := empty[0].Index - s.entries[0].Index
 	return s.entries[first:][:len(empty)]

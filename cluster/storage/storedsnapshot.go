@@ -12,7 +12,8 @@ import (
 )
 
 // StoredSnapshot is an open snapshot that refers to this node's payload files. Another node does not have
-// those files, so it is sent the result of [StoredSnapshot.Outline] or [StoredSnapshot.Whole] instead.
+// those files, so it is sent a converted snapshot instead. [StoredSnapshot.Whole] includes all payloads,
+// and [StoredSnapshot.Outline] leaves out those in files, which the other node fetches separately.
 type StoredSnapshot struct {
 	io.ReadCloser
 	path  string
@@ -20,8 +21,9 @@ type StoredSnapshot struct {
 	store *snapshotStore
 }
 
-// refers reports whether a snapshot refers to payload files. It also reports true if the file
-// cannot be opened, so that sending the snapshot fails.
+// refers reports whether a snapshot refers to payload files. It also reports true if the file cannot be
+// opened. The caller then wraps the snapshot in a [StoredSnapshot], which opens the file again for sending
+// and reports any error. Otherwise the snapshot could be sent without its payloads.
 func refers(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

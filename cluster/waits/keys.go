@@ -13,9 +13,10 @@ type receiveKey struct {
 	key   fsm.Fingerprint
 }
 
-// keyWaiters holds this node's long polls that have a receive key. If another attempt of the same receive
-// leases messages, the long poll is woken, because it can now return those messages. Every node applies
-// the log entry of that attempt, so a follower can wake its own long polls without help from the leader.
+// keyWaiters holds this node's long polls that have a receive key, which is an idempotency key that makes
+// a receive safe to retry. If another attempt with the same key leases messages, the long poll is woken,
+// because it can now return those messages. Every node applies the log entry of that attempt, so a
+// follower can wake its own long polls without help from the leader.
 type keyWaiters struct {
 	mu    sync.Mutex
 	byKey map[receiveKey]map[*func()]struct{}

@@ -38,23 +38,23 @@ type queueKey struct{ spool, queue string }
 // waitQueue holds the waiters of one queue.
 type waitQueue struct {
 	key    queueKey
-	number uint64    // the queue's number at the last check
+	number uint64    // the queue's numeric id at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
 	wakeAt time.Time // when the passage of time alone, such as the end of a delay, makes a message receivable; zero if never
-	nextAt time.Time // the sort key in List.events
+	nextAt time.Time // when the queue is next checked; the sort key of the heap List.events
 	heapAt int       // the index in List.events
 }
 
-// Waiter is a long poll that is either waiting, or has been woken and is about to receive ("holds a
-// turn").
+// Waiter is a long poll. Either it is still waiting for a message, or it has been woken and is about to
+// try a receive. This package says that a woken waiter "holds a turn".
 type Waiter struct {
 	// wake is called once, with no lock held. If its argument is true, leadership has changed, and the long
 	// poll must wait again at the new leader.
 	wake func(lost bool)
 
 	q     *waitQueue
-	in    *list.List // the queue's fifo or turns list; nil once the waiter has been removed
+	in    *list.List // the list that holds the waiter: q.fifo until it is woken, then q.turns; nil once it has been removed
 	elem  *list.Element
 	since time.Time // when the waiter was woken
 }
@@ -93,7 +93,8 @@ func (w *List) Serve(open bool) {
 	}
 }
 
-// Add registers a waiter for a queue. It may call wake before it returns.
+// Add registers a long poll that waits for a message in a queue. It may call wake before it returns. If
+// wake's argument is true, this node is not the leader, and the poll must wait again at the new leader.
 func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
 	x := &Waiter{wake: wake}
 	w.mu.Lock()

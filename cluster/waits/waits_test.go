@@ -164,7 +164,7 @@ func TestWakeByClockAndByTurn(t *testing.T) {
 		if woken.Load() != 1 {
 			t.Errorf("%d woken when one was due", woken.Load())
 		}
-		time.Sleep(time.Second) // The woken waiter never receives, so its turn times out and the next waiter is woken.
+		time.Sleep(time.Second) // The woken waiter never receives the message, so after a timeout the next waiter is woken.
 		synctest.Wait()
 		if woken.Load() != 2 {
 			t.Errorf("%d woken after the turn was over", woken.Load())

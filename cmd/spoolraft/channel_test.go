@@ -13,9 +13,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// A channel may call its own cluster only if --channel-allow lists the cluster's address. Otherwise a
-// client with only the send scope could trigger the channel, and so use the API key that is configured in
-// the channel's steps.
+// A channel may call its own cluster only if --channel-allow lists the cluster's address. Without that
+// restriction, a client with only the send scope could trigger the channel, and so act with the API key
+// that the channel is configured to use in its own requests.
 func TestAChannelCallsItsOwnCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()

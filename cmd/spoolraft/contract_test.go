@@ -141,7 +141,7 @@ func (c caller) deadLetter(path string) {
 	await.UntilState(c.t, "a long poll is counted", func() (bool, string) {
 		a := c.want("GET", path, "", []int{200})
 		waiting := c.queue(a).Stats.WaitingReceives > 0
-		if !waiting { // Start another poll. All polls use one receive key, so they lease the message only once.
+		if !waiting { // Start another poll. All polls use the same idempotency key, so they lease the message only once.
 			poll.Go(func() { _, _ = c.m.call("POST", path+receive, "") })
 		}
 		return waiting, a.body

@@ -20,8 +20,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// testKafkaPositions disturbs topics and the cluster while channels have a backlog. Every record
-// that Kafka still holds must arrive.
+// testKafkaPositions disrupts Kafka topics and the cluster, for example by recreating or truncating a
+// topic, while the channels (pipelines) that read those topics have a backlog. Every record that Kafka
+// still holds must be delivered.
 func testKafkaPositions(t *testing.T) {
 	var network peerNetwork
 	r := newKafkaRig(t, 1, network.start)

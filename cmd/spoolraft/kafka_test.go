@@ -69,8 +69,8 @@ func (r *kafkaRig) create(topic string, partitions int32) {
 	}
 }
 
-// plain returns the JSON members with which a channel's Kafka ingress connects to the brokers in
-// plaintext.
+// plain returns the JSON fields that configure a channel to read from the Kafka brokers over plaintext
+// connections.
 func (r *kafkaRig) plain() string {
 	return r.list(func(b *kafkatest.Broker) string { return b.Plain })
 }
@@ -92,7 +92,8 @@ func (r *kafkaRig) read(topic, reach string) {
 	r.readInto(fmt.Sprintf(`{"enqueue": {"queue": %q}}`, topic), topic, reach)
 }
 
-// readInto creates a channel that passes the topic's records to one step.
+// readInto creates a channel that consumes a Kafka topic and processes each record with a single pipeline
+// step, given as JSON. The parameter reach holds further JSON members for the channel's Kafka settings.
 func (r *kafkaRig) readInto(step, topic, reach string) {
 	r.Helper()
 	r.nodes[0].put("/v1/channels/"+topic, fmt.Sprintf(`{
@@ -243,9 +244,10 @@ func (e *events) check() {
 	}
 }
 
-// fail takes down one node and one broker. It restarts the broker, waits until the other nodes have stored
-// further records, and then brings the node back. If there are several brokers, fail also waits for
-// further records before it restarts the broker.
+// fail takes down one spoolraft node and one Kafka broker. It restarts the broker, waits until the other
+// nodes have stored further Kafka records, and then brings the node back. If there are several brokers,
+// fail also waits for further records before it restarts the broker. The number n selects the node, the
+// broker and how they fail.
 func (r *kafkaRig) fail(n int, topics []*events) {
 	r.Helper()
 	broker, node := r.brokers[n%len(r.brokers)], r.nodes[n%len(r.nodes)]

@@ -231,8 +231,9 @@ func channelWith(member string) request {
 	return put("/v1/channels/sized", `{"steps":[`+enqueue+`],`+member+`}`)
 }
 
-// consuming returns a request that creates a Kafka channel. The channel's password refers to an unset
-// environment variable, so the channel never connects.
+// consuming returns a request that creates a channel (a deduplicating pipeline) that consumes from Kafka.
+// The argument holds further JSON members for its "kafka" object. The channel's password refers to an
+// unset environment variable, so the channel never connects.
 func consuming(members string) request {
 	return channelWith(`"ingress":{"kafka":{"group":"g","sasl":{"mechanism":"PLAIN","username":"u","password":"${SPOOLRAFT_SECRET_MISSING}"},` + members + `}}`)
 }
@@ -421,8 +422,8 @@ func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 	m.t.Logf("%s: %d in %v", l.input, most, time.Since(start))
 }
 
-// starts checks a limit on a setting. It starts one node with the setting at the limit, and another with
-// the setting above the limit.
+// starts checks that a node starts with a setting at its limit. It also checks that, with the setting
+// above the limit, a node exits with an error that names the limit.
 func starts(t *testing.T, l statedLimit, with func(t *testing.T, n int) []string) {
 	t.Helper()
 	node := func(n int) (*process, string) {
@@ -483,7 +484,8 @@ func (m *member) crowd(l statedLimit) {
 	}
 }
 
-// begin sends an incomplete request and waits for the server to end it.
+// begin sends text, which is an incomplete request, and waits for the server to give up on it. The server
+// must respond with l.status, or close the connection if l.status is 0.
 func (m *member) begin(l statedLimit, text string) {
 	_, response, err := m.dial(text)
 	if err == nil && response.StatusCode != l.status || err != nil && (l.status != 0 || errors.Is(err, os.ErrDeadlineExceeded)) {

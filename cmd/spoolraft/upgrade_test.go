@@ -75,7 +75,7 @@ func newRollout(t *testing.T, members []*member) *rollout {
 		if _, err := r.any.Send(t.Context(), "leased", api.Message{Key: fmt.Sprint(n)}); err != nil {
 			t.Fatal(err)
 		}
-		// If the response is lost, the message stays leased and the loop sends another.
+		// If the response to this receive is lost, the message stays leased and the loop sends another message.
 		if d, _ := r.any.Receive(t.Context(), "leased", 0); d != nil {
 			r.leases = append(r.leases, d)
 		}
@@ -224,7 +224,8 @@ func (r *rollout) cycle(m *member, state string) {
 	}
 }
 
-// agree waits until all nodes report a state hash for the same entry, and compares the hashes.
+// agree waits until all nodes report a hash of their state at the same log index, and fails the test if
+// the hashes differ. The argument state labels the failure messages.
 func (r *rollout) agree(state string) {
 	r.t.Helper()
 	r.sending.Lock()
@@ -302,9 +303,10 @@ var featuresOf26 = features{
 	},
 }
 
-// featuresOf27 lists the features of log version 27, except for receive keys, repeatable settlements and
-// failure reasons. These three cause no error in an older cluster, because the client falls back to plain
-// requests. [rollout.keepsReceipts] checks them after the upgrade.
+// featuresOf27 lists the features of log version 27, except for idempotency keys on receives, acks and
+// similar requests that are safe to repeat, and failure reasons. These three cause no error in an older
+// cluster, because the client falls back to plain requests. [rollout.keepsReceipts] checks them after the
+// upgrade.
 var featuresOf27 = features{
 	"channel that forwards headers": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "forwarding", []byte(`{"steps": [{"enqueue": {"queue": "steps"}}], "forward_headers": ["X-Tenant"]}`))

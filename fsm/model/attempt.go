@@ -39,7 +39,8 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 	return r
 }
 
-// forgetsAtMs returns the end of a key's window.
+// forgetsAtMs returns the time at which the queue forgets a deduplication key. A key that was sent with an
+// attempt number is remembered for at most five minutes.
 func (q *queue) forgetsAtMs(c claim) int64 {
 	seconds := int64(q.settings.DedupWindowSeconds)
 	if len(c.attempts) > 0 {

@@ -79,8 +79,9 @@ func usesDeliveryOptions(c *fsm.Command) bool {
 	if j := c.JobOrder; j != nil && (j.ToOrigin || j.PerSecond > 0 || j.AsOf.Changes > 0) {
 		return true
 	}
-	// The cluster remembers the outcomes of settlements only for leases. An ack, release or discard with any
-	// other token ignores Repeatable, so the flag does not count as a use of version 27 there.
+	// Repeatable asks the cluster to remember a command's outcome, but only if the command ends a lease. An
+	// ack, release or discard whose token is not a lease ignores the flag, so the flag does not count as a use
+	// of version 27 there.
 	ignored := c.Token.Sort != fsm.Lease && (c.Op == fsm.OpAck || c.Op == fsm.OpRelease || c.Op == fsm.OpDiscard)
 	return c.Op >= fsm.OpSendInOrder || c.Envelope.Len() > 0 || c.Reason != "" || c.ReceiveKey != fsm.Fingerprint{} ||
 		c.PerGroup > 1 || c.HasLease || c.HasDelay || c.Repeatable && !ignored || c.RestartRetention ||
@@ -116,8 +117,9 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 		(noRate || within(fsm.FieldRecvRateLimit, rate.Burst, 1, 1_000_000))
 }
 
-// wellFormedUnspooled is like [Model.wellFormed], but for the commands on documents, claims and marks,
-// which belong to no spool.
+// wellFormedUnspooled is like [Model.wellFormed], but for the commands that belong to no spool. These
+// commands act on configuration documents, and on a channel's deduplication keys and stored read
+// positions.
 func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 	if !name.MatchString(c.Name) {
 		return false

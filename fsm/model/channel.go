@@ -47,7 +47,8 @@ func (m *Model) catchUpClaims() {
 	}
 }
 
-// ClaimTimes returns the times at which a claim lapses or its window ends.
+// ClaimTimes returns the deadlines of all claims on deduplication keys: when each deduplication window
+// ends and, for a delivery that has not completed, when another owner may take its key.
 func (m *Model) ClaimTimes() (times []int64) {
 	for _, d := range m.documents {
 		for _, c := range d.claims {
@@ -156,7 +157,8 @@ func (m *Model) admit(d *document, c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// take records the command's claim. The caller must first check the claim with [Model.admit].
+// take records that the command's owner holds the channel's deduplication key c.Key, and returns that
+// claim. The caller must first check with [Model.admit] that the owner may have the key.
 func (m *Model) take(d *document, c *fsm.Command, lapseMs int64) *channelClaim {
 	i := d.find(c.Key)
 	switch {
@@ -215,8 +217,8 @@ func (m *Model) claimAndSend(c *fsm.Command) fsm.Result {
 	return m.sendOnce(d, c)
 }
 
-// sendOnce adds a message. If the command has a deduplication window, sendOnce also claims and settles the
-// command's key.
+// sendOnce adds a message. If the command has a deduplication window, sendOnce also records the command's
+// deduplication key as processed, so that a repeat counts as a duplicate.
 func (m *Model) sendOnce(d *document, c *fsm.Command) fsm.Result {
 	keyed := c.WindowSeconds > 0
 	if r := m.admit(d, c); keyed && r.Code != fsm.CodeOK {

@@ -6,9 +6,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// wellFormedJob reports whether a job's options are valid. Only failed messages can be
-// recovered, no job selects leased messages by state, and a move needs a different target
-// queue.
+// wellFormedJob reports whether the options of a bulk job are valid. Only failed messages can be recovered
+// (made visible again), a job cannot select the leased state, and a move needs a target queue that differs
+// from its source.
 func wellFormedJob(c *fsm.Command) bool {
 	some := c.State == fsm.AnyState || c.State == fsm.StateDelayed || c.State == fsm.StateVisible || c.State == fsm.StateFailed
 	if c.Action != fsm.ActionMove && (c.ToOrigin || c.PerSecond > 0) || c.Action != fsm.ActionRecover && c.RestartRetention {
@@ -216,8 +216,9 @@ func (m *Model) originOf(q *queue, msg *message) *queue {
 	return nil
 }
 
-// concerns reports whether a job selects a message. A job for one state selects the messages that were in
-// that state at the point j.AsOf, and that no command has changed since.
+// concerns reports whether a job selects a message. A job that is limited to one message state selects the
+// messages that were in that state at j.AsOf (a moment in the queue's history), and that no command has
+// changed since.
 func (m *Model) concerns(j *fsm.Job, msg *message) bool {
 	if j.Tenant != "" && msg.tenant() != j.Tenant {
 		return false

@@ -13,7 +13,8 @@ type mark struct {
 	generation, next uint64
 }
 
-// markOf returns a source's mark, and creates it if necessary.
+// markOf returns the channel's stored read position in a source, such as a Kafka partition, and creates it
+// if necessary.
 func (d *document) markOf(source fsm.Fingerprint) *mark {
 	i := slices.IndexFunc(d.marks, func(x mark) bool { return x.source == source })
 	if i < 0 {

@@ -75,7 +75,7 @@ type message struct {
 	group             string // the group from the envelope, or empty
 	reason            string
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
-	change            uint64 // the value that queue.changes had when this message last changed
+	change            uint64 // the value of the queue's change counter (queue.changes) when this message last changed
 	firstReceivedAtMs int64
 	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if the message has changed since
 }
@@ -88,7 +88,7 @@ type claim struct {
 	message uint64
 	atMs    int64
 
-	attempts []uint8 // the values of [fsm.Command.Attempt] that were applied with this key; empty if the send had no attempt number
+	attempts []uint8 // the attempt numbers ([fsm.Command.Attempt]) of the sends that were applied with this deduplication key; empty if the send had no attempt number
 	collided bool    // the same attempt number arrived twice, so two different requests share the key
 }
 

@@ -8,23 +8,24 @@ import (
 
 const repeatWindowMs = 120_000
 
-// grant records the leases that were granted under a receive key. A receive that repeats the key gets the
-// same leases again.
+// grant records the leases that were granted to a receive with an idempotency key
+// ([fsm.Command.ReceiveKey]). A receive that repeats the key gets the same leases again.
 type grant struct {
 	key    fsm.Fingerprint
 	atMs   int64
 	leases []fsm.Token // only the fields Message and Moves are set
 }
 
-// receipt records that a settlement, such as an ack, took effect, so that a repeat of it can be
-// recognized. Only commands with [fsm.Command.Repeatable] leave a receipt.
+// receipt records that a command that ends a lease, such as an ack, took effect, so that a repeat of the
+// command can be recognized. Only commands with [fsm.Command.Repeatable] leave a receipt.
 type receipt struct {
-	of   fsm.Command // the settlement's command, reduced by the function [request]
+	of   fsm.Command // the command that took effect, with only the fields that a repeat must match; see [request]
 	atMs int64
 	sent fsm.MessageID
 }
 
-// liveLeases lists the messages that are still leased under a grant, in the grant's order.
+// liveLeases lists the messages that are still held under the leases that one receive granted, in the
+// order of those leases.
 func (q *queue) liveLeases(g grant) (live []*message) {
 	for _, lease := range g.leases {
 		for _, msg := range q.messages {
@@ -36,8 +37,9 @@ func (q *queue) liveLeases(g grant) (live []*message) {
 	return live
 }
 
-// forgetRepeats drops the receipts that are older than repeatWindowMs. It also drops the receive keys of
-// that age that have no live lease.
+// forgetRepeats drops the receipts, by which the model recognizes a retried request, once they are older
+// than repeatWindowMs. It also drops the idempotency keys of receives that are that old and have no live
+// lease.
 func (m *Model) forgetRepeats() {
 	m.receipts = slices.DeleteFunc(m.receipts, func(r receipt) bool { return r.atMs+repeatWindowMs <= m.nowMs })
 	for _, s := range m.spools {
@@ -58,8 +60,9 @@ func request(c *fsm.Command) fsm.Command {
 	return r
 }
 
-// repeatable applies a settlement by calling settle. If the settlement is repeatable and a receipt shows
-// that it has been applied already, the result is CodeDuplicate instead.
+// repeatable applies a command that acts on a lease, such as an ack, by calling settle. If the command is
+// marked Repeatable and ends a lease, the model remembers its success in m.receipts. While that record
+// lasts, a repeat of the command returns CodeDuplicate instead of being applied.
 func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result) fsm.Result {
 	if !c.Repeatable || c.Token.Sort != fsm.Lease || c.Op == fsm.OpRenew {
 		return settle(c)
@@ -76,8 +79,10 @@ func (m *Model) repeatable(c *fsm.Command, settle func(*fsm.Command) fsm.Result)
 	return result
 }
 
-// RepeatTimes returns the times at which the model forgets its receipts, its receive keys, and the
-// deduplication keys of sends that set [fsm.Command.Attempt].
+// RepeatTimes returns the times at which the model forgets what it needs to recognize a repeated command:
+//   - the receipts, which record that an ack or another settlement took effect;
+//   - the receive keys, which let a retried receive get the same leases;
+//   - the deduplication keys of sends that set [fsm.Command.Attempt].
 func (m *Model) RepeatTimes() (times []int64) {
 	for _, r := range m.receipts {
 		times = append(times, r.atMs+repeatWindowMs)

@@ -27,7 +27,7 @@ type Injector struct {
 	mu     sync.Mutex
 	rules  []*rule // in the order in which they were added
 	lastID uint64
-	latest map[string]*plan // for each send in progress, the plan of its latest attempt, keyed by [plan.send]
+	latest map[string]*plan // the faults chosen for the latest attempt of each send in progress, keyed by [plan.send]
 }
 
 // New returns an injector without rules.

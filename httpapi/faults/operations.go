@@ -205,8 +205,8 @@ func targetOf(r *http.Request) target {
 // attempt is one receive, or one operation on a lease. A worker may send it as a single request or as part
 // of a batch. Fault rules match attempts so that they apply to both forms.
 type attempt struct {
-	operation string // the name that the operation has when it is not part of a batch
-	key       string // the receive key or the lease, which is the same in every retry; may be empty
+	operation string // identifies retries: a receive's idempotency key, or the lease token; may be empty
+	key       string // the lease token, or a receive's idempotency key (receiveKey); the same in every retry; may be empty
 }
 
 // itemOperations maps each operation of a settle-batch to the name of the equivalent single request.
@@ -214,7 +214,8 @@ var itemOperations = map[fsm.Op]string{
 	fsm.OpAck: "ack", fsm.OpNack: "nack", fsm.OpRelease: "release", fsm.OpFail: "fail", fsm.OpDiscard: "discard", fsm.OpRenew: "renew",
 }
 
-// attemptsOf returns the attempts that a request contains. A settle-batch contains one attempt per item.
+// attemptsOf returns the receives and lease operations (such as acks) that a request contains. A
+// settle-batch request contains one for each item.
 func attemptsOf(op *operation, r *http.Request, body []byte) (attempts []attempt) {
 	switch {
 	case op.set() == setReceives:

@@ -70,20 +70,23 @@ type spec struct {
 	ForMs       int64   `json:"forMs,omitempty"` // how long the "refuse" fault lasts
 	Probability float64 `json:"probability"`
 	Count       uint64  `json:"count,omitempty"` // 0 means no limit
-	// FirstOfKey, if it is N > 0, limits the rule to N faults for each deduplication key, receive key or
-	// lease. If it is 0, the rule matches every attempt, including requests that have no such key.
+	// FirstOfKey, if it is not 0, limits how many faults the rule injects into a request and its retries.
+	// Retries are recognized by their deduplication key, their lease, or their receive key (the key that makes
+	// a receive safe to retry). If it is 0, the rule matches every attempt, including requests that have no
+	// such key.
 	FirstOfKey uint64 `json:"firstOfKey,omitempty"`
 	Seed       uint32 `json:"seed"`
 }
 
-// rule is an active spec with its counters. The injector's lock guards it.
+// rule is an active fault injection rule: its settings (spec) and its counters. The injector's lock guards
+// it.
 type rule struct {
 	spec
 	id          uint64
 	random      *rand.Rand
 	matched     uint64             // requests that matched the rule
 	injected    uint64             // requests into which the rule injected its fault
-	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
+	hidden      uint64             // the longest injected delay of a send that its client waited out without disconnecting or retrying
 	longestWait time.Duration      // the longest injected delay during which the client of a send neither disconnected nor retried
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }
@@ -102,11 +105,12 @@ func newRule(id uint64, s spec) *rule {
 }
 
 // match reports whether r.Operation selects the request t, or at least one item of t if t is a batch. For
-// example, "ack" selects a settle-batch that contains an ack.
+// example, "ack" selects a settle-batch request that contains an ack.
 //
-// match also returns the attempts that count toward FirstOfKey. If r.Operation is empty, or names t's
-// operation and that operation takes a deduplication key, it returns one attempt with t's deduplication
-// key. Otherwise it returns those of t.attempts that r.Operation selects.
+// match also returns the attempts that count toward r.FirstOfKey, the limit on faults per key:
+//   - If r.Operation is empty, or names t's operation and that operation takes a deduplication key, match
+//     returns one attempt with t's deduplication key.
+//   - Otherwise it returns those receives and lease operations in t.attempts that r.Operation selects.
 func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	switch {
 	case r.Operation == "", r.Operation == t.operation.name && t.operation.keyed():
@@ -118,19 +122,20 @@ func (r *rule) match(t target) (attempts []attempt, ok bool) {
 	return attempts, len(attempts) > 0
 }
 
-// isEarly reports whether the attempt has a key, and the rule has so far injected fewer than FirstOfKey
-// faults for that key.
+// isEarly reports whether the attempt has a key by which its retries can be recognized, such as a lease,
+// and the rule has so far injected fewer than FirstOfKey faults for that key.
 func (r *rule) isEarly(a attempt) bool { return a.key != "" && r.attempts[a] < r.FirstOfKey }
 
-// awaitsResponse reports whether the rule must see the response to t before it decides whether to fire.
-// This is the case if the rule's operation is setReceives and its fault drops, cuts or replaces the
-// response. Such a rule fires only if the receive returned a message.
+// awaitsResponse reports whether the rule must see the response to the request t before it decides whether
+// to inject its fault. This is the case if the rule selects all receive operations (setReceives) and its
+// fault drops, cuts or replaces the response. Such a rule injects its fault only if the receive returned a
+// message.
 func (r *rule) awaitsResponse(t target) bool {
 	return r.Operation == setReceives && t.operation.set() == setReceives && r.When == after && r.Fault != faultDelay
 }
 
-// fires reports whether the rule injects its fault into a request. It counts the request if it
-// matches, and then decides at random.
+// fires reports whether the rule injects its fault into the request t. If the request meets all of the
+// rule's conditions, fires counts it as matched and returns true with the probability r.Probability.
 func (r *rule) fires(t target) bool {
 	attempts, ok := r.match(t)
 	if !ok ||

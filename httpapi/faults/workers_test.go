@@ -50,8 +50,8 @@ func TestEmptyReceivesAreNotDropped(t *testing.T) {
 
 func TestDroppedSettlements(t *testing.T) {
 	s := newServer(t)
-	// The first rule must never match. It names no operation, so its firstOfKey needs a deduplication key, and
-	// settlements have none.
+	// The first rule must never match. A rule with firstOfKey and no operation matches only requests that have
+	// a deduplication key, and settlements (acks, nacks and the like) have none.
 	s.add(`{"fault":"drop","firstOfKey":1}`)
 	s.add(`{"fault":"drop","operation":"settlements","firstOfKey":1}`)
 	for i, route := range []string{"/ack", "/nack", "/release", "/fail", "/discard", "/ack-and-send", "/settle-batch"} {

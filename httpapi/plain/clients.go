@@ -82,12 +82,14 @@ func (c *Clients) Connected() int64 {
 	return int64(c.byKey.total + c.byAddress.total)
 }
 
-// CountRefused counts a connection that was rejected or closed because of the limit.
+// CountRefused counts, in a metric, a connection that was rejected or closed because the connection limit
+// was reached.
 func (c *Clients) CountRefused() { c.refused.Inc() }
 
-// enter registers a new connection, with the client's address as its owner. If even the spare connections
-// are taken, enter first closes a connection that no API key has claimed. A client without a key therefore
-// never displaces a client that has a key.
+// enter registers a new connection. The connection counts against the client's address until an
+// authenticated request uses it. If the connection limit and the SpareConnections beyond it are used up,
+// enter first closes another connection that has not authenticated. A client without an API key therefore
+// never displaces a client that has one.
 func (c *Clients) enter(conn *net.TCPConn) *socket {
 	s := &socket{TCPConn: conn, clients: c}
 	s.use()
@@ -136,7 +138,8 @@ func (c *Clients) Claim(r *http.Request, key uint64) bool {
 	return true
 }
 
-// displace closes a connection in favor of another. The caller holds the lock.
+// displace closes the connection s to make room for another one when the connection limit is reached, and
+// counts s as refused. The caller holds c.mu.
 func (c *Clients) displace(s *socket) {
 	s.in.remove(s)
 	c.CountRefused()

@@ -23,8 +23,8 @@ type Conn struct {
 // Read implements [net.Conn].
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.busy.Load() && cap(p) == 1 {
-		// A one-byte read while a handler runs can only be net/http's background read. Returning no
-		// bytes ends that read at once.
+		// net/http reads one byte in the background while a handler runs, to detect a disconnect. No other
+		// one-byte read can occur at that time. Returning no bytes ends the background read at once.
 		return 0, nil
 	}
 	if len(c.early) > 0 {
@@ -50,14 +50,15 @@ func (c *Conn) IsFull() bool { return len(c.early) >= MaxBytes }
 // Interrupt unblocks a call of [Conn.Listen].
 func (c *Conn) Interrupt() { _ = c.SetReadDeadline(time.Unix(1, 0)) }
 
-// hurry prepares the connection for a shutdown: it interrupts Listen and shortens the write deadline.
+// hurry prepares the connection for a shutdown. It interrupts [Conn.Listen], which waits for data from the
+// client, and shortens the write deadline.
 func (c *Conn) hurry() {
 	c.Interrupt()
 	_ = c.SetWriteDeadline(time.Now().Add(c.from.clients.Closing))
 }
 
-// sendsMore waits for the next request on a hijacked connection, and reports whether one has
-// begun.
+// sendsMore waits for the client's next request on a hijacked connection. It reports whether that request
+// began to arrive before the idle timeout passed or the server began to shut down.
 func (c *Conn) sendsMore() bool {
 	_ = c.SetReadDeadline(time.Now().Add(c.from.clients.Idle))
 	stop := context.AfterFunc(c.from.clients.draining, c.Interrupt)
@@ -99,9 +100,9 @@ func socketOf(r *http.Request) *socket {
 	return s
 }
 
-// IsSpare reports whether a request arrived on one of the [SpareConnections]. That is the case if the node
-// has more connections than its limit, and no authenticated request has claimed this connection yet (see
-// [Clients.Claim]).
+// IsSpare reports whether a request arrived on one of the [SpareConnections], which the node accepts
+// beyond its connection limit for clients such as health checks. That is the case if the node has more
+// connections than its limit, and [Clients.Claim] has not yet assigned this connection to an API key.
 func IsSpare(r *http.Request) bool {
 	s := socketOf(r)
 	return s != nil && !s.claimed.Load() && s.clients.limit > 0 && s.clients.Connected() > int64(s.clients.limit)

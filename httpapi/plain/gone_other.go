@@ -23,7 +23,7 @@ func (c *Conn) IsGone() bool {
 	return gone || err != nil
 }
 
-// resetTime is how long a TCP reset may take to arrive after a response is sent.
+// resetTime is how long [Conn.IsReset] waits for a TCP reset to arrive after a response is sent.
 const resetTime = time.Second
 
 // IsReset reports whether the client's machine has reset the connection after the last write. The machine

@@ -35,7 +35,7 @@ type listener struct {
 
 	mu     sync.Mutex
 	closed chan struct{}
-	held   sync.WaitGroup // counts the connections that the listener serves itself; never incremented after Close
+	held   sync.WaitGroup // counts the connections that the listener serves without net/http; never incremented after Close
 }
 
 type arrival struct {
@@ -61,7 +61,8 @@ func (l *listener) accept() {
 	}
 }
 
-// arrive passes the next result to Accept. It returns false if the listener is closed.
+// arrive passes a connection or an error to Accept, which returns it. If the listener is closed, arrive
+// closes the connection and returns false.
 func (l *listener) arrive(a arrival) bool {
 	select {
 	case l.arrivals <- a:

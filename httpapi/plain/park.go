@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Parked is a request whose connection has been taken from net/http. It is also the request's
-// [http.ResponseWriter].
+// Parked is a request whose connection has been taken from net/http, so that the request needs little
+// memory while it waits, as in a long poll. It is also the request's [http.ResponseWriter].
 type Parked struct{ response }
 
 // Park hijacks the connection from net/http to save memory, because net/http holds 10 KB of buffers and a
 // deep stack for each request in progress. The caller completes the request with [Parked.Finish], in a new
 // goroutine with a small stack. Park returns nil if it cannot hijack the connection.
 func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
-	hijacker, ok := w.(http.Hijacker) // The assertion fails if fault injection has wrapped w to hold back the response.
+	hijacker, ok := w.(http.Hijacker) // The assertion fails if fault injection has wrapped w to intercept the response.
 	if !ok || !c.from.hold() {
 		return nil
 	}
@@ -30,9 +30,10 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	return p
 }
 
-// Finish completes a parked request. It sets the write deadline to "until" and calls the "respond"
-// callback, which writes the response. If the server shuts down in the meantime, Finish also calls the
-// "drained" callback. After the response, the listener serves any further requests on the connection.
+// Finish completes a request whose connection [Conn.Park] has hijacked from net/http. It sets the write
+// deadline to "until" and calls the "respond" callback, which writes the response. If the server shuts
+// down in the meantime, Finish also calls the "drained" callback. After the response, the listener serves
+// any further requests on the connection.
 func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	c := p.conn
 	_ = c.SetWriteDeadline(until)

@@ -54,9 +54,9 @@ func newRequest(ctx context.Context, remote string, headerNames map[string]strin
 	return p
 }
 
-// read parses the request at the start of b and returns its length. It returns 0 if the request
-// is not plain and must go to net/http. A result above len(b) means that the body is
-// incomplete, and that the request cannot be used yet. The parsed request equals what
+// read parses the request at the start of b and returns its length. It returns 0 if this package's fast
+// path cannot serve the request, which must then go to net/http. A result above len(b) means that the body
+// is incomplete, and that the request cannot be used yet. The parsed request equals what
 // [http.ReadRequest] returns for the same bytes. Its body points into b.
 func (p *request) read(b []byte) (size int) {
 	if !bytes.HasPrefix(b, []byte(onlyMethod+spoolPath)) && !bytes.HasPrefix(b, []byte(onlyMethod+sqsPath+onlyProto)) {
@@ -157,7 +157,8 @@ func (p *request) canonicalName(name string) string {
 	return textproto.CanonicalMIMEHeaderKey(name)
 }
 
-// Each of these bits marks a character as allowed in one part of a plain request.
+// Each of these bits marks a character as allowed in one part of a request: the target, the host, a header
+// name or a header value. They apply to the fast path, which bypasses net/http's server.
 const (
 	inTarget uint8 = 1 << iota
 	inHost

@@ -60,8 +60,9 @@ func TestPlainRequests(t *testing.T) {
 	}
 }
 
-// FuzzPlainRequest checks that read parses each plain request exactly as net/http does. It first reads
-// another request into the same value, to check that nothing of that request is left over.
+// FuzzPlainRequest checks that read, the fast-path parser, parses each request that it accepts exactly as
+// net/http does. The test first reads another request into the same value, to check that nothing of that
+// request is left over.
 func FuzzPlainRequest(f *testing.F) {
 	f.Add(plainText)
 	f.Add(strings.Replace(plainText, "?handle=true", "", 1))

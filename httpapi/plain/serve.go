@@ -19,9 +19,9 @@ const MaxBytes = 4 << 10
 const (
 	// maxWholeBytes is the maximum size of a request on the fast path, including its body.
 	maxWholeBytes = MaxBytes + 16<<10
-	// bodyWait is how long the fast path waits for the rest of a body. If the body takes longer,
-	// net/http serves the request, so that the client is authenticated before the server waits
-	// further.
+	// bodyWait is how long the fast path, which serves simple requests without net/http's server, waits for
+	// the rest of a request body. If the body takes longer, the request is handed to net/http, so that the
+	// client is authenticated before the server waits further.
 	bodyWait = 20 * time.Millisecond
 )
 
@@ -53,9 +53,9 @@ func (l *listener) serve(c *Conn) {
 	}
 	p := &plainConn{Conn: c, request: newRequest(context.WithValue(l.clients.draining, connKey{}, c), c.RemoteAddr().String(), l.clients.headerNames)}
 	p.response = plainResponse{response: response{conn: c, proto: p.request.Proto, header: make(http.Header)}, plain: p}
-	// If more than one byte has already arrived, run handles that request before it calls receive. The first
-	// receive then waits for a later request, so it needs the idle timeout instead of the header timeout.
-	// Setting p.limited to a past time makes nextWait choose the idle timeout.
+	// If more than one byte of a request has already arrived, p.run handles that request before it calls
+	// p.receive. The first p.receive then waits for a later request, so it needs the idle timeout instead of
+	// the header timeout. Setting p.limited to a past time makes p.nextWait choose the idle timeout.
 	if len(c.early) > 1 {
 		p.limited = time.Now().Add(-l.clients.Idle)
 	}
@@ -141,7 +141,7 @@ func (p *plainConn) receive() bool {
 		_ = p.SetWriteDeadline(now.Add(wait + p.from.clients.Write))
 	}
 	if p.from.clients.draining.Err() != nil {
-		return false // Do not read, because the calls above may have overwritten the deadline that the shutdown set.
+		return false // The server is shutting down. A read could block, because the calls above may have overwritten the deadline by which the shutdown interrupts reads.
 	}
 	n, err := p.socket.Read(p.in[p.have:])
 	p.keep(p.in[:p.have+n])

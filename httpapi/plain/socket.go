@@ -70,8 +70,9 @@ func (s *socket) end() error {
 	return s.TCPConn.Close()
 }
 
-// Drop reads and discards what a client still sends, until an error occurs or a limit is
-// reached.
+// Drop reads and discards what a client still sends, so that the client can finish sending and then read
+// its response. It stops after a read error, after lingerBytes bytes, after lingerTime in total, or when
+// nothing arrives for lingerPause.
 func Drop(setDeadline func(time.Time) error, read func([]byte) (int, error)) {
 	p := make([]byte, 2<<10)
 	until := time.Now().Add(lingerTime)

@@ -29,7 +29,7 @@ type member struct {
 	alternatives []object // the objects in an "$or" list
 }
 
-// Empty reports whether the filter has no names, and so matches every message.
+// Empty reports whether the filter is nil or an empty JSON object, and so matches every message.
 func (f *Filter) Empty() bool { return f == nil || len(f.root) == 0 }
 
 // Match reports whether m passes the filter.

@@ -19,7 +19,8 @@ type Message struct {
 	objects    [2]value // indexed by Scope
 }
 
-// NewMessage returns a message for any number of filters. It parses nothing until a filter needs it.
+// NewMessage returns a message that can be matched against any number of filters. It parses nothing until
+// a filter needs it.
 func NewMessage(attributes []Attribute, payload string) *Message {
 	return &Message{attributes: attributes, payload: payload}
 }

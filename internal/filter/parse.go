@@ -142,8 +142,8 @@ func notInList(name string, condition any) error {
 	return fmt.Errorf("the conditions of %.80q must be in a list, such as [%s]", name, show(condition))
 }
 
-// isFilter reports whether an element of a list should be read as a filter. That is the case if it
-// is not a valid condition.
+// isFilter reports whether a JSON value should be read as a nested filter, which maps names to conditions.
+// That is the case if the value is not itself a valid condition.
 func isFilter(value any) bool {
 	_, err := parseCondition(value)
 	return err != nil

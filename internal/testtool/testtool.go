@@ -73,8 +73,8 @@ func Dir(t testing.TB, tools ...Tool) string {
 	return dir
 }
 
-// Unhidden returns the current environment with the full PATH restored. Use it to run a program that
-// [Find] returned.
+// Unhidden returns the current environment with PATH as it was before tools/hide-tools.sh restricted it.
+// Use it to run a program that [Find] returned.
 func Unhidden() []string { return append(os.Environ(), "PATH="+wholePath()) }
 
 // wholePath returns PATH as it was before tools/hide-tools.sh changed it.

@@ -30,8 +30,9 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newModule writes the module to a directory. It adds a replacement for the program sleep that waits for a
-// line on the named pipe "expire", so that a test decides when the time runs out.
+// newModule writes a Go module to a temporary directory, with one test package for each entry of bodies.
+// It adds a fake sleep program that waits for a line on the named pipe "expire", so that a test decides
+// when the time runs out.
 func newModule(t *testing.T) string {
 	dir := t.TempDir()
 	files := map[string]string{"go.mod": "module m\n", "bin/sleep": "#!/bin/sh\nread line < expire\n"}

@@ -25,7 +25,7 @@ var faults = map[workload]os.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGST
 // operations holds the operation of each workload that does not use system.Send.
 var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, drain: system.Drain, kill: system.Resend, freeze: system.Resend}
 
-// sample is the result of one trial on one system in one round.
+// sample is the result of measuring one trial (a workload with its parameters) once on one system.
 type sample struct {
 	load.Result // PerSecond counts messages, and the other fields count operations
 	cost        cost
@@ -35,7 +35,7 @@ type sample struct {
 	alone, saturating load.Result
 }
 
-// cost is what all nodes together used during a measurement and its warm-up.
+// cost holds the resources that all nodes together used during a measurement and its warm-up.
 type cost struct {
 	micros, written float64 // CPU time and bytes written to disk, per message
 	snapshots       int
@@ -133,8 +133,9 @@ type measurement struct {
 	queues  []system.Queue
 }
 
-// run measures the trial. If the trial has a prerequisite, the argument first is the prerequisite's
-// result.
+// run measures one trial, which is one line of the report. Some workloads must follow another workload on
+// the same cluster (see [prerequisites]). For those, the argument first is the result of that earlier
+// workload.
 func (m *measurement) run(ctx context.Context, first sample) (s sample, err error) {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
@@ -151,9 +152,9 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	return s, errors.Join(err, ctx.Err())
 }
 
-// runSingle measures operations on single messages, and then deletes the measurement's queues. Only the
-// halfLoad workload uses the argument full, an earlier result at full load. It runs at half of that
-// result's rate.
+// runSingle measures operations on single messages, and then deletes the measurement's queues. The
+// argument full is an earlier result at full load. Only the halfLoad workload uses full, to run at half of
+// that result's rate.
 func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {

@@ -39,8 +39,8 @@ func (r *report) names(of workload) (names []string) {
 	return names
 }
 
-// each returns one value per round, which it computes by applying the function figure to the given
-// system's sample of trial t.
+// each returns one value for each round of trial t, which is one line of the report. It computes the value
+// by calling "figure" on the given system's result in that round.
 func (r *report) each(t trial, system int, figure func(sample) float64) (values []float64) {
 	for _, round := range r.rounds[t] {
 		values = append(values, figure(round[system]))

@@ -26,7 +26,9 @@ const (
 
 var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, kill, freeze}
 
-// prerequisites maps a workload to the workload that must be measured before it on the same cluster.
+// prerequisites maps a workload to the workload that must be measured before it on the same cluster. For
+// example, halfLoad runs at half of the rate that send measured, and drain consumes the messages that fill
+// stored.
 var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain: fill}
 
 func (w workload) batched() bool { return w == fill || w == drain }
@@ -118,7 +120,8 @@ func selectRows(names string) (selected []trial, err error) {
 	return selected, nil
 }
 
-// complete removes duplicate trials. It also inserts the prerequisite before each trial that has one.
+// complete returns the selected trials (benchmark cases) without duplicates. If a trial's workload needs
+// another workload to be measured first, complete inserts a trial of that other workload before it.
 func complete(selected []trial) (all []trial) {
 	add := func(t trial) {
 		if !slices.Contains(all, t) {

@@ -108,7 +108,8 @@ func (p *project) cut(service string, meanwhile func()) {
 	}
 }
 
-// checkRemembered sends every key again, and verifies that the response has the original id.
+// checkRemembered sends a message again for every deduplication key in ids, and verifies that the response
+// has the id of the original message.
 func (p *project) checkRemembered(ids map[string]string) {
 	p.t.Helper()
 	n := 0

@@ -66,7 +66,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	binary := parts.Build(t)
 	parts.NeedRelease(t)
-	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // rollBackAfter needs a release that cannot read the log of a newer cluster. This one does not know paused queues.
+	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // rollBackAfter needs a release that cannot read the log of a newer cluster. The first release qualifies, because it does not support paused queues.
 	must(t, err)
 	buggy := buildWithBug(t)
 	incidents := []incident{
@@ -237,7 +237,8 @@ func setClock(t *testing.T, n *parts.Node, offset string) {
 	n.Env = []string{"SPOOLRAFT_TEST_CLOCK_OFFSET_FILE=" + path}
 }
 
-// fillDisk gives a node a disk that has less free space than the node reserves.
+// fillDisk restarts the first node on a small disk with so little free space that the node considers
+// itself full.
 func fillDisk(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[0].Kill()
 	mountSmallDisk(t, nodes[0])

@@ -22,7 +22,7 @@ type panel struct {
 	Targets            []struct{ Expr, LegendFormat string }
 }
 
-// drawing is a panel with a line for each of its series.
+// drawing is the chart of one Grafana dashboard panel, with a line for each of the panel's time series.
 type drawing struct {
 	panel
 	Least, Most float64

@@ -25,8 +25,8 @@ const pageTimeout = 5 * time.Minute
 // its port, so it stands for ten ports.
 var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
 
-// pageMachines is the address prefix that pages use for examples with several machines, on which the nodes
-// use their default ports.
+// pageMachines is the IP address prefix that the documentation pages use in examples with several
+// machines, where the nodes use their default ports. The test replaces it with a loopback prefix.
 const pageMachines = "10.0.1."
 
 // TestPages runs every page under docs/ that has a console block. It skips a page whose "run by" comment
@@ -100,7 +100,7 @@ func runPage(t *testing.T, binary, page string) {
 	}
 }
 
-// reserved holds the first port of each range that a running page uses.
+// reserved holds the first port of each port range that is in use by the test of a documentation page.
 var reserved sync.Map
 
 // reservePorts reserves ten consecutive free ports, and returns their loopback address without the port's

@@ -151,7 +151,8 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 
 const mark = "--- end of output ---"
 
-// untilMark reads the output of one command, and reports whether the end mark followed it.
+// untilMark reads the output of one command, up to the constant mark, which signals the end of that
+// output. It reports false if reading fails before that.
 func untilMark(r *bufio.Reader) (text string, whole bool) {
 	for {
 		line, err := r.ReadString('\n')

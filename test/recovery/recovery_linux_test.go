@@ -196,7 +196,8 @@ func BenchmarkScrubbing(b *testing.B) {
 	b.ReportMetric(ratios[len(ratios)/2], "sends-on/off")
 }
 
-// sendRate returns the sends per second of 64 clients, while another cluster is suspended.
+// sendRate suspends the nodes of the other cluster and resumes those of c. It then returns how many sends
+// per second 64 concurrent clients complete on c.
 func (c *cluster) sendRate(other *cluster) float64 {
 	for i := range c.nodes {
 		other.nodes[i].Signal(c.b, syscall.SIGSTOP)

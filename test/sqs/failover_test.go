@@ -44,8 +44,8 @@ func TestAttemptsAreRememberedAcrossAFailover(t *testing.T) {
 	finish := c.connect(t, c.nodes[0]).startInvocations()
 	leader, follower := c.roles(t)
 	leader.kill()
-	// Create a queue in order to wait for the new leader, so that none of the remaining attempts has an
-	// unknown outcome.
+	// Wait for the new leader by creating a queue, which needs one. Otherwise the send attempts that finish
+	// makes could have an unknown outcome.
 	c.connect(t, follower).standard()
 	finish(follower)
 }

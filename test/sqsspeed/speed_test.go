@@ -168,8 +168,8 @@ func sqsCycle(n node, queue, payload string) error {
 	return err
 }
 
-// rate runs a workload in a closed loop on a new queue, and returns its units per second. The queue
-// is the only subscriber of a new topic.
+// rate runs work in a closed loop on a new queue, and returns the number of calls of work per second. The
+// queue is the only subscriber of a new topic.
 func rate(b *testing.B, nodes []node, work workload, d time.Duration) float64 {
 	queue, payload := newID(), strings.Repeat("x", *size)
 	_, err := nodes[0].callSQS("CreateQueue", `{"QueueName":"`+queue+`"}`)

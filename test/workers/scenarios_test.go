@@ -78,9 +78,9 @@ func outage(t *testing.T, k kind, on target) {
 	s.awaitLines("start ", 100)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
 	// Three seconds may not be enough on a slow machine, so extend the outage until the queue's counts show
-	// that messages are backing off or have failed. On a legacy cluster, a message that backs off keeps its
-	// lease and counts as pending. Only 8 handlers run at once, so more than 8 pending messages also show a
-	// backoff.
+	// that messages are backing off or have failed. If the cluster runs an old release, a message that backs
+	// off keeps its lease and counts as pending. Only 8 handlers run at once, so more than 8 pending messages
+	// also show a backoff.
 	s.await("messages back off or fail", func(c client.Counts) bool { return c.Delayed > 0 || c.Pending > 8 || c.Failed > 0 })
 	must(t, os.Remove(filepath.Join(s.dir, "down")))
 	stats := s.awaitIdle()
@@ -113,9 +113,10 @@ func poison(t *testing.T, k kind, on target) {
 	}
 }
 
-// lostResponses checks that each message is processed once although responses are lost. On a legacy
-// cluster, the messages of a lost receive response are delivered again only when their leases expire. On a
-// current cluster, the worker must get them without waiting for that expiry.
+// lostResponses checks that each message is processed once although responses are lost. A legacy cluster
+// runs an older release that cannot recognize a repeated receive, so the messages of a lost receive
+// response are delivered again only when their leases expire. On a current cluster, the worker must get
+// those messages without waiting for that expiry.
 func lostResponses(t *testing.T, k kind, on target) {
 	settings := client.Settings{MaxRetries: new(0)}
 	operations := []string{"receives", "settlements"}
@@ -214,8 +215,9 @@ func secondSignal(t *testing.T, k kind, on target) {
 	}
 }
 
-// suspension checks that a worker survives a suspended spool and a rate limit. After the suspension, the
-// worker must settle the messages that it finished while the spool was suspended.
+// suspension checks that a worker survives a rate limit and the suspension of its spool (the namespace
+// that holds its queue). After the suspension, the worker must ack the messages that it finished while the
+// spool was suspended.
 func suspension(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RecvRateLimit: &client.RateLimit{IntervalMicros: 200_000, Burst: 1}})
 	s.send("wait")
@@ -298,7 +300,8 @@ func rollingRestart(t *testing.T, kinds []kind, before, after string) {
 	for _, node := range nodes {
 		node.Binary = after
 		node.Restart(t)
-		// During an upgrade, the workers that start here connect to a partly upgraded cluster.
+		// If after is a newer binary than before, these new workers connect to a cluster that is only partly
+		// upgraded until the last node has restarted.
 		for _, k := range kinds {
 			s := newSite(t, k, []*parts.Node{node}, client.Settings{MaxRetries: new(0)})
 			s.send("invalid", "order")

@@ -82,8 +82,9 @@ func (s shellSite) finishSteps(count int) {
 	}
 }
 
-// commandOutputIsComplete checks that the worker waits for the processes that filter a command's output
-// before it acks the message, even if they run longer than --linger.
+// commandOutputIsComplete checks that the worker does not ack a message until the processes that the
+// command's output is piped through have exited. The worker must wait for them even beyond --linger, the
+// time limit for the command's other background processes.
 func commandOutputIsComplete(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(outputFilters, "--linger", "3")
 	worker.awaitLogs("still being processed", len(outputFilters))
@@ -99,8 +100,9 @@ func commandLeavesJobs(t *testing.T, s shellSite) {
 	worker.stop()
 }
 
-// commandLeavesHelpers checks that a background job that does not end is stopped, and does not
-// block its message.
+// commandLeavesHelpers runs commands that exit but leave a background process that never ends. It checks
+// that the worker stops each such process, and that the process does not keep the command's message from
+// being acked.
 func commandLeavesHelpers(t *testing.T, s shellSite) {
 	worker := s.workLeftovers(backgroundJobs, "--linger", "3")
 	if stats := s.awaitIdle(); stats.Total != 0 {

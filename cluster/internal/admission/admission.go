@@ -50,8 +50,9 @@ func (a *Controller) Accept(items ...*propose.Item) {
 // payload.
 const copyOverheadBytes = 120
 
-// weigh increases the size of each command that publishes to a topic. A topic stores one copy per
-// subscription, and the command's own size accounts for only the first copy.
+// weigh adds the bytes of the extra message copies to the size that is counted for each command that
+// publishes to a topic. A topic stores one copy per subscription, and the command's own size accounts for
+// only the first copy.
 func (a *Controller) weigh(items []*propose.Item) {
 	for _, i := range items {
 		if c := i.Command(); c.Topic != "" {
@@ -95,10 +96,10 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 	return p.Code == fsm.CodeOK || c.NoFailedState && p.Failures
 }
 
-// replays reports whether an earlier receive with the same receive key was granted messages, which this
-// receive would return again. Call it after checking the queue for messages. In the opposite order, a
-// grant between the two checks would be missed by both: the key would not be known yet, and the messages
-// would already be gone.
+// replays reports whether an earlier receive with the same idempotency key (c.ReceiveKey) leased messages,
+// which this receive would return again. Call it after checking the queue for messages. In the opposite
+// order, both checks would miss a receive that leases the messages between them: the key would not be
+// known yet at the first check, and the messages would be gone at the second.
 func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
 }
@@ -192,10 +193,11 @@ func (a *Controller) ration(i *propose.Item) bool {
 
 // trimIfFull reduces commands to what a full cluster can still accept:
 //
-//   - It removes the reason text from a settlement, because storing the text would grow the state. The
-//     settlement itself can then succeed and free capacity.
-//   - It truncates an ordered send before the first message that is not a duplicate. The messages that an
-//     earlier attempt stored are then still reported as duplicates.
+//   - It removes the reason text from a command that ends a lease, because storing the text would grow the
+//     state. The command itself can then succeed and free capacity.
+//   - It truncates an ordered send (a list of messages that must be stored in order) before the first
+//     message that is not a duplicate. The messages that an earlier attempt stored are then still reported
+//     as duplicates.
 func (a *Controller) trimIfFull(items []*propose.Item) []*propose.Item {
 	full := a.cfg.Capacity.Full()
 	if full == nil {

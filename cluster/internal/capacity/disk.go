@@ -27,7 +27,7 @@ type DiskConfig struct {
 type Disk struct {
 	cfg DiskConfig
 
-	snapshot  atomic.Int64 // an upper bound on the next snapshot's size
+	snapshot  atomic.Int64 // the disk space that one step of compacting the payload files should have available, in bytes
 	step      atomic.Int64 // bytes that one step of the compaction of payload files should be able to write
 	full, low atomic.Bool
 
@@ -53,7 +53,8 @@ func (d *Disk) Low() bool { return d.low.Load() }
 // FreeBytes returns the free space at the last check.
 func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
 
-// ReservedBytes returns the size of the reserve at the last check.
+// ReservedBytes returns the size of the disk reserve at the last check. The reserve is the space that the
+// node keeps free for what it must write before it can delete old files.
 func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
 
 // LogBytes returns the size of the Raft log at the last check.
@@ -65,7 +66,9 @@ func (d *Disk) MeasureFree() (uint64, error) {
 	return free, err
 }
 
-// Expect makes the reserve large enough for the next snapshot and compaction step.
+// Expect sets the expected sizes of the next snapshot and of the next step of payload file compaction. The
+// disk reserve, which is the free space that the node keeps for writing them, is computed from these
+// sizes.
 func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 	d.snapshot.Store(snapshotBytes)
 	d.step.Store(stepBytes)
@@ -74,14 +77,16 @@ func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 // NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
 func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
 
-// The disk reserve is at least keptBytes, or 1/keptPart of the disk if that is smaller.
+// The disk reserve is the free space that a node keeps for what it must write before it can free any
+// space. It is at least keptBytes, or 1/keptPart of the disk if that is smaller.
 const (
 	keptBytes = 1 << 30
 	keptPart  = 4
 )
 
-// kept returns the size of the disk reserve, for a disk of the given size. The reserve covers what a node
-// must write before it can free any space: log entries, a compaction step and a snapshot.
+// kept returns how much space a node keeps free on a disk of the given size. That space covers what the
+// node must write before it can delete anything: log entries, one step of the compaction of payload files,
+// and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
 }
@@ -92,8 +97,9 @@ func (d *Disk) snapshotSpace() int64 {
 	return next + next/4
 }
 
-// Spare returns the free space minus twice the disk reserve, which may be negative. The node may use only
-// this space to retain old log entries for a lagging member.
+// Spare returns the free space minus twice the disk reserve. The reserve is the space set aside for what
+// the node must write before it can free any space. The result may be negative. Old log entries that the
+// node retains for a lagging member must fit into this spare space.
 func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.keptBytes.Load()) }
 
 // Tight reports whether the disk is full enough that freeing space is worth extra work.
@@ -138,7 +144,7 @@ func (d *Disk) Check() {
 	if d.low.Load() {
 		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {
-		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept) // Compaction may use the reserve without making the disk count as low.
+		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept) // Compaction briefly keeps two copies of some payloads. Count the borrowed space as free, so that it does not make the disk low.
 	}
 	full := free < d.cfg.MinFreeBytes
 	if d.full.Swap(full) == full {

@@ -34,12 +34,14 @@ type Headroom struct {
 	neededUntil time.Time
 }
 
-// NewHeadroom returns a headroom that rejects nothing until its first update.
+// NewHeadroom returns a [Headroom], which keeps disk space free for a follower's next snapshot. It rejects
+// no log entries until its first update.
 func NewHeadroom(disk *Disk, raft *raftview.View, mesh *mesh.Mesh) *Headroom {
 	return &Headroom{disk: disk, raft: raft, mesh: mesh}
 }
 
-// Check returns an error if this node should reject the leader's entries.
+// Check returns an error if this follower should reject the leader's log entries, to keep disk space for
+// its next snapshot. It does so only if the other voters can commit without this node.
 func (h *Headroom) Check() error {
 	if !h.spare.Load() || !h.disk.Tight() {
 		return nil

@@ -47,8 +47,9 @@ func (c *Monitor) Full() *fsm.FullNode { return c.full.Load() }
 // Critical reports whether a member has almost no memory left.
 func (c *Monitor) Critical() bool { return c.critical.Load() }
 
-// Exhausted is like [Monitor.Critical], but ignores the memory that is only set aside and not yet in use;
-// see [Monitor.reserve].
+// Exhausted reports whether a member has almost no memory left. Unlike [Monitor.Critical], it does not
+// count the memory that is only set aside in case stored messages are later leased, delayed or failed; see
+// [Monitor.reserve].
 func (c *Monitor) Exhausted() bool { return c.exhausted.Load() }
 
 // lacks returns the resource that this node has exhausted, or "".
@@ -93,9 +94,9 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 	}
 }
 
-// Update decides whether the cluster can store more.
+// Recompute the memory set aside for stored messages, because a snapshot may have replaced the state.
 func (c *Monitor) Update() {
-	c.reserve() // Recompute the reservation, because a snapshot may have replaced the state.
+	c.reserve() // Recompute the memory that is set aside for stored messages, because a snapshot may have replaced the state.
 	now := c.fullNode()
 	was := c.full.Swap(now)
 	c.critical.Store(c.isCritical(0))
@@ -165,7 +166,8 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	return full
 }
 
-// OnApplied adds a batch's estimated memory to the budget.
+// OnApplied counts the estimated memory that an applied batch has added against this node's memory limit.
+// It also updates how much memory is set aside for the stored messages to grow.
 func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
 	c.cfg.Memory.Add(footprint(b, results))
 	c.reserve()

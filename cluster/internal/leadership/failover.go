@@ -77,7 +77,8 @@ func decodePosition(f peer.Frame) (p position, ok bool) {
 	return p, false
 }
 
-// Position returns the response to [peer.FrameCanvass].
+// Position encodes this node's term, its last log index and whether it has lost the leader. That is the
+// response to [peer.FrameCanvass], which a follower sends when it has lost the leader.
 func (f *Failover) Position() []byte { return f.position().encode() }
 
 func (f *Failover) position() position {
@@ -102,7 +103,8 @@ func (f *Failover) hasExited(leader member.ID) bool {
 	return f.cfg.Mesh.Contact(leader).Failure != nil && !f.cfg.IsCalledBy(leader)
 }
 
-// Run watches the leader until stop is closed.
+// when this node began to wait for other possible candidates to start an election; reset to zero whenever
+// no quorum would elect this node
 func (f *Failover) Run(stop <-chan struct{}) {
 	var supported time.Time // when this node began to wait for its rivals to start an election; reset to zero whenever no quorum would elect this node
 	for f.pause(stop) {
@@ -154,8 +156,9 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	return tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
 }
 
-// ask requests the voters' positions, and returns those that arrive within canvassTime. It skips voters
-// that have no link to this node, and voters whose release is too old to support the request.
+// ask asks each voter for its term, its last log index and whether it has lost the leader too. It returns
+// the responses that arrive within canvassTime. It skips voters that have no link to this node, and voters
+// whose release is too old to support the request.
 func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]position {
 	type response struct {
 		from  member.ID

@@ -28,7 +28,7 @@ type Clock struct {
 
 // comparison is the result of comparing the voters' clocks.
 type comparison struct {
-	at     time.Time     // when it was made, by the monotonic clock
+	at     time.Time     // when the clocks were compared, by the monotonic clock
 	own    time.Time     // this node's wall clock at that moment
 	time   time.Time     // log time at that moment
 	offset time.Duration // how far the quorum's clocks are ahead of this node's
@@ -42,7 +42,7 @@ type comparison struct {
 type basis uint8
 
 const (
-	byNothing     basis = iota // this node knows of no agreement, so log time is not trusted
+	byNothing     basis = iota // this node knows of no time at which a quorum of clocks agreed, so log time is not trusted
 	byElapsedTime              // log time continues from the last agreement
 	byQuorum                   // a quorum of clocks agrees
 	byOwnClock                 // there is no other voter
@@ -81,9 +81,10 @@ func (c *Clock) Now() time.Time {
 	return steady
 }
 
-// Trusted reports whether log time may be used as the timestamp of an entry. If the node has other voters
-// and its wall clock steps forward, Trusted reports false until the clocks are compared again. Such a step
-// may mean that the host was suspended, and the monotonic clock does not advance during a suspension.
+// Trusted reports whether log time, the cluster-wide clock, may be used as the timestamp of an entry. If
+// the cluster has other voters and this node's wall clock steps forward, Trusted reports false until the
+// voters' clocks are compared again. Such a step may mean that the host was suspended. The monotonic clock
+// does not advance during a suspension, so this node's log time would then be behind.
 func (c *Clock) Trusted() bool {
 	switch last := c.last.Load(); last.basis {
 	case byNothing:
@@ -134,7 +135,7 @@ func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (tim
 	}
 
 	for _, r := range readings {
-		if r.logTime.Sub(next.time) > c.limit { // That peer's log time is ahead, so it remembers a later agreement of the clocks.
+		if r.logTime.Sub(next.time) > c.limit { // This peer's log time is ahead of ours, so it stems from a more recent agreement among a quorum of the clocks. Adopt it.
 			next.time, next.basis = r.logTime, byElapsedTime
 		}
 	}

@@ -27,7 +27,7 @@ func TestAgreement(t *testing.T) {
 		{s(0, 3600), 2, 3600, 0, false},      // The offset that was agreed before does not decide which of the two is right.
 		{s(0, 4), 2, 5, 4, true},
 		{s(0, 10, 20), 2, 0, 0, false},
-		{s(0, 1, 60, 61), 3, 0, 0, false},     // Neither pair is a quorum.
+		{s(0, 1, 60, 61), 3, 0, 0, false},     // The clocks agree only in pairs, and a quorum needs three.
 		{s(0, 4, 8, 12, 16), 2, 13, 12, true}, // The pair closest to the previous offset wins.
 		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true},
 	} {

@@ -45,9 +45,10 @@ type Change struct {
 // nextChange returns the next configuration change. It depends only on the configuration and on the
 // current state of the members, so a new leader continues where the previous leader stopped.
 //
-// A new node is added as a non-voter, and is promoted once it has caught up. If an old member has the same
-// name, the new node waits until that member is gone, and the old member is removed before the promotion.
-// An old voter is removed only after the new node has caught up, and only if the remaining healthy voters
+// A new node is added as a non-voter, and is promoted once it has caught up. If an existing member has the
+// same node name, the new node replaces it. The new node then waits until that member has been unreachable
+// for [Config.GoneAfter], and that member is removed before the promotion. If the replaced member is a
+// voter, it is removed only after the new node has caught up, and only if the remaining healthy voters
 // form a quorum.
 func nextChange(servers []memberView) Change {
 	for _, s := range servers {
@@ -68,7 +69,7 @@ func nextChange(servers []memberView) Change {
 				ready = false // The old member with the same name may still be running.
 			case !old.voter:
 				return Change{ChangeRemove, old.id}
-			case s.joining: // The old voter stays until its replacement has caught up.
+			case s.joining: // Node s replaces the voter with the same name, which stays until s has caught up.
 			case !quorumWithout(servers, old.id):
 				ready = false
 			default:

@@ -32,7 +32,7 @@ const (
 type JoinRequest struct {
 	discovery.Peer
 	Running bool        // whether the sender has adopted the cluster's id and runs Raft
-	LastOp  fsm.Version `json:",omitempty"` // the last log version that the sender knows
+	LastOp  fsm.Version `json:",omitempty"` // the highest log version that the sender supports
 }
 
 // JoinResponse is a member's response to a [JoinRequest]. Its JSON field names are part of the

@@ -53,8 +53,8 @@ func (m *Manager) exclusively(ctx context.Context, request func() error) error {
 	return request()
 }
 
-// Remove removes the given members, which all have the same node id. If one of them has joined as the
-// replacement for another, Remove does not remove the replacement.
+// Remove removes the given members, which all have the same node id. If some of them are unreachable,
+// Remove keeps the reachable ones, because they have joined as replacements for the others.
 func (m *Manager) Remove(ctx context.Context, ids []member.ID) error {
 	return m.exclusively(ctx, func() error {
 		if ids = m.withoutReplacements(ids); len(ids) == 0 {

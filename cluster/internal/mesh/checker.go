@@ -25,10 +25,11 @@ type Checker struct {
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // EverApplied at the time when this node first saw a stale copy take part in a quorum that has a leader; 0 if it never has
+	bypassedAt atomic.Uint64 // this node's highest applied index when it first saw a member with an outdated data directory (a stale copy) take part in a quorum that has a leader; 0 if it never has
 }
 
-// raftGateTimeout is how long a Raft connection waits for the stale-copy check.
+// raftGateTimeout is how long a Raft connection waits for the check that neither end runs on an old copy
+// of its data directory.
 const (
 	raftGateTimeout  = 2 * time.Second
 	raftGateInterval = 100 * time.Millisecond
@@ -38,14 +39,16 @@ const (
 // requests. Earlier releases use the same numbers, so the numbers must not change.
 type Lapse uint8
 
-// These are the values of [Lapse].
+// These are the reasons for which a process may be forbidden to act as a member: none, its data directory
+// is outdated, or another process already runs as that member.
 const (
 	LapseNone  Lapse = 0
 	LapseOlder Lapse = 1 // stalecopy.Stale
 	LapseTwin  Lapse = 2 // stalecopy.Duplicate
 )
 
-// CopyStatus is the part of a ping that the stale-copy check uses.
+// CopyStatus is the part of a ping that is used to detect a process that runs on an old copy of a member's
+// data directory (the stale-copy check).
 type CopyStatus struct {
 	Starts    []int64            `json:",omitempty"` // The start numbers that this data directory records, oldest first. Each identifies one recent run of the node; see [storage.Identity].
 	Started   int64              `json:",omitempty"` // The number of this start. It is the last element of Starts, unless the disk was too full to record it.
@@ -54,11 +57,12 @@ type CopyStatus struct {
 	HasLeader bool               `json:",omitempty"`
 
 	Probe     bool  `json:",omitempty"` // In a ping: the sender asks only for the receiver's status, and not for a verdict on itself.
-	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
-	Undecided bool  `json:",omitempty"` // In a pong: the verdict is stalecopy.Wait. Earlier releases treat it as acceptance.
+	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected, which is that it runs on an outdated or cloned data directory.
+	Undecided bool  `json:",omitempty"` // In a pong: it is not decided yet whether the ping's sender may act as its member (stalecopy.Wait). Earlier releases treat this as acceptance.
 }
 
-// Status returns this node's part of a ping or pong.
+// Status returns the fields of this node's pings and pongs by which peers detect an outdated or cloned
+// data directory. If this node knows a leader, Status also marks it as [stalecopy.Established].
 func (c *Checker) Status() CopyStatus {
 	hasLeader := c.cfg.Raft.LeaderID() != ""
 	if hasLeader {
@@ -114,9 +118,10 @@ func (v *Status) report(id member.ID) stalecopy.Report {
 	return r
 }
 
-// IsAccepted reports whether the status v comes from the process that this node has already accepted as
-// the member id. If so, checking v does not block: a check blocks only to probe the accepted process when
-// a different one claims the same id.
+// IsAccepted reports whether the status v comes from the process (one run of a node) that this node
+// already allows to act as the member id. If so, checking v for an outdated or cloned data directory does
+// not block. That check blocks only when a different process claims the same id, because it then probes
+// the accepted process.
 func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	start, _, ok := c.copies.Accepted(id)
 	return ok && start == v.start()
@@ -134,8 +139,9 @@ func (c *Checker) OnCaller(p peer.Preamble, from net.Addr) {
 	c.cfg.Discovery.Heard(discovery.Peer{NodeID: p.From.Node(), InstanceID: p.From.Instance(), Address: address, Started: p.Started})
 }
 
-// CheckCaller decides whether to accept a process that pinged this node as the member id. It may block
-// while it probes another process of that member.
+// CheckCaller decides whether to accept the sender of a ping as the member id. Several processes can claim
+// to be that member if its data directory was copied. CheckCaller may block while it asks such a competing
+// process for its status.
 func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
 	defer c.dropDisplaced(id)()
 	verdict := c.copies.Request(v.report(id), c.copies.callerAddress(id, v.start()), c.probe(id))
@@ -168,9 +174,9 @@ func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe sta
 	return nil
 }
 
-// noteVerdict logs the verdict if the process was rejected. If the process was accepted, noteVerdict gives
-// its address to discovery, because a rejected copy may have announced a different address for the same
-// member.
+// noteVerdict acts on the stale-copy check's verdict on a process that claims to be member id. It logs an
+// error if the process was rejected. If the process was accepted, noteVerdict gives its address to
+// discovery, because a rejected process may have announced a different address for the same member.
 func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict) {
 	if verdict.Objects() && c.copies.flag(id) {
 		c.cfg.Log.Error(StaleCopyText(id.Node()), "peer", id)
@@ -186,9 +192,10 @@ func (c *Checker) noteVerdict(id member.ID, v *Status, verdict stalecopy.Verdict
 	}
 }
 
-// checkAnnounced pings and checks a second process that has announced itself under a member's id. If
-// copies of several members have formed a quorum of their own, they never connect to this node. Without
-// this ping, the node would never report them.
+// checkAnnounced pings and checks a second process that has announced itself under a member's id. That
+// process may run on a copy of the member's data directory. If such copies of several members have formed
+// a quorum of their own, they never connect to this node, so without this ping the node would never report
+// them.
 func (c *Checker) checkAnnounced(id member.ID, address string) {
 	l, pong, err := c.mesh.open(id, address, c.mesh.cfg.Status(), firstPongTimeout)
 	if err == nil {
@@ -200,9 +207,9 @@ func (c *Checker) checkAnnounced(id member.ID, address string) {
 	}
 }
 
-// dropDisplaced records which process is currently accepted as a member, and returns a function to call
-// after the next check. If that check has accepted a different process, the function closes the
-// connections to the previous process.
+// dropDisplaced notes which process this node currently allows to act as the member id, and returns a
+// function to call after the next check for stale or cloned data directories. If that check has chosen a
+// different process for the member, the function closes the connections to the previous process.
 func (c *Checker) dropDisplaced(id member.ID) func() {
 	before, _, known := c.copies.Accepted(id)
 	return func() {
@@ -217,8 +224,8 @@ func (c *Checker) dropDisplaced(id member.ID) func() {
 	}
 }
 
-// probe returns a function that opens a separate link to an address, and requests the status of the
-// member's process there.
+// probe returns a function that asks whichever process runs as the member id at an address for its status.
+// The function opens a separate link for that request.
 func (c *Checker) probe(id member.ID) stalecopy.Probe {
 	return func(address string) (stalecopy.Report, bool) {
 		if address == "" {
@@ -235,12 +242,14 @@ func (c *Checker) probe(id member.ID) stalecopy.Probe {
 	}
 }
 
-// noProbe is a probe that finds no process. Use it to check a process that is already accepted, because
-// that check has no competing process to look for.
+// noProbe is a [stalecopy.Probe] that reaches no process. Use it to check a process that this node already
+// recognizes as the member, because that check does not look for another process running as the same
+// member.
 func noProbe(string) (stalecopy.Report, bool) { return stalecopy.Report{}, false }
 
-// AcceptsRaft reports whether a process that has connected to this node may exchange Raft traffic with it.
-// It waits up to raftGateTimeout for the stale-copy check to pass.
+// AcceptsRaft reports whether a process that has connected to this node as member id may exchange Raft
+// traffic with this node. It waits up to raftGateTimeout for the stale-copy check to pass. That check
+// detects a process that runs on an outdated copy of a member's data directory.
 func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
 }
@@ -272,7 +281,8 @@ func (c *Checker) CheckLeader(id member.ID, v *Status) {
 
 var errNotChecked = errors.New("the peer is unreachable, or the stale-copy check between it and this node has not passed yet")
 
-// RaftAddress waits until this node may use Raft with a member, and returns its address.
+// RaftAddress waits until the checks for stale copies of a data directory allow this node to exchange Raft
+// messages with a member. It then returns the member's address.
 func (c *Checker) RaftAddress(id member.ID) (address string, err error) {
 	passed := c.awaitRaftGate(id, func(config stalecopy.Configuration) bool {
 		var start int64
@@ -293,7 +303,7 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	timeout := time.After(raftGateTimeout)
 	for {
 		linked := c.cfg.Raft.Changed()          // This channel also signals each new link.
-		running := c.cfg.Raft.Instance() != nil // Wait until Raft runs. Until then the configuration is empty, and open would accept any peer.
+		running := c.cfg.Raft.Instance() != nil // Wait until Raft runs. Until then the configuration is empty, and the open callback would accept any peer.
 		config := stalecopy.Configuration{Members: c.cfg.Raft.Peers(), Voters: c.cfg.Raft.PeerVoters()}
 		if running && open(config) {
 			return true
@@ -312,8 +322,9 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	}
 }
 
-// OnLeaderKnown records that this restarted process has taken part in the cluster, because it now knows a
-// leader (see [stalecopy.Standing]). It pings the members at once, so that they record this too.
+// OnLeaderKnown records that this node has taken part in the cluster since it restarted, because it now
+// knows a leader (see [stalecopy.Standing]). It pings the other members at once, so that they record this
+// too.
 func (c *Checker) OnLeaderKnown() {
 	if c.copies.Establish() {
 		c.mesh.PingAll()
@@ -345,9 +356,9 @@ func objectionText(node string) string {
 		"Keep every data directory, and compare them with: spoolraft cluster recover --data DIR"
 }
 
-// Record returns what this node remembers about a member in order to recognize stale copies of it. The
-// second result reports whether there is a record, which shows that a process of that member has taken
-// part in the cluster.
+// Record returns what this node remembers about a member in order to recognize when that member runs on an
+// outdated copy of its data directory. The second result reports whether this node has such a record,
+// which shows that the member has taken part in the cluster.
 func (c *Checker) Record(id member.ID) (stalecopy.Record, bool) { return c.copies.Record(id) }
 
 // MemoryLimit returns the memory limit that a member last reported, or 0.
@@ -356,7 +367,8 @@ func (c *Checker) MemoryLimit(id member.ID) int64 {
 	return record.Memory
 }
 
-// Flagged reports whether a process of a member was rejected recently.
+// Flagged reports whether a process that runs as the given member was recently rejected, for example as a
+// stale or duplicate copy.
 func (c *Checker) Flagged(id member.ID) bool { return c.copies.flagged(id) }
 
 // Forget drops a member that was removed from the cluster.
@@ -365,8 +377,9 @@ func (c *Checker) Forget(id member.ID) { c.copies.forget(id) }
 // EverApplied returns the highest index that this node has applied, in this process or an earlier one.
 func (c *Checker) EverApplied() uint64 { return c.copies.noteApplied(c.cfg.Applied()) }
 
-// Run saves the records that detect stale copies, such as each member's highest applied index. It does so
-// periodically and when the node stops.
+// Run saves what this node knows of the members' progress, such as each member's highest applied index.
+// These records reveal a member whose data directory is an outdated copy. Run saves them periodically and
+// when the node stops.
 func (c *Checker) Run(stop <-chan struct{}) {
 	for stopped := false; !stopped; {
 		select {

@@ -36,7 +36,7 @@ type copyDetector struct {
 
 	mu        sync.Mutex
 	applied   uint64                  // The highest index that this node has ever applied.
-	flags     map[member.ID]time.Time // When a process of each member was last rejected.
+	flags     map[member.ID]time.Time // When a process was last rejected as a stale copy or clone of each member.
 	addresses map[process]string      // The address that each process reported when it connected.
 }
 
@@ -52,8 +52,10 @@ type recordsDocument struct {
 	Members map[member.ID]stalecopy.Record `json:"members"`
 }
 
-// newCopyDetector loads the records in dir. It treats a damaged file like a missing one. Doing so cannot
-// exclude a healthy member, because a node without records rejects no process.
+// newCopyDetector loads from dir what this node has recorded about each member's restarts and progress.
+// The detector uses these records to reject a process that runs on an outdated copy of a member's data
+// directory. A damaged file is treated like a missing one. That cannot lock out a healthy member, because
+// a missing record never causes a rejection.
 func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Duration) *copyDetector {
 	d := &copyDetector{
 		path: filepath.Join(dir, recordsFile), self: self,
@@ -69,8 +71,8 @@ func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Dura
 	return d
 }
 
-// save writes the records if they have changed. The argument is the highest index that this node has
-// applied.
+// save writes what this node remembers about each member to disk, if that has changed. The argument is the
+// highest index that this node has applied.
 func (d *copyDetector) save(applied uint64) error {
 	doc := recordsDocument{d.Records()}
 	doc.Members[d.self] = stalecopy.Record{Applied: applied}
@@ -108,8 +110,8 @@ func (d *copyDetector) callerAddress(id member.ID, start int64) string {
 	return d.addresses[process{id, start}]
 }
 
-// flag notes that a process of a member was rejected. It reports whether this is the first
-// recent rejection.
+// flag notes that a process was rejected as a stale or duplicate copy of the member id. It reports whether
+// the member had no other rejection within copyWarningTime, in which case the caller logs this one.
 func (d *copyDetector) flag(id member.ID) (first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,7 +120,8 @@ func (d *copyDetector) flag(id member.ID) (first bool) {
 	return first
 }
 
-// flagged reports whether a process of a member was rejected recently.
+// flagged reports whether a process that runs as the given member was recently rejected, for example as a
+// stale or duplicate copy.
 func (d *copyDetector) flagged(id member.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -407,8 +407,8 @@ func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
 	})
 }
 
-// Ping asks a linked peer for its [Status]. It closes the link if the checker no longer accepts the
-// process at the other end.
+// Ping asks a linked peer for its [Status]. It closes the link if this node's [Checker] no longer accepts
+// the process at the other end as the member that it claims to be.
 func (m *Mesh) Ping(l *peer.Link) { m.pingThen(l, func() {}) }
 
 // CloseIfSilent pings a member. It closes the member's link if nothing arrives before the link has been
@@ -463,8 +463,9 @@ func (m *Mesh) pingThen(l *peer.Link, done func()) {
 	})
 }
 
-// DialExtra opens an additional link to a member, at the address that the [Checker] has accepted for it.
-// The caller must close the link.
+// DialExtra opens an additional link to a member. A process on a copy of the member's data directory can
+// claim the same identity, so DialExtra dials the address of the process that the [Checker] has accepted
+// as the real member. The caller must close the link.
 func (m *Mesh) DialExtra(id member.ID) (*peer.Link, error) {
 	_, address, _ := m.checker.copies.Accepted(id)
 	conn, err := m.cfg.Dialer.DialAddress(address, peer.KindLink, id, DialTimeout)

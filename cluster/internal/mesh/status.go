@@ -58,7 +58,7 @@ type PayloadStatus struct {
 	UnavailablePayloads int   `json:",omitempty"`
 	RepairFails         bool  `json:",omitempty"` // whether the node has payloads that it can neither read nor replace
 
-	Stranded *StrandedVoter `json:",omitempty"` // used only in the leader's status
+	Stranded *StrandedVoter `json:",omitempty"` // a voter that the leader cannot bring up to date; used only in the leader's status
 }
 
 // StrandedVoter is a voter that the leader cannot bring up to date. The voter runs an earlier release and

@@ -15,7 +15,7 @@ type Eligibility func(member.ID, View) bool
 // AnyVoter accepts every voter.
 func AnyVoter(member.ID, View) bool { return true }
 
-// UpToDate accepts a voter that keeps up with the log and lacks no payloads.
+// UpToDate reports whether a voter keeps up with the log and has the payloads of all its messages.
 func UpToDate(_ member.ID, v View) bool { return !v.Lags() && v.MissingBytes == 0 }
 
 // HasDiskSpace accepts a voter whose disk is not full.

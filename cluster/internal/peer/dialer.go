@@ -14,7 +14,7 @@ import (
 // Dialer opens connections to peers. If a dial fails, the peer has received no request.
 type Dialer struct {
 	Self        member.ID
-	Started     int64 // the number that identifies this run of the node; see [Preamble]
+	Started     int64 // the number that identifies this start of the node's process; see [Preamble]
 	Network     Network
 	Credentials Credentials // nil if connections are not encrypted
 

@@ -104,10 +104,12 @@ func (l *Link) timed(respond ResponseFunc) ResponseFunc {
 // yet.
 func (l *Link) RoundTrip() time.Duration { return time.Duration(l.roundTrip.Load()) }
 
-// SetProcess records what the peer has reported over this link.
+// SetProcess records what the peer has reported about its running process over this link: which start of
+// the peer it is, and which frame types and log version it supports.
 func (l *Link) SetProcess(p Process) { l.process.Store(&p) }
 
-// Process returns what the peer has reported, or the zero value before its first report.
+// Process returns what the peer has reported about its running process over this link, or the zero value
+// before its first report.
 func (l *Link) Process() Process {
 	if p := l.process.Load(); p != nil {
 		return *p

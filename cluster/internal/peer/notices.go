@@ -17,9 +17,10 @@ import (
 // and this follower form a quorum. The follower's Raft accepts the notice only if the follower has stored
 // that entry too. A quorum then has the entry, so the entry is committed.
 
-// notify sends a commit notice after the request a, if a notice is safe and some follower is waiting for
-// an entry of the request. A follower waits for the entries that contain commands that it forwarded to the
-// leader. Only such entries have Extensions.
+// notify sends a commit notice after the request a. The notice is an empty AppendEntries request that lets
+// the follower treat the entries of a as committed once it has stored them. notify sends one only if that
+// is safe and some follower is waiting for one of those entries. A follower waits for the entries that
+// contain commands that it forwarded to the leader. Only such entries have Extensions.
 func (p *pipeline) notify(a *raft.AppendEntriesRequest) error {
 	index, term := lastOf(a)
 	awaited := slices.ContainsFunc(a.Entries, func(e *raft.Log) bool { return len(e.Extensions) > 0 })
@@ -50,7 +51,8 @@ func (t *Transport) isQuorumWith(follower raft.ServerID, term uint64) bool {
 	return 2*agreeing > voters && r.CurrentTerm() == term
 }
 
-// notices remembers the highest index that a follower may have committed because of a commit notice (see
+// notices remembers the highest index that a follower may have committed because of a commit notice. Such
+// a notice tells a follower to treat an entry as committed as soon as the follower has stored it (see
 // [pipeline.notify]). The leader's own commit index may still be lower.
 type notices struct {
 	furthest atomic.Pointer[notice]
@@ -60,7 +62,8 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices.
+// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices. A commit
+// notice is an empty AppendEntries request that tells the follower early that an entry is committed.
 type noticesTo struct {
 	pipeline *pipeline // the follower's latest pipeline
 	latest   uint64    // the last index sent on that pipeline
@@ -69,7 +72,8 @@ type noticesTo struct {
 
 type notice struct{ term, index uint64 }
 
-// add records a notice before it is sent.
+// add records that p's follower is about to be sent a commit notice, a request that lets the follower
+// commit the entries up to index before the leader has committed them. Call it before sending the notice.
 func (n *notices) add(p *pipeline, term, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -88,9 +92,12 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 }
 
 // retract forgets the commit notices that were sent after a rejected request on the same pipeline, because
-// the follower discards them. A read at the leader waits until the leader has applied every entry that a
-// remembered notice covers. If a follower rejects entries, for example because its disk is full, reads
-// would otherwise wait for entries that the follower cannot have applied.
+// the follower discards them. A commit notice is an empty AppendEntries request that lets a follower
+// commit entries before the leader does.
+//
+// A read at the leader waits until the leader has applied every entry that a remembered notice covers. If
+// a follower rejects entries, for example because its disk is full, reads would otherwise wait for entries
+// that the follower cannot have applied.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -110,8 +117,9 @@ func (n *notices) publish() {
 	n.furthest.Store(&furthest)
 }
 
-// Noticed returns the index of the last entry that a follower may have applied ahead of the leader,
-// because the leader sent it a commit notice in the given term. It returns 0 if there is no such entry.
+// Noticed returns the index of the last entry for which the leader sent a commit notice in the given term,
+// or 0 if there is none. A commit notice tells a follower that an entry is committed as soon as that
+// follower has stored it, so the follower may have applied the entry ahead of the leader.
 func (t *Transport) Noticed(term uint64) uint64 {
 	if n := t.notices.furthest.Load(); n != nil && n.term == term {
 		return n.index

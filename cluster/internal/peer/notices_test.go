@@ -118,7 +118,7 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 // TestADeposedLeaderSendsNoNotice sends a request of term 3 while this node is already in term 4. The
 // node's configuration may now be that of a later leader, with fewer voters. This node and the follower
 // could form a quorum of that configuration without having been one in term 3. The node must therefore
-// send no commit notice.
+// send no commit notice, the message that lets a follower apply an entry a round trip early.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))
@@ -137,6 +137,7 @@ func TestANoticeDoesNotWaitForLaterEntries(t *testing.T) {
 	}
 }
 
+// A commit notice tells a follower in advance that an entry is committed once the follower has stored it.
 // If a follower rejects a request, the leader retracts the commit notices that it sent after that request.
 // It keeps the earlier notices, because the follower may have acted on them.
 func TestARejectionRetractsLaterNotices(t *testing.T) {
@@ -145,7 +146,7 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s.respond(true)
 	s.mustSend(t, awaitedAfter(7))
 	s.respond(false)
-	s.t.notices.add(s.pipeline, 3, 9) // The leader may try to add another notice concurrently with the rejection. That notice must not count either.
+	s.t.notices.add(s.pipeline, 3, 9) // A notice, which lets the follower commit an entry early, may race with the rejection. This notice for index 9 must not count either.
 	if got := s.t.Noticed(3); got != 7 {
 		t.Errorf("the follower may have applied up to %d, want 7", got)
 	}
@@ -191,7 +192,7 @@ func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	for prev := uint64(10); prev < 100; prev += 10 { // The gaps keep the follower from merging these requests into one, so its buffer fills up unless it discards them.
+	for prev := uint64(10); prev < 100; prev += 10 { // The gaps between the log indexes keep the follower from merging these requests, so its buffer fills up unless it discards them.
 		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
 			t.Fatal(err)
 		}

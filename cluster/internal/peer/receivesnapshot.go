@@ -17,7 +17,7 @@ type SnapshotState struct {
 	Installing bool
 	Err        error // the error of the last attempt to install the snapshot; nil if the log has advanced since
 
-	lastIndex uint64 // the last log index at the end of that attempt
+	lastIndex uint64 // the last log index when the last attempt to install the snapshot ended
 }
 
 // SnapshotState returns the state of the latest snapshot from the leader. An installation that is in

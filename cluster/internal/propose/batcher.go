@@ -67,7 +67,7 @@ type Batcher struct {
 	lastMs    int64       // the timestamp of the newest entry
 	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 
-	wanted       int // the number of commands that the next entry waits for
+	wanted       int // the number of queued commands that the batcher briefly waits for before it proposes the next entry
 	timer        *time.Timer
 	timerSet     bool
 	networkDelay time.Duration // the last value of BatcherConfig.RoundTrip
@@ -89,7 +89,8 @@ type proposal struct {
 	awaited bool
 }
 
-// NewBatcher returns a batcher that is neither started nor open.
+// NewBatcher returns a batcher that does not propose entries yet. It must first be started with
+// [Batcher.Start], and opened with [Batcher.SetOpen] when this node becomes the leader.
 func NewBatcher(cfg BatcherConfig) *Batcher {
 	b := &Batcher{cfg: cfg, maxQueuedBytes: max(int(cfg.Memory.Share(queuePart, maxQueueBytes)), MaxBatchBytes), keys: newKeySet(), stop: make(chan struct{})}
 	b.timer = time.AfterFunc(time.Hour, b.onTimer)
@@ -236,8 +237,8 @@ func (b *Batcher) propose(p *proposal) {
 	}
 }
 
-// lateCommit is the time after which a commit counts as late. No commit takes that long in a healthy
-// cluster.
+// lateCommit is how long an entry may take to commit before the commit counts as late; see
+// [Batcher.CommittedLate]. No commit takes that long in a healthy cluster.
 const lateCommit = time.Second
 
 // CommittedLate records that the last entries took unusually long to commit. Their clients could not retry
@@ -249,9 +250,10 @@ func (b *Batcher) CommittedLate() {
 	b.mu.Unlock()
 }
 
-// enter passes an entry to Raft. If the previous entry was committed late, enter first proposes
-// [fsm.OpResume]. That command restarts the deduplication windows of the previous entry's keys, before the
-// new entry advances log time.
+// enter passes an entry to Raft. If the previous entry took unusually long to commit, its clients could
+// not retry in the meantime, so enter first proposes [fsm.OpResume]. That command restarts the
+// deduplication windows of the previous entry's keys, before the new entry advances log time and could
+// expire them.
 func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	b.mu.Lock()
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}

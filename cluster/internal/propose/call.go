@@ -58,7 +58,8 @@ func (c *call) begin(id callID) []*Item {
 	return open
 }
 
-// expect prepares for the outcomes of items, which are about to be offered.
+// expect prepares the call to wait for the outcomes of items, which are about to be submitted. It marks
+// each item as queued and its outcome as pending.
 func (c *call) expect(items []*Item) {
 	c.left, c.done = len(items), make(chan struct{})
 	for _, i := range items {

@@ -56,8 +56,8 @@ func TestWithdrawnIsNeverProposed(t *testing.T) {
 	}
 }
 
-// When the caller gives up, a command that is already settled keeps its result. A command that was taken
-// from the queue has an unknown outcome, and one that is still queued is not applied.
+// When the caller gives up, a command that already has a result keeps it. A command that was taken from
+// the batcher's queue has an unknown outcome, and one that is still queued is not applied.
 func TestAbandonedCall(t *testing.T) {
 	b := testBatcher()
 	c := offered(b, 1, nil, "settled", "taken", "queued")

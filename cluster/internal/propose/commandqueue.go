@@ -12,7 +12,7 @@ type commandQueue struct {
 	commands  int // the number of commands; an item that bundles n sends or acks counts as n (see [fsm.Bundled])
 	bytes     int
 	copyBytes int // the part of the bytes field that [Item.Charge] added for copies of published messages
-	small     int // the number of small items
+	small     int // the number of items that are small enough to be proposed ahead of larger ones (see [Item.small])
 }
 
 // fits reports whether the queue can take an item. An empty queue takes any item.

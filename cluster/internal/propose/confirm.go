@@ -17,7 +17,7 @@ type ConfirmerConfig struct {
 	Voters     func() []member.ID          // returns the other voters
 	Link       func(member.ID) *peer.Link  // returns nil for an unreachable member
 	Noticed    *Noticed
-	Timeout    time.Duration // the timeout of one round
+	Timeout    time.Duration // the timeout for one round of asking the voters for their term
 }
 
 // Confirmer verifies that this node is still the leader by asking the voters for their term. A voter that
@@ -65,12 +65,13 @@ func (c *Confirmer) Await(ctx context.Context) bool {
 	}
 }
 
-// round is one leadership check, which asks each voter for its term.
+// the last index that a follower may already have applied; this node must apply it before the check
+// succeeds (see [Noticed])
 type round struct {
 	c          *Confirmer
 	leadership *raftview.Leadership
 	waiting    []func(bool)
-	noticed    uint64 // the index that this node must apply before the check succeeds; see [Noticed]
+	noticed    uint64 // the index that this node must apply before the check succeeds, because a follower may already have applied it; see [Noticed]
 
 	mu    sync.Mutex
 	timer *time.Timer

@@ -85,7 +85,8 @@ const (
 // supports log version [ExplainedRefusals]. The order of the list is part of the peer protocol.
 var refusalCauses = [...]error{ErrBusy, ErrDiskFull, ErrClocks, ErrCritical}
 
-// ExplainedRefusals is the first log version whose nodes understand the cause of a refusal.
+// ExplainedRefusals is the first log version at which a follower can decode why the leader refused a
+// forwarded command.
 const ExplainedRefusals fsm.Version = 28
 
 func codeOf(err error) outcomeCode {

@@ -10,7 +10,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// A Raft error becomes "not applied" only if the entry cannot be in any log.
+// A Raft error becomes [fsm.ErrNotApplied] only if the proposed entry cannot be in any node's log.
 func TestTranslate(t *testing.T) {
 	tests := []struct {
 		err  error

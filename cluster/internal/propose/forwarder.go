@@ -34,14 +34,14 @@ type Forwarder struct {
 	mu          sync.Mutex
 	queue       commandQueue
 	out         int // the number of unsettled frames, in which some command has no outcome yet
-	outBytes    int // the total size of the unsettled frames that count toward maxForwardedBytes
+	outBytes    int // the total size of the sent frames that still await an outcome, except those sent while this total was at or above maxForwardedBytes
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
-	yielding    bool // whether a caller is about to call pump
+	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
 
-	leaders int                   // the number of leader changes; f.out counts only the frames sent since the last change
-	frames  map[uint64]*sentFrame // the unsettled frames, by request id
+	leaders int                   // the sent frames in which some command has no outcome yet, by request id
+	frames  map[uint64]*sentFrame // the forwarded frames whose commands still await results, by request id
 }
 
 // NewForwarder returns a forwarder. The function leader returns the link to the leader, or nil if the
@@ -168,8 +168,8 @@ func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	})
 }
 
-// release stops counting a frame whose commands all have an outcome, and sends further frames if they are
-// due.
+// release removes a frame from the counts of frames, bytes and commands in flight, once all of its
+// commands have an outcome. It then sends further frames if they are due.
 func (f *Forwarder) release(fr *sentFrame) {
 	f.mu.Lock()
 	delete(f.frames, fr.id)

@@ -46,7 +46,7 @@ func encodedBytes(items []*Item) int {
 	return size
 }
 
-// callRun is a run of consecutive commands that belong to one call.
+// callRun describes a sequence of consecutive commands that belong to one call of [Dispatcher.DoAll].
 type callRun struct{ commands, call uint64 }
 
 // decodeProposal decodes commands into b. Their payloads may point into data.

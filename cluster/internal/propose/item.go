@@ -13,7 +13,7 @@ import (
 type Item struct {
 	cmd   *fsm.Command
 	to    sink
-	slot  int // the number by which the item's [sink] identifies the command
+	slot  int // the number by which the receiver of the outcome (the field "to") identifies the command
 	call  callID
 	held  heldKeys
 	span  trace.Span // nil if the command is not traced
@@ -38,8 +38,8 @@ func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
 // stores. Call it only before the item is submitted.
 func (i *Item) Charge(copyBytes int) { i.copyBytes = copyBytes }
 
-// Resolve gives the caller a result that needs no log entry, unless the caller has withdrawn the
-// item. Call it only before the item is submitted.
+// Resolve gives the caller a result that needs no log entry, unless the caller has cancelled the item.
+// Call it only before the item is submitted.
 func (i *Item) Resolve(r fsm.Result) {
 	if i.take() {
 		i.settle(r, nil)
@@ -111,7 +111,9 @@ func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}
 }
 
-// truncatedSend is the sink of an ordered send of which only a prefix is proposed.
+// truncatedSend receives the outcome of an [fsm.OpSendInOrder] of which only the first sends were
+// proposed, because a node is full. It passes the outcome on, and adds a refusal of the remaining sends if
+// the proposed ones succeeded.
 type truncatedSend struct {
 	item  *Item
 	whole *fsm.Command

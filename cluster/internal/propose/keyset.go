@@ -114,7 +114,8 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	return true
 }
 
-// remove releases one item's hold on each key. The caller holds the lock.
+// remove releases one submitted command's hold on each key. A key leaves the set when no command holds it
+// any more. The caller holds the lock.
 func (s *keySet) remove(keys []flightKey) {
 	for _, k := range keys {
 		if f := s.keys[k]; f.items > 1 {
@@ -134,8 +135,8 @@ func (s *keySet) has(c *fsm.Command) bool {
 	return slices.ContainsFunc(keys, func(k flightKey) bool { return s.keys[k].items > 0 })
 }
 
-// leave removes the item's keys from the set of keys in flight. It must be called whatever the item's
-// outcome is.
+// leave removes the item's deduplication keys from the set of keys in flight. It must be called whatever
+// the item's outcome is.
 func (i *Item) leave() {
 	if s := i.held.set; s != nil {
 		s.mu.Lock()

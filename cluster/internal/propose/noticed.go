@@ -15,12 +15,13 @@ type Noticed struct {
 	last    func() uint64
 	timeout time.Duration
 
-	ended atomic.Uint64 // the last index passed to [Noticed.OnEnded]
+	ended atomic.Uint64 // the last index that the leader has applied, as reported to [Noticed.OnEnded]
 	moved lifecycle.Broadcast
 }
 
-// NewNoticed returns a tracker whose waits end after the timeout. The function last returns the index of
-// the last entry that a follower may have applied before the leader, or 0.
+// NewNoticed returns a [Noticed], with which the leader waits until it has applied the entries that its
+// followers may already have applied. Each wait lasts at most for the timeout. The function last returns
+// the index of the last entry that a follower may have applied before the leader, or 0.
 func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }
@@ -32,7 +33,8 @@ func (e *Noticed) OnEnded(index uint64) {
 	e.moved.Fire()
 }
 
-// Pending returns the index to wait for, or 0 if the leader has caught up.
+// Pending returns the index of the last entry that a follower may have applied before the leader. It
+// returns 0 if there is no such entry, or if the leader has since applied it too.
 func (e *Noticed) Pending() uint64 {
 	if index := e.last(); index > e.ended.Load() {
 		return index
@@ -40,8 +42,9 @@ func (e *Noticed) Pending() uint64 {
 	return 0
 }
 
-// after runs the callback once [Noticed.OnEnded] has reported the entry at index, or once the timeout has
-// passed. The callback's argument is false after a timeout. The call itself never blocks.
+// after calls then once the leader has applied the entry at index, as reported by [Noticed.OnEnded], or
+// once the timeout has passed. The callback's argument is false after a timeout. The call to after never
+// blocks.
 func (e *Noticed) after(index uint64, then func(ended bool)) {
 	if e.ended.Load() >= index {
 		then(true)

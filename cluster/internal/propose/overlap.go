@@ -98,8 +98,9 @@ func (b *Batcher) yields() bool {
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
 }
 
-// overlapsSmallEntries reports whether the network is slow and the cluster's log version allows several
-// entries in flight.
+// overlapsSmallEntries reports whether the batcher may propose even a small entry while an earlier one is
+// in flight. That requires a slow network, and a cluster log version that allows several entries in
+// flight.
 func (b *Batcher) overlapsSmallEntries() bool {
 	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
 }

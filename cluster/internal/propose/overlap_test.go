@@ -37,8 +37,8 @@ func (p *planner) add(call uint64, sizes ...int) {
 	}
 }
 
-// expect checks that the next entry holds the sends with the wanted slots. If no slots are given, it
-// checks that no entry is due.
+// expect checks that the next log entry holds exactly the wanted sends. It identifies each send by its
+// slot, the sequence number that [planner.add] gave it. If want is empty, it checks that no entry is due.
 func (p *planner) expect(t *testing.T, why string, want ...int) {
 	t.Helper()
 	var got []int

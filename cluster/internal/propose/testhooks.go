@@ -10,7 +10,7 @@ type Load struct {
 	Proposing bool // whether Raft has yet to accept the newest entry
 }
 
-// Load returns the batcher's current work.
+// Load returns a summary of the work that the batcher has queued or in flight.
 func (b *Batcher) Load() Load {
 	b.mu.Lock()
 	defer b.mu.Unlock()

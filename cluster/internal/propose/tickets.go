@@ -15,9 +15,9 @@ type ticket struct {
 	count    int
 }
 
-// followerMaySettle reports whether a command has the same result on every node, so that a follower
-// may take the result from its own state. The result of a receive can differ, because it depends on
-// which payloads the node can read.
+// followerMaySettle reports whether a command has the same result on every node. A follower that forwarded
+// such a command may answer its caller with the result of applying the command to its own state. The
+// result of a receive can differ between nodes, because it depends on which payloads the node can read.
 func followerMaySettle(c *fsm.Command) bool {
 	switch c.Op {
 	case fsm.OpSend, fsm.OpSendInOrder, fsm.OpSendMany, fsm.OpAck, fsm.OpAckMany, fsm.OpAckAndSend:
@@ -26,7 +26,8 @@ func followerMaySettle(c *fsm.Command) bool {
 	return false
 }
 
-// ticketsOf returns the tickets for the items of an entry.
+// ticketsOf returns the tickets for the items of a log entry. A ticket tells a follower where its
+// forwarded commands are in the entry, so that it can take their results from its own state machine.
 func ticketsOf(items []*Item) (tickets []ticket) {
 	for position, i := range items {
 		from, ok := i.to.(*forwarded)
@@ -49,8 +50,8 @@ func (t ticket) continuesWith(next ticket) bool {
 
 const ticketBytes = 8 + 3*2
 
-// encodeTickets encodes tickets. All fields except the request id fit in 16 bits, because a batch has at
-// most maxBatchCommands commands.
+// encodeTickets encodes tickets, which tell a follower where its forwarded commands are in a log entry.
+// All fields except the request id fit in 16 bits, because a batch has at most maxBatchCommands commands.
 func encodeTickets(tickets []ticket) []byte {
 	b := make([]byte, 0, len(tickets)*ticketBytes)
 	for _, t := range tickets {
@@ -62,8 +63,9 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket. That is safe,
-// because the leader's response also carries the results of the ticket's commands.
+// eachTicket decodes the tickets in b and calls f for each. A ticket tells a follower where its forwarded
+// commands are in a log entry, so that it can take their results from its own state machine. Ignoring a
+// truncated ticket is safe, because the leader's response also carries those results.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

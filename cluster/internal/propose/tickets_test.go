@@ -45,8 +45,8 @@ func TestAForwardedCommandIsSettledOnce(t *testing.T) {
 	f.OnApplied(encodeTickets([]ticket{
 		{frame.ID, 1, 1, 1},
 		{frame.ID + 1, 0, 0, 1}, // a ticket for another follower
-		{frame.ID, 2, 0, 2},     // a ticket beyond the end of the frame
-		{frame.ID, 0, 2, 1},     // a ticket beyond the end of the entry
+		{frame.ID, 2, 0, 2},     // refers to commands beyond the end of the forwarded frame
+		{frame.ID, 0, 2, 1},     // refers to a command beyond the end of the log entry
 	}), own)
 	response := peer.Frame{Type: peer.FrameResults, ID: frame.ID, Payload: appendResults(nil, 0, make([]fsm.Outcome, 3))}
 	if _, err := there.Write(response.Append(nil)); err != nil {

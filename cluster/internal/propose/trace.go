@@ -37,8 +37,8 @@ func (i *Item) endSpan(err error) {
 	i.span.End()
 }
 
-// describe adds the details of the log entry to the item's span, if the item has one. The last argument is
-// nil if it is not known whether the entry was applied.
+// describe adds the details of the proposed log entry to the trace span of the command i, if that command
+// has a span. The argument a is nil if it is not known whether the entry was applied.
 func (p *proposal) describe(i *Item, a *replica.Applied) {
 	if i.span == nil {
 		return

@@ -15,7 +15,8 @@ func (v *View) BeginLeadership(l *Leadership) { v.leadership.Store(l) }
 // EndLeadership ends l, and reports whether l was still this node's current leadership.
 func (v *View) EndLeadership(l *Leadership) bool { return v.leadership.CompareAndSwap(l, nil) }
 
-// Leadership returns the leadership under which this node serves, or nil.
+// Leadership returns the term in which this node is serving as the leader, or nil if it is not the serving
+// leader.
 func (v *View) Leadership() *Leadership { return v.leadership.Load() }
 
 // Serving reports whether this node is the leader and has applied an entry of its own term.

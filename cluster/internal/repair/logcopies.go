@@ -6,7 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file looks for other local copies of a payload that the node cannot read from its file.
+// This file looks for other local copies of a payload, such as in the Raft log, when the node cannot read
+// the payload from its payload file.
 
 // NeedsEntries reports whether the entries from first to last must stay in the log, because they may
 // contain the last good copy of a payload.

@@ -16,7 +16,7 @@ type quorumSurvey struct {
 	quorum        int
 	working       int  // the number of voters that are reachable and keep up with the log
 	complete      int  // the number of voters that have not reported that they still lack payloads
-	allReachable  bool // whether the leader can reach all these voters, and can thus ask each for the payloads that it lacks
+	allReachable  bool // whether the leader can reach all surveyed voters, and can thus ask each for the payloads that the leader lacks
 	leaderPartial bool
 }
 
@@ -43,8 +43,9 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 }
 
 // outlinesOldVoter reports whether the leader may send an outline to a voter whose release predates log
-// version [fsm.PayloadIdentity]. That is risky, because such a voter then discards the copies of payloads
-// in its log, and the outline does not replace them.
+// version [fsm.PayloadIdentity]. An outline is a snapshot without the payloads that are in files. Sending
+// one is risky, because such a voter then discards the copies of payloads in its log, and the outline does
+// not replace them.
 //
 // The leader takes that risk only if nothing can be committed without the voter. It then follows the rule
 // of the voter's own release, which sends an outline in two cases:
@@ -54,9 +55,10 @@ func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }
 
-// isOldVoter reports whether a member is a voter whose release may predate log version
-// [fsm.PayloadIdentity]. If this node has no link to the voter, the voter's release is unknown. The voter
-// then counts as old until the cluster has upgraded to that version, which every member must support.
+// isOldVoter reports whether a member is a voter that may run a release too old to support log version
+// [fsm.PayloadIdentity]. The cluster upgrades to a version only if every member supports it, so no voter
+// is old after that upgrade. Before the upgrade, a voter to which this node has no link counts as old,
+// because its release is unknown.
 func (r *Repairer) isOldVoter(id member.ID) bool {
 	if r.cfg.Replica.Rules() >= fsm.PayloadIdentity {
 		return false
@@ -70,9 +72,10 @@ func (r *Repairer) MayOutline(to member.ID) bool {
 	return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()
 }
 
-// findStranded returns a voter that needs a snapshot which this leader cannot send. The leader lacks some
-// payloads, so it cannot send the whole state, and [Repairer.MayOutline] forbids an outline. It returns
-// nil if there is no such voter, or if this node is not the leader.
+// findStranded returns a voter that needs a snapshot which this leader cannot send. That happens if the
+// leader lacks some payloads, so that it cannot send a complete snapshot, and [Repairer.MayOutline]
+// forbids sending a snapshot without the payloads. findStranded returns nil if there is no such voter, or
+// if this node is not the leader.
 func (r *Repairer) findStranded() *mesh.StrandedVoter {
 	if h := r.cfg.Replica.Payloads().Health(); h.Unavailable.Count+h.Lost.Count == 0 || !r.cfg.Raft.IsLeader() {
 		return nil

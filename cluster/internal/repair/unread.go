@@ -16,7 +16,8 @@ func (r *Repairer) Load(a *fsm.Answer) error {
 	return r.completeAnswer(a)
 }
 
-// Complete reads the payloads of an outcome from disk or, if that fails, from another node.
+// Complete loads the message payloads that a command's result refers to. It reads them from disk or, if
+// that fails, from another node.
 func (r *Repairer) Complete(o *fsm.Outcome) {
 	if o.Err == nil && o.Result.Load() != nil {
 		r.completeReceive(&o.Result)
@@ -52,7 +53,7 @@ func (r *Repairer) completeReceive(result *fsm.Result) {
 		return
 	}
 	if result.Code == fsm.CodeEmpty {
-		result.RetryAfterMs = 1 // A nonzero value makes [Skipped] report true.
+		result.RetryAfterMs = 1 // A nonzero value tells [Skipped] that the result is empty only because payloads were unreadable.
 	}
 	spool, _ := r.cfg.Replica.QueueOf(want[0].ID)
 	var cmds []fsm.Command

@@ -53,5 +53,6 @@ func (r *hashRing) at(index uint64) (hash uint64, ok bool) {
 // RecentHashes returns up to n of the latest samples, the oldest first.
 func (r *Replica) RecentHashes(n int) []HashSample { return r.hashes.latest(n) }
 
-// HashAt returns the digest after an entry, if a sample of it is still kept.
+// HashAt returns the hash of the state after the log entry at index was applied, if the replica still has
+// that hash among its recent samples.
 func (r *Replica) HashAt(index uint64) (hash uint64, ok bool) { return r.hashes.at(index) }

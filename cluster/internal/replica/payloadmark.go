@@ -2,8 +2,9 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// MinRewriteBytes is the smallest estimate that [PayloadMark.RewrittenSince] reports. If a snapshot would
-// write fewer bytes of payloads again, postponing it is not worthwhile.
+// MinRewriteBytes is the threshold below which [PayloadMark.RewrittenSince] reports 0. That method
+// estimates how many payload bytes a snapshot would only write again, instead of freeing their disk space.
+// Below this threshold, postponing the snapshot to avoid those writes is not worthwhile.
 const MinRewriteBytes = 32 << 20
 
 // PayloadMark records a node's payload counters at one moment.
@@ -12,13 +13,15 @@ type PayloadMark struct {
 	applied  int64 // the total bytes of the payloads applied so far
 }
 
-// PayloadMark returns the current payload counters.
+// PayloadMark returns two counters as they are now: the bytes of the payloads in memory, and the total
+// bytes of the payloads applied so far.
 func (r *Replica) PayloadMark() PayloadMark {
 	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.payloadBytes.Load()}
 }
 
-// RewrittenSince estimates how many of the bytes that were appended to the log since an earlier mark are
-// payloads that are still in memory. It returns 0 if the estimate is below MinRewriteBytes.
+// RewrittenSince estimates how many of the bytes that were appended to the log between two readings of the
+// payload counters, earlier and m, are payloads that are still in memory. It returns 0 if the estimate is
+// below MinRewriteBytes.
 //
 // These bytes do not count toward the log growth that triggers a snapshot, because a snapshot would gain
 // nothing. It would write the payloads again instead of freeing their space, and a restart reads them as

@@ -28,7 +28,7 @@ func (r *Replica) NowMs() int64 {
 	return min(max(r.cfg.Clock().UnixMilli(), 0), maxMs)
 }
 
-// Grows calls [fsm.Machine.Grows] with the current time.
+// Grows reports whether applying c now would grow the state. See [fsm.Machine.Grows].
 func (r *Replica) Grows(c *fsm.Command) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -110,7 +110,7 @@ func (r *Replica) Read(q fsm.Query) fsm.Answer {
 	return r.ImageNow().Read(q)
 }
 
-// ImageNow returns an image of the state in which all deadlines up to now have taken effect.
+// ImageNow returns a read-only copy of the state in which all deadlines up to now have taken effect.
 func (r *Replica) ImageNow() *fsm.Image {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -28,7 +28,7 @@ type Config struct {
 	Stop     <-chan struct{} // ends the writing of a snapshot
 
 	ClusterID  func() string          // may be called under the lock
-	Clock      func() time.Time       // reads the clock that timestamps log entries; may be called under the lock
+	Clock      func() time.Time       // reads the clock that timestamps log entries; may be called while Replica.mu is held
 	AwaitFsync func(index uint64)     // waits until a log entry is durable on this node
 	Elected    func(term uint64) bool // reports whether this node is the leader, in a term later than the given one
 	Crowded    func() bool            // reports whether the current state and a restored one would not fit in memory together
@@ -54,7 +54,7 @@ type Replica struct {
 	payloadBytes atomic.Int64  // the total size of the payloads that this process has applied
 	hashes       hashRing
 
-	toDisk    chan struct{}       // signals that payloads should spill to disk
+	toDisk    chan struct{}       // signals that payloads should be moved from memory to disk
 	moved     lifecycle.Broadcast // fired after each batch
 	documents lifecycle.Broadcast // fired when the membership or a stored document (such as a channel or an API key) changes
 
@@ -62,7 +62,7 @@ type Replica struct {
 	batch   fsm.Batch    // a buffer for the decoded commands
 	results []fsm.Result // a buffer for their results
 	entries sharedEntries
-	late    bool // the value of [Applied.AfterLate] for the next batch
+	late    bool // whether the latest batch may have committed late; becomes [Applied.AfterLate] of the next batch
 }
 
 // New returns a replica with an empty state.
@@ -167,8 +167,8 @@ func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	return &imageSnapshot{image, pace{r.cfg.DataDir, r.cfg.Stop}, r.cfg.OnSnapshot, func() bool { return r.restored.Load() != restored }}, nil
 }
 
-// Image returns a copy-on-write image of the state for a snapshot. It copies only the root nodes of the
-// state's trees, so it is fast.
+// Image returns a point-in-time, copy-on-write copy of the state, from which a snapshot can be written. It
+// copies only the root nodes of the state's trees, so it is fast.
 func (r *Replica) Image() (*fsm.Image, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -44,14 +44,14 @@ func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64,
 	return r, nil
 }
 
-// receivingSink rewrites the leader's snapshot while storing it. This node's own snapshots
-// bypass it.
+// receivingSink stores a snapshot from the leader, and rewrites it on the way so that it refers to this
+// node's payload files. This node's own snapshots are not rewritten.
 type receivingSink struct {
 	store receivingStore
 	index uint64
 	to    deferringSink
 
-	intake *backlog.Intake // finds a place in this node's files for each payload; nil before the first write and after the transfer has ended
+	intake *backlog.Intake // decides where in this node's files each payload is stored; nil before the first write and after the snapshot transfer has ended
 	pipe   *io.PipeWriter
 	done   chan error
 }
@@ -127,7 +127,7 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // Drop the intake, because it keeps the old state machine in memory, and the old and new states may not both fit.
+		s.intake = nil // Drop s.intake, because its reference to the old state machine keeps that machine in memory, and the old and new states may not both fit.
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

@@ -89,7 +89,8 @@ func (l *ledger) sending(messages []*message) {
 	}
 }
 
-// caughtUp records that the machines have the whole state.
+// caughtUp records that the given machines have caught up with the cluster, so that each of them now
+// counts as having a copy of every message.
 func (l *ledger) caughtUp(machines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,7 +143,8 @@ func (l *ledger) unacked(names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return l.byName[name] == nil || l.byName[name].acked() })
 }
 
-// heldBy returns those of the named messages for which the machine has a good copy, oldest first.
+// heldBy returns those of the named messages of which the machine is expected to hold an undamaged copy,
+// oldest first.
 func (l *ledger) heldBy(machine string, names []string) (held []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -166,7 +168,7 @@ func (l *ledger) endangered() (names []string) {
 	return names
 }
 
-// undelivered returns the messages that are acknowledged and that no client has received.
+// undelivered returns the messages whose send was confirmed to a client, but that no client has received.
 func (l *ledger) undelivered(messages []*message) []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,8 +37,9 @@ func (r *run) blame(involved ...*machine) {
 	}
 }
 
-// checkTenure reports a violation if an election has happened during the tenure. It exempts a leader whose
-// payloads are damaged on disk, because such a leader may deliberately transfer leadership.
+// checkTenure reports a violation if an election has happened during r.tenure, a period in which the
+// leader has a healthy quorum and must stay in office. It exempts a leader whose payloads are damaged on
+// disk, because such a leader may deliberately transfer leadership.
 func (r *run) checkTenure() {
 	if t := r.tenure; t != nil && !t.leader.machine.damaged {
 		for _, p := range r.processes() {

@@ -55,7 +55,7 @@ func (p *publication) acknowledged() bool { return p.ended != notYet }
 type history struct {
 	queue    string
 	changes  []change
-	revision uint64 // the revision on which the next change is conditional
+	revision uint64 // the subscription's expected revision, which the next change must match to take effect
 	// mayReturn is set once an attempt to create the subscription has had an unknown outcome. That attempt may
 	// still arrive, and would create the subscription again if it is absent at that time.
 	mayReturn bool
@@ -190,7 +190,7 @@ func (l *fanoutLedger) publishIDs(queue string, copies []fsm.Delivery) map[strin
 }
 
 // checkCopies checks that one event reached the right queues, and reports whether the event was published.
-// held has the result of publishIDs for each queue.
+// For each queue, held maps the payload of each message to the id of the publish that produced it.
 func (l *fanoutLedger) checkCopies(p *publication, held map[string]map[string]fsm.MessageID) bool {
 	id, published := held[steadyQueues[0]][p.payload]
 	if p.acknowledged() && id != p.id || !p.acknowledged() && !p.uncertain && published {

@@ -42,7 +42,7 @@ type message struct {
 
 	ids          [len(queues)]fsm.MessageID // the message's id in each queue; zero until a response or a delivery reveals it
 	acknowledged bool
-	uncertain    bool // An attempt had an unknown outcome.
+	uncertain    bool // An attempt to send the message had an unknown outcome.
 	refused      bool // Its only attempt was refused.
 	leases       []*lease
 	copies
@@ -92,17 +92,17 @@ func (l *ledger) acknowledge(m *message, id fsm.MessageID) {
 	m.acknowledged = true
 }
 
-// known returns the highest counts that clients have observed so far. A request that begins now must
-// report at least these counts.
+// known returns the highest counts of added and acked messages that clients have observed so far for the
+// first queue. A request that begins now must report at least these counts.
 func (l *ledger) known() counts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seen
 }
 
-// sent records the outcome of an attempt to send m. The argument before holds the counts that were known
-// when the attempt began. sent reports whether the client must retry a keyed message to learn whether it
-// is stored.
+// sent records the outcome of an attempt to send m. The argument before holds how many messages were known
+// to be added and acked when the attempt began. If m has a deduplication key, sent reports whether the
+// client must retry the send to learn whether m is stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,8 @@ func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	return m.keyed && !m.refused
 }
 
-// identify requires messages and ids to correspond one to one, within each queue.
+// identify records that the message m has the given id. It reports a violation unless messages and ids
+// correspond one to one within each queue.
 func (l *ledger) identify(m *message, id fsm.MessageID) {
 	if other := l.byID[id]; other != nil && other != m {
 		l.violate(ruleMessages, "%s and %s both have the id %v", other.name, m.name, id)
@@ -254,7 +255,8 @@ func (l *ledger) all() []*message {
 	return slices.Clone(l.messages)
 }
 
-// repeatable returns the messages that are keyed and acknowledged.
+// repeatable returns the messages that a client can safely send again: those that have a deduplication key
+// and that the cluster has confirmed as stored.
 func (l *ledger) repeatable(messages []*message) []*message {
 	l.mu.Lock()
 	defer l.mu.Unlock()

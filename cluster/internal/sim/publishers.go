@@ -126,7 +126,7 @@ func (c *client) auditTopic() error {
 	copies := map[string][]fsm.Delivery{}
 	for _, queue := range subscribers {
 		for page := 0; ; page++ {
-			// Use a receive key, so that a repeated audit gets the same messages.
+			// Give each receive an idempotency key (ReceiveKey), so that a repeated audit gets the same messages.
 			out := c.do(fsm.Command{
 				Op: fsm.OpReceiveMany, Spool: topicSpool, Queue: queue, Count: fsm.MaxReceiveCount, MaxBytes: 1 << 20,
 				HasLease: true, LeaseSeconds: 3600, ReceiveKey: fsm.FingerprintOf(fmt.Sprint(page)),

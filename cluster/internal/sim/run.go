@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// rule names a guarantee that a run checks.
+// rule names a guarantee that the simulation checks.
 type rule string
 
 const (
@@ -39,14 +39,14 @@ const (
 	ruleSchedule rule = "schedule" // Every step of the schedule can be carried out.
 )
 
-// Report is the result of a run.
+// Report is the result of one simulation.
 type Report struct {
 	Rule      string // the rule that was broken, or ""
 	Violation string // how it was broken
 
 	Simulated    time.Duration
 	Acknowledged int            // the number of acknowledged messages
-	Events       map[string]int // counts each event that a step waited for, and each kind of injected damage
+	Events       map[string]int // the number of messages that the cluster confirmed as stored
 
 	CPU time.Duration `json:"-"`
 	Log string        `json:"-"` // the log of the schedule and all nodes, if a rule was broken
@@ -64,7 +64,7 @@ type run struct {
 	hub      *discovery.Hub
 	ledger   *ledger
 	fanout   *fanoutLedger
-	slots    *slots // the leases that workers hold, by tenant; each check starts a new, empty record while the clients pause
+	slots    *slots // the leases that workers hold, by tenant; reset while the clients pause for a recovery check
 
 	machines  []*machine
 	trigger   atomic.Pointer[trigger]
@@ -124,7 +124,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 // maxStepTime is how long a step may run beyond the duration that the schedule gives it.
 const maxStepTime = 10 * time.Minute
 
-// take runs a step with a timeout, unless a rule is already broken.
+// take runs a step of the simulation with a timeout, unless the simulation has already failed.
 func (r *run) take(step Step, do func()) {
 	if r.failure.Load() != nil {
 		return

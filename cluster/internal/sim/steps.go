@@ -9,7 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster"
 )
 
-// verb is a kind of step.
+// verb is a kind of [Step], which is one line of a simulation's schedule.
 type verb struct {
 	arguments string
 	take      func(*run, Step)
@@ -55,7 +55,8 @@ var verbs = map[string]verb{
 	"replace":  {"NODES", fault(replace)},
 }
 
-// each returns a step function that calls f for each machine that the step targets.
+// each returns a function that executes a step of a simulation by calling f for each simulated machine
+// that the step targets.
 func each(f func(*machine, Step)) func(*run, Step) {
 	return func(r *run, s Step) {
 		for _, m := range r.aim(s.Targets[0]) {
@@ -64,7 +65,8 @@ func each(f func(*machine, Step)) func(*run, Step) {
 	}
 }
 
-// fault is like [each], for a step after which the cluster may be unavailable.
+// fault returns a step function that calls f for each machine that the step targets, as [each] does. It
+// also records a fault of each of these machines, because the cluster may be unavailable after the step.
 func fault(f func(*machine, Step)) func(*run, Step) {
 	return each(func(m *machine, s Step) {
 		m.run.blame(m)

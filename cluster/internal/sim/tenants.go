@@ -14,7 +14,7 @@ import (
 // The queues with tenants have their own spool, so that the other clients do not notice them.
 const (
 	tenantSpool  = "tenants"
-	sharedQueue  = "shared"  // Workers compete for this queue's slots, that is, for the leases that each tenant may hold.
+	sharedQueue  = "shared"  // Workers compete for this queue's leases, of which each tenant may hold sharedLimit.
 	blockedQueue = "blocked" // This queue allows one lease per tenant. Each call of [run.checkTenants] takes a lease and leaves it for the next call to ack.
 
 	sharedLimit = 2
@@ -37,8 +37,8 @@ func tenantSettlement(op fsm.Op, id fsm.MessageID, moves uint32) fsm.Command {
 }
 
 // slots records the leases that workers hold. It treats a lease as live from the receive's response until
-// the worker sends the settlement or the lease's deadline passes. The cluster must count the lease toward
-// the tenant's limit for at least that long.
+// the worker sends a request that ends the lease, such as an ack, or the lease's deadline passes. The
+// cluster must count the lease toward the tenant's limit for at least that long.
 type slots struct {
 	mu   sync.Mutex
 	held map[string][]*slot // by tenant
@@ -65,8 +65,8 @@ func (s *slots) free(tenant string, freed *slot) {
 	s.held[tenant] = slices.DeleteFunc(s.held[tenant], func(other *slot) bool { return other == freed })
 }
 
-// workForTenants sends a message and receives a few. After a while, it settles most of them and lets
-// the other leases expire.
+// workForTenants sends a message and receives a few. After a while, it acks or releases most of the
+// received messages, and lets the other leases expire.
 func (c *client) workForTenants() {
 	out := c.do(tenantSend(sharedQueue, oneOf(c.dice, "large", "large", "large", "small", "")),
 		fsm.Command{Op: fsm.OpReceiveMany, Spool: tenantSpool, Queue: sharedQueue, Count: uint32(1 + c.dice.below(4)), MaxBytes: 1 << 20})[1]
@@ -89,8 +89,9 @@ func (c *client) workForTenants() {
 	}
 }
 
-// blockedPoll is a long poll for a tenant that is at its lease limit. The tenant's lease never
-// expires, so the poll must keep waiting through all faults.
+// blockedPoll is a long poll for the messages of a tenant that already has as many leases as its limit
+// allows. The tenant's existing lease never expires, so the poll must keep waiting through all injected
+// faults.
 type blockedPoll struct {
 	holder fsm.Result
 	wakes  atomic.Int64

@@ -99,8 +99,8 @@ type Growth struct {
 // relative to the size of the state, a node under a light but steady load would count as idle, take early
 // snapshots, and write more bytes for each send.
 type idleDetector struct {
-	bytes  int64 // the growth at the previous check
-	checks int   // consecutive checks at which the log had hardly grown
+	bytes  int64 // the bytes that a snapshot would have freed at the previous check
+	checks int   // [Growth.Bytes] at the previous check: the bytes that a snapshot would have freed
 }
 
 const (
@@ -121,7 +121,7 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 
 // drainDetector notices when payloads leave memory faster than the log grows. Postponing the snapshot then
 // pays off, because the combined size of the log and the next snapshot keeps shrinking.
-type drainDetector struct{ inMemory, logBytes int64 } // the sizes at the previous check
+type drainDetector struct{ inMemory, logBytes int64 } // the bytes of payloads in memory and the log's size, at the previous check
 
 // check reports whether the payloads in memory have shrunk by more than the log has grown since the
 // previous call.
@@ -136,7 +136,7 @@ func (d *drainDetector) check(inMemory, logBytes int64) bool {
 func (s *Scheduler) Run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.cfg.Replica.PayloadMark())
 	again := time.Now() // the earliest time for the next snapshot that frees only a little
-	free := 0           // consecutive checks at which a snapshot was due and no peer was writing one
+	free := 0           // consecutive checks at which a snapshot was due and no peer was writing a snapshot
 	var idle idleDetector
 	var drain drainDetector
 	for wait := snapshotCheckInterval; ; {
@@ -247,7 +247,8 @@ func (s *Scheduler) limit() int64 { return max(s.cfg.MinBytes, s.last.size) }
 
 func (s *Scheduler) placed() int64 { return int64(s.cfg.Replica.Shared().PayloadSizes().Placed) }
 
-// Compact takes one compaction step and a snapshot, which frees the files that the step emptied.
+// Compact runs one step of compaction, which copies the live payloads out of sparse files. It then takes a
+// snapshot, which frees those files.
 func (s *Scheduler) Compact() error {
 	s.mu.Lock()
 	step, logBytes, payloads := s.cfg.Disk.CompactionStep(), s.cfg.Store.Log.Bytes.Load(), s.cfg.Replica.PayloadMark()
@@ -318,8 +319,8 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	}
 	bytes = s.limit()
 	if s.peerLags(bytes) {
-		// The log can grow by 1.5 times s.limit() before the next snapshot (see snapshotTurn), so leave twice
-		// s.limit() free.
+		// Keep extra log for the lagging member, but leave twice s.limit() of disk space free, because the log can
+		// grow by 1.5 times s.limit() before the next snapshot (see snapshotTurn).
 		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
 	}
 	if s.cfg.Disk.Spare() < 0 {
@@ -328,7 +329,8 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	return bytes, MinTrailing
 }
 
-// trailing converts the amount of log to keep into a number of entries.
+// trailing returns how many log entries to keep after a snapshot: as many as fit into the given bytes, but
+// at least the given number of entries. The result never exceeds [MaxTrailing].
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
 	if s.awaited() { // A member is waiting for a snapshot. Raft sends none while it still has the whole log, so remove at least the first entry.
@@ -385,8 +387,8 @@ func (s *Scheduler) peerLags(bytes int64) bool {
 //
 // The parameter free counts the consecutive checks at which a snapshot was due and no peer was writing
 // one, and rank is the number of members with a lower id. A node waits two such checks for each of those
-// members, which gives them time to report that they have begun. The wait ends early once grown reaches
-// 1.5 times limit.
+// members, which gives them time to report that they have begun. The wait ends early once the log's growth
+// (grown) reaches 1.5 times the growth at which a snapshot is due (limit).
 func snapshotTurn(free, rank int, grown, limit int64) bool {
 	return free > 2*rank || grown >= limit+limit/2
 }

@@ -217,7 +217,8 @@ func (e *explorer) checkEnd(w world) {
 		}
 	}
 
-	// A careful operator stops the copies, and starts every member on its own directory.
+	// A careful operator stops the processes that run on copied data directories, and starts every member on
+	// its original directory.
 	for i, p := range w.procs {
 		if !p.original && p.phase == up {
 			w = w.halt(i, down)
@@ -231,7 +232,7 @@ func (e *explorer) checkEnd(w world) {
 				w = w.reinstate(i).boot(i)
 			case p.phase == down:
 				w = w.boot(i)
-			case attempt == 2: // Restart once more, to check that no record left by a copy harms a later restart.
+			case attempt == 2: // Restart once more, to check that nothing that peers recorded about a copy of the data directory harms a later restart of the original.
 				w = w.halt(i, down).boot(i)
 			}
 		}
@@ -242,7 +243,9 @@ func (e *explorer) checkEnd(w world) {
 	}
 }
 
-// settle repeatedly takes the first possible step until no step is left, and returns the final state.
+// settle runs the model until nothing changes any more, and returns the final state. In each state it
+// takes the first possible ping, election or timeout. It fails the test if processes that lack
+// acknowledged entries could form a quorum while a running process still has those entries.
 func (e *explorer) settle(w world) world {
 	for range 1000 {
 		w.pairs(func(i, j int) {
@@ -261,8 +264,9 @@ func (e *explorer) settle(w world) world {
 	return w
 }
 
-// TestEnumeration checks every combination of conditions, except those that differ only in the members'
-// names.
+// TestEnumeration explores combinations of the three members' initial conditions, such as running, lagging
+// or started on an old copy of the data. It skips combinations that differ only in the members' names, and
+// those that the function selected excludes.
 func TestEnumeration(t *testing.T) {
 	var scenarios, states, ends, undetectable int
 	var orders float64

@@ -26,16 +26,16 @@ type Guard struct {
 
 	standing Standing
 	retired  bool
-	graceEnd time.Time // A [Provisional] node waits for unreachable voters until this time.
+	graceEnd time.Time // Until this time, a restarted node that has not known a leader yet waits for unreachable voters to accept it.
 }
 
 // peer is the state kept in memory for another member.
 type peer struct {
-	chosen  bool    // Some process is accepted as this member.
-	start   int64   // The start number that identifies the accepted process; see [Report].
-	address string  // The peer address of the accepted process, if known.
-	reply   Verdict // The accepted process's latest verdict on this node, or 0.
-	told    int64   // The start number of the process to which this node most recently sent the verdict Stale.
+	chosen  bool    // Whether this node has accepted some process as this member.
+	start   int64   // The number that identifies the process accepted as this member. It grows with every restart; see [Report].
+	address string  // The peer address of the process that this node accepts as the member, if known.
+	reply   Verdict // Whether the process that acts as this member accepts this node, according to its latest response; 0 if unknown.
+	told    int64   // Identifies the process that this node most recently told that its data directory is a stale copy; see [Report.Start].
 	vouched bool    // Some process of this member has accepted this node.
 }
 
@@ -56,17 +56,19 @@ func New(records map[member.ID]Record, restarted bool, grace time.Duration, now 
 	return g
 }
 
-// Request judges a process that has sent a request to this node. address is the peer address of that
-// process, and may be empty. Request calls probe only if the process is not already the accepted process
-// of its member.
+// Request decides whether the process that has sent a request to this node may act as the member r.Member.
+// That process could be a clone, or run on an old copy of the member's data directory. address is its peer
+// address, and may be empty. Request calls probe only if this node does not already accept that process as
+// the member.
 func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	verdict := g.judge(r, 0, probe)
 	switch verdict {
 	case Accept:
-		// Prefer the address already stored for this process, because a dial may have confirmed it, even while the
-		// probe ran.
+		// Prefer the address already stored for this process to the address that came with the request. This node
+		// may have confirmed the stored address by dialing it, even while g.judge had released the lock to call
+		// probe.
 		if g.accepts(r.Member, r.Start) {
 			address = cmp.Or(g.peers[r.Member].address, address)
 		}
@@ -79,9 +81,9 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	return verdict
 }
 
-// Response judges a process that this node dialed. reply is that process's verdict on this node, which
-// Response records. If retire is true, this node must stop. Response calls probe only if the process is
-// not already the accepted process of its member.
+// Response decides whether a process that this node dialed may act as the member that its report r names.
+// reply is that process's verdict on this node, which Response records. If retire is true, this node must
+// stop. Response calls probe only if this node does not already accept the process as that member.
 func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time, probe Probe) (verdict Verdict, retire bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -90,8 +92,8 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	}
 	g.choose(r, address)
 	p := g.peers[r.Member]
-	if reply == Accept && !p.vouched { // Each member extends the grace period only once. Otherwise a member that keeps restarting would extend it forever.
-		p.vouched, g.graceEnd = true, now.Add(g.grace) // Extend the grace period, because other members may be starting at the same moment.
+	if reply == Accept && !p.vouched { // Each member extends the wait for unreachable voters only once. Otherwise a member that keeps restarting would extend it forever.
+		p.vouched, g.graceEnd = true, now.Add(g.grace) // Wait longer for unreachable voters, because they may be starting at the same moment.
 	}
 	p.reply = reply
 	g.peers[r.Member] = p
@@ -99,8 +101,10 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	return Accept, g.retired && reply.Objects()
 }
 
-// judge decides whether the process that sent r may act as its member. reply is that process's verdict on
-// this node, or 0 if it gave none.
+// judge decides whether the process that sent the report r may act as the cluster member r.Member. The
+// process may not, for example, if its data directory is outdated or another process already acts as that
+// member. reply is the sender's own verdict on whether this node may act as a member, or 0 if it gave
+// none.
 func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	rivals := g.findRivals(r, probe)
 	record := g.records[r.Member]
@@ -116,16 +120,18 @@ func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	case slices.ContainsFunc(rivals, better):
 		return Wait
 	case reply.Objects() && g.standing == Established:
-		// The process rejects this node, although this node is established in the cluster. The process must
-		// therefore belong to a second cluster, started from copied directories, in which another process acts as
-		// this node.
+		// The reporting process rejects this node, although this node is established: it has known a leader, or it
+		// started without data. The process must therefore belong to a second cluster, started from copied
+		// directories, in which another process acts as this node.
 		return Wait
 	}
 	return Accept
 }
 
-// findRivals probes r's member at the address of its accepted process and at its recorded address. It
-// returns the reports of the processes other than r that respond. It releases g.mu during the probes.
+// findRivals looks for other processes that run as the same member as the sender of r. It probes the
+// address of the process that this node currently accepts as that member, and the address in the member's
+// saved [Record]. It returns the reports of the other processes that respond. It releases g.mu during the
+// probes.
 func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	for {
 		p := g.peers[r.Member]
@@ -171,8 +177,9 @@ func (g *Guard) accepts(id member.ID, start int64) bool {
 	return p.chosen && p.start == start
 }
 
-// choose makes r the accepted process of its member, and records its progress unless it is
-// provisional.
+// choose makes the process that sent r the one that this node allows to act as r.Member. It also records
+// the process's latest start and applied index, unless the process has restarted and has not known a
+// leader since ([Provisional]).
 func (g *Guard) choose(r Report, address string) {
 	p := g.peers[r.Member]
 	if !g.accepts(r.Member, r.Start) {
@@ -187,8 +194,9 @@ func (g *Guard) choose(r Report, address string) {
 	g.records[r.Member] = Record{Start: r.latestStart(), Applied: applied, Memory: r.Memory, Address: address}
 }
 
-// Unreachable records that a member cannot be dialed. If the member's last verdict on this node was Wait,
-// this node stops waiting for the member's final verdict.
+// Unreachable records that a member cannot be dialed. If that member last answered Wait, because it had
+// not yet decided whether this node is a stale or duplicate copy, this node stops waiting for the
+// decision.
 func (g *Guard) Unreachable(id member.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -198,8 +206,8 @@ func (g *Guard) Unreachable(id member.ID) {
 	}
 }
 
-// Establish marks this node as [Established], because it knows a leader. It reports whether that changed
-// the node's standing.
+// Establish records that this process has known a leader since it started, by setting its standing to
+// [Established]. It reports whether that changed the standing.
 func (g *Guard) Establish() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -210,7 +218,8 @@ func (g *Guard) Establish() bool {
 	return true
 }
 
-// Standing returns this node's standing.
+// Standing reports whether this node has taken part in the cluster since it started. A restarted node is
+// [Provisional] until it knows a leader.
 func (g *Guard) Standing() Standing {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -220,9 +229,10 @@ func (g *Guard) Standing() Standing {
 // Configuration lists the other nodes in this node's Raft configuration.
 type Configuration struct{ Members, Voters []member.ID }
 
-// MayUseRaft reports whether this node may exchange Raft messages with the process of member id that has
-// the given start number. If id is not in c, the guard does not require the two to have accepted each
-// other, because c may be outdated.
+// MayUseRaft reports whether this node may exchange Raft messages with a process that claims to be member
+// id. The start argument identifies that process. Normally this node and the process must each have
+// accepted the other as genuine, rather than as a stale copy or a clone. That is not required if id is not
+// in c, because c may be outdated.
 func (g *Guard) MayUseRaft(id member.ID, start int64, c Configuration, now time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -246,7 +256,9 @@ func (g *Guard) MayUseRaft(id member.ID, start int64, c Configuration, now time.
 	return !missing || !now.Before(g.graceEnd)
 }
 
-// Accepted returns the process that is accepted as a member, and its address if known.
+// Accepted returns the process (one run of a node) that this node allows to act as the member id. The
+// process is identified by its start number, which grows with every restart. The address is empty if it is
+// unknown, and ok is false if no process has been accepted.
 func (g *Guard) Accepted(id member.ID) (start int64, address string, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -267,7 +279,8 @@ func (g *Guard) Addresses(id member.ID, discovered string) (addresses []string) 
 	return addresses
 }
 
-// Record returns what this node remembers about a member.
+// Record returns what this node remembers about a member across restarts, such as the member's latest
+// start number and highest applied index.
 func (g *Guard) Record(id member.ID) (r Record, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -275,7 +288,8 @@ func (g *Guard) Record(id member.ID) (r Record, ok bool) {
 	return r, ok
 }
 
-// Records returns a copy of all records, to be saved.
+// Records returns a copy of what this node remembers about each member, such as its latest start and its
+// highest applied index. The caller saves the copy, so that it survives a restart.
 func (g *Guard) Records() map[member.ID]Record {
 	g.mu.Lock()
 	defer g.mu.Unlock()

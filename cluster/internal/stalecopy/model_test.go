@@ -50,7 +50,7 @@ type proc struct {
 	guard     *Guard
 	base      uint64
 	hasLeader bool
-	early     bool // The process is not stale, and no stale process had started before it.
+	early     bool // The process is not stale (its directory has every entry that the member acknowledged), and no stale process had started before it.
 }
 
 func (p *proc) id() member.ID { return members[p.member] }
@@ -68,13 +68,15 @@ func (p *proc) configuration() Configuration {
 	return Configuration{Members: others, Voters: others}
 }
 
-// world is one state of the model. Steps return a new world and share unchanged guards.
+// world is one state of the model. Each transition returns a new world, which shares with the old world
+// every [Guard] that did not change.
 type world struct {
 	procs []proc
 	now   time.Time
 }
 
-// fork copies the world, with private guards for the given processes.
+// fork copies the model's state. It also clones the [Guard] of each given process, so that the caller can
+// change those guards without affecting the original state. The other guards stay shared.
 func (w world) fork(changing ...int) world {
 	w.procs = slices.Clone(w.procs)
 	for _, i := range changing {
@@ -107,7 +109,7 @@ func (w world) key() string {
 		for _, id := range members {
 			peer, record := g.peers[id], g.records[id]
 			if g.standing == Established {
-				peer.reply = 0 // Leave the peer's reply out of the key, because the guard ignores it once this node is Established.
+				peer.reply = 0 // Leave the peer's reply out of this encoding of the state, because the guard ignores the reply once this node is Established.
 			}
 			b = append(b, byte(peer.start), byte(peer.reply), byte(peer.told), byte(record.Start), byte(record.Applied))
 		}
@@ -163,8 +165,9 @@ func (w world) halt(i int, as phase) world {
 	return w
 }
 
-// reinstate changes a directory as storage.Reinstate does: it replaces the directory's start numbers with
-// a new one.
+// reinstate changes a data directory as storage.Reinstate does when it lets a retired node run again. It
+// replaces the directory's history of starts, which has one number per process start, with a single new
+// number.
 func (w world) reinstate(i int) world {
 	w = w.fork()
 	p := &w.procs[i]

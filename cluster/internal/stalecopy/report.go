@@ -11,8 +11,8 @@ import (
 type Standing uint8
 
 const (
-	Unreported  Standing = 0 // The process runs a release that does not report its standing.
-	Provisional Standing = 1 // The process restarted and has not known a leader yet.
+	Unreported  Standing = 0 // The process runs a release that does not report whether it has taken part in the cluster.
+	Provisional Standing = 1 // The process restarted on existing data, and has not learned of a leader since.
 	Established Standing = 2 // The process has known a leader, or it started without data.
 )
 
@@ -22,11 +22,12 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's data directory lacks log entries or a restart that this node has recorded for the member.
+	Stale             // The process's data directory is outdated: it lacks log entries that the member is known to have applied, or does not record a known start of the member.
 	Duplicate         // Another process is running as this member.
 )
 
-// Objects reports whether the verdict rejects the process.
+// Objects reports whether the verdict forbids the process to act as a member, because its data directory
+// is outdated or another process runs as that member.
 func (v Verdict) Objects() bool { return v == Stale || v == Duplicate }
 
 // Report is what a process says about itself.
@@ -44,35 +45,38 @@ type Report struct {
 
 // Record is what a node remembers about a member across its own restarts.
 type Record struct {
-	Start   int64  `json:"start"`             // The start number of the member's latest process that took part in the cluster.
-	Applied uint64 `json:"applied"`           // The highest index that the member applied. That entry was on the member's disk.
-	Memory  int64  `json:"memory,omitempty"`  // Its memory limit in bytes.
-	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.
+	Start   int64  `json:"start"`             // The number that identifies the member's latest process that took part in the cluster; see [Report.Start].
+	Applied uint64 `json:"applied"`           // The highest log index that the member is known to have applied. The entry at that index was therefore on the member's disk.
+	Memory  int64  `json:"memory,omitempty"`  // The member's memory limit in bytes.
+	Address string `json:"address,omitempty"` // Identifies the member's latest process that took part in the cluster. The number grows with every restart.
 }
 
-// lacks reports whether the process started on a directory that is older than the given record of its
-// member. It compares the last log index at the start of the process and not the current one, because a
-// stale copy can reach any index by writing entries of its own.
+// lacks reports whether the reporting process started on a data directory that is older than known, which
+// is what this node remembers about the same member. It compares the last log index at the start of the
+// process and not the current one, because a stale copy of a directory can reach any index by writing
+// entries of its own.
 func (r Report) lacks(known Record) bool {
 	switch {
 	case len(r.Starts) == 0, r.Start == known.Start:
 		return false
 	case r.latestStart() == known.Start:
-		// The process could not write its start number to disk, so it is indistinguishable from the recorded
-		// process. The record may therefore include progress that this process made after it started. Compare its
-		// current log instead of its log at the start.
+		// The process could not write its start number to disk, so it is indistinguishable from the process that
+		// known describes. known.Applied may therefore include progress that the process made after it started.
+		// Compare known.Applied with the process's current last index instead of its last index at startup.
 		return r.Last < known.Applied
 	}
 	missedStart := known.Start >= r.Starts[0] && !slices.Contains(r.Starts, known.Start)
 	return missedStart || r.Base < known.Applied
 }
 
-// latestStart returns the last start number that the process's directory records. It equals r.Start unless
-// the process could not write its start to disk.
+// latestStart returns the number of the most recent process start that is recorded in the reporting
+// process's data directory. It equals r.Start, the number of that process's own start, unless the process
+// could not write that number to disk.
 func (r Report) latestStart() int64 { return r.Starts[len(r.Starts)-1] }
 
-// outranks reports whether r takes precedence over another process of the same member. Every node must
-// choose the same process, so the order depends only on what the two report.
+// outranks reports whether the process that sent r takes precedence over another process that claims to be
+// the same member. Every node must choose the same process, so the order depends only on what the two
+// processes report.
 func (r Report) outranks(other Report) bool {
 	switch {
 	case (r.Standing == Provisional) != (other.Standing == Provisional):

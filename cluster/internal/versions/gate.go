@@ -80,9 +80,9 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 		return nil
 	}
 	leader := g.cfg.Raft.RemoteLeader()
-	// Read the leader's status before the adopted version. When a status arrives, this node updates the
-	// adopted version first and stores the status second. The version read here is therefore at least as new
-	// as the status.
+	// Read the leader's status before g.adopted, the log version that the cluster has switched to. When a
+	// status arrives, this node updates that version first and stores the status second. The version read here
+	// is therefore at least as new as the status.
 	informed := g.cfg.Raft.Serving() || isConclusive(g.cfg.Mesh.Contact(leader).View)
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
@@ -112,7 +112,7 @@ func (g *Gate) Check(c *fsm.Command) error {
 		return nil
 	}
 	if c.Op == fsm.OpAdoptRules && v <= g.LogVersion() {
-		return nil // All members have recorded the version; see [Gate.adopt].
+		return nil // [Gate.adopt] proposes this command only after all members have recorded the version on disk.
 	}
 	behind := g.Behind(v)
 	if len(behind) == 0 && v <= fsm.BaseVersion {
@@ -192,7 +192,8 @@ func (g *Gate) Follow(s *mesh.Status) {
 	}
 }
 
-// persistMinVersion records a version in the data directory before any log entry needs it.
+// persistMinVersion records in the data directory that a program must support log version v to read the
+// log. This must happen before any log entry needs that version.
 func (g *Gate) persistMinVersion(v fsm.Version) {
 	if err := g.record(v); err != nil {
 		g.cfg.Log.Warn("cannot record a version in the data directory, so the cluster cannot adopt it yet", "version", v, "error", err)
@@ -227,9 +228,10 @@ func (g *Gate) PreambleVersion(kind peer.Kind) uint8 {
 	return peer.ProtocolVersion
 }
 
-// AcceptsPreamble reports whether this node can accept a connection of the preamble's version. If a member
-// states a log version that this binary supports but has not recorded yet, the node records that version
-// in its data directory.
+// AcceptsPreamble reports whether this node can accept a connection with the version that its preamble
+// (the connection's opening message) states. If a member's Raft connection states a later log version than
+// this node has recorded, and this binary supports that version, the node records it in its data
+// directory.
 func (g *Gate) AcceptsPreamble(p peer.Preamble) bool {
 	own := g.PreambleVersion(p.Kind)
 	if p.Version == own {

@@ -58,8 +58,8 @@ func (s *Store) Evict() (found bool, err error) {
 	if oldest.Version == 0 {
 		return false, nil
 	}
-	// Ignore the command's result. If the key has changed since the read, it is not deleted, and the caller's
-	// next attempt can evict another key.
+	// Ignore the command's result. If the revoked key has changed since it was read above, the command does
+	// not delete it, and the caller's next call of Evict can choose another key.
 	_, err = s.cluster.Do(ctx, &fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.APIKeyDocument, Name: oldest.Name, Version: oldest.Version})
 	if err != nil {
 		return false, WriteError{err}

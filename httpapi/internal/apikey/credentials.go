@@ -24,8 +24,8 @@ func (m *Masters) load() *[][]byte {
 	return nil
 }
 
-// Credential is the API key and the secret that belong to an access key id. Credentials exist
-// only in memory.
+// Credential holds the digest of the API key and the AWS signing secret that belong to an access key id.
+// Credentials exist only in memory.
 type Credential struct {
 	Digest Digest
 	Secret *sigv4.Secret

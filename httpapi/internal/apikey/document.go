@@ -54,7 +54,8 @@ func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 // ListQuery reads the documents of all stored keys.
 var ListQuery = fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}
 
-// Decode parses a stored document. It reports false if the key is missing, revoked or unusable.
+// Decode parses the document in which the cluster stores an API key. It reports false if the key is
+// missing, revoked or otherwise unusable, for example because it has no scopes.
 func Decode(d fsm.DocumentInfo) (Document, bool) {
 	if _, k := keyOf(d); k.usable() {
 		return k.stored.document, true

@@ -66,7 +66,8 @@ type Key struct {
 	stored *storedKey // nil if the key is only in a file
 }
 
-// ID returns the name of the key's document in the cluster, or "" if it has none.
+// ID returns the name under which the cluster stores this API key, or "" if the key is not stored in the
+// cluster.
 func (k *Key) ID() string {
 	if k.stored == nil {
 		return ""
@@ -79,8 +80,8 @@ func (k *Key) usable() bool {
 	return k != nil && k.Scopes != 0 && (k.Spools == nil || len(k.Spools) > 0)
 }
 
-// within returns the permissions of a key that is both in the key file and in the cluster. The result
-// allows only what both k and stored allow.
+// within returns the permissions of an API key that is both listed in the key file (k) and stored in the
+// cluster (stored). The result allows only what both allow.
 func (k *Key) within(stored *Key) *Key {
 	both := *k
 	both.Scopes &= stored.Scopes

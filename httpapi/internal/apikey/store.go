@@ -48,7 +48,7 @@ const (
 	useResolution = time.Hour
 )
 
-// Store finds and changes the API keys of one node. It is safe for concurrent use.
+// a semaphore that limits the concurrent key lookups at the leader
 type Store struct {
 	cluster Cluster
 	file    *File
@@ -131,9 +131,10 @@ func (c *cache) valid() bool {
 	}
 }
 
-// stored returns the cache of stored keys, and rebuilds it first if a document has changed. If a rebuild
-// finds a revoked key that this node's key file still lists, it sets [Document.InFile], so that the
-// cluster keeps the record of the revocation.
+// stored returns this node's cache of the API keys that the cluster stores, and rebuilds the cache first
+// if a stored key has changed. If a rebuild finds a revoked key that this node's key file still lists,
+// stored sets the key's [Document.InFile]. The cluster then keeps its record of the revocation, without
+// which this node would accept the key again.
 func (s *Store) stored() *cache {
 	if c := s.cache.Load(); c.valid() {
 		return c
@@ -173,9 +174,9 @@ func (s *Store) RecordUse(k *Key, now time.Time) {
 	go s.update(k.stored, d, 0)
 }
 
-// update replaces the document of k with d. It does nothing if the document has changed since k was read,
-// so it cannot undo a revocation. The parameter "since" is the log version that d requires. If the cluster
-// has not upgraded to that version, update also does nothing.
+// update replaces the stored document of the API key k with d. It does nothing if the document has changed
+// since k was read, so it cannot undo a revocation. It also does nothing until the cluster has upgraded to
+// the log format version "since", which d requires.
 func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

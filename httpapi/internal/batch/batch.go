@@ -47,7 +47,8 @@ type Send struct {
 	Err   error
 }
 
-// Settlement is one item of a settle-batch. If Err is set, the other fields have no meaning.
+// Settlement is one item of a settle-batch request: an operation on a lease, such as an ack, a nack or a
+// renewal. If Err is set, the other fields have no meaning.
 type Settlement struct {
 	Op           fsm.Op
 	Lease        string
@@ -97,8 +98,8 @@ var (
 	errTwoKeys   = input.Errorf("The item has both dedupString and dedupHash, but only one is allowed")
 )
 
-// settleOps lists the operations that a settlement can perform. An operation's index is its code in the
-// binary encoding.
+// settleOps lists the operations on a lease that an item of a settle-batch request can perform. An
+// operation's index is its code in the binary encoding.
 var settleOps = [...]struct {
 	name string
 	op   fsm.Op

@@ -55,7 +55,8 @@ func (s *Send) SetEnvelope(what, group string, attributes map[string]string) (er
 	return nil
 }
 
-// SetTenant adds a tenant to the envelope. The caller must have called SetEnvelope.
+// SetTenant adds a tenant to s.Envelope, which holds the message's group or tenant and its attributes. The
+// caller must have called SetEnvelope.
 func (s *Send) SetTenant(what, tenant string) (err error) {
 	if err := CheckTenant(what, tenant); err != nil {
 		return err

@@ -69,7 +69,7 @@ type Report struct {
 	Job        *fsm.JobOrder
 	Items      []string // the outcome of each batch entry
 	Duplicates int      // the number of sends that repeated an earlier send
-	Collisions int      // the number of sends that were stored although a different request had used their key; see [fsm.Result.Collision]
+	Collisions int      // the number of sends that were stored although their deduplication key was in use, because they were not retries; see [fsm.Result.Collision]
 }
 
 // These are the values in Report.Items for the batch entries that succeeded.

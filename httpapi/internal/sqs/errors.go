@@ -97,7 +97,8 @@ func ErrorOf(r *fsm.Result, err error) *wire.Error {
 	}
 }
 
-// nodeFull looks like RequestThrottled to clients, but has its own outcome label in metrics.
+// nodeFull is the kind of error for a send that is rejected because a node has no room for it. It looks
+// like RequestThrottled to clients, but has its own outcome label in metrics.
 var nodeFull = &wire.Kind{Shape: wire.RequestThrottled.Shape, Code: wire.RequestThrottled.Code, Status: wire.RequestThrottled.Status, Outcome: "node_full"}
 
 func errorOfFull(r *fsm.Result) *wire.Error {

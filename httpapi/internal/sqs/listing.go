@@ -11,8 +11,8 @@ import (
 
 const (
 	maxPage = 1000
-	// tokenMark is the prefix of the text in each NextToken. It lets the adapter detect a token that the
-	// adapter did not issue.
+	// tokenMark is the prefix of the text in each NextToken. It lets this package detect a token that it did
+	// not issue.
 	tokenMark = "after/"
 )
 

@@ -167,7 +167,8 @@ func (c *Call) enterAccount(account string) (err *wire.Error) {
 	return nil
 }
 
-// findSpool returns the spool that has this account. It searches all spools.
+// findSpool returns the spool (a namespace of queues) that an AWS account id stands for. Unless the result
+// is cached, it searches all spools.
 func (c *Call) findSpool(account string) (string, *wire.Error) {
 	if spool, ok := c.adapter.spools.Load(account); ok {
 		return spool.(string), nil

@@ -126,9 +126,9 @@ func splitARN(service wire.Service, arn string) (account, resource string) {
 // that name. IsAccountOf accepts either form, because some clients build a URL from an ARN or the reverse.
 func IsAccountOf(spool, account string) bool { return account == spool || account == accountOf(spool) }
 
-// Subject returns the spool and the native queue name that a request appears to refer to. It does not
-// consider the request's API key, so the result is only a guess. The queue is "" if the request names
-// none.
+// Subject returns the spool (the namespace of queues) and the queue that a request appears to refer to. It
+// returns the name that the queue has in the /v1 API, or "" if the request names no queue. Subject does
+// not consider the request's API key, so the result is only a guess.
 func (c *Call) Subject() (spool, queue string) {
 	spool, name, _ := parseQueueURL(cmp.Or(c.Request.QueueURL, c.Request.QueueName, c.HTTP.URL.EscapedPath()))
 	_, source := parseARN(c.Request.SourceArn)

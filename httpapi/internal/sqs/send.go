@@ -63,8 +63,8 @@ func (c *Call) writeSent(it *item) {
 	}
 }
 
-// send stores the valid items and records the outcome of each. It reports whether they have
-// deduplication keys.
+// send stores the valid items and records the outcome of each. It reports whether the messages were sent
+// with deduplication keys.
 func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 	commands := make([]fsm.Command, len(items))
 	var planned queue
@@ -86,8 +86,9 @@ func (c *Call) send(items []item) (keyed bool, err *wire.Error) {
 	return keyed, nil
 }
 
-// store proposes the commands of the valid items and records the outcome of each. It reports
-// whether they have deduplication keys.
+// store proposes the send commands of the valid items, and records each command's outcome in its item. It
+// reports whether the commands have deduplication keys: either those of a FIFO queue or topic, or keys
+// that store adds to recognize an SDK's retry.
 func (c *Call) store(items []item, commands []fsm.Command) (keyed bool) {
 	keyed = c.fifo() || c.markAttempt(items, commands)
 	valid := commands[:0]
@@ -149,10 +150,11 @@ func (c *Call) identify(items []item, q queue) {
 	}
 }
 
-// stableID returns the stable id of a message that was just sent. The parameters ids and number describe
-// the queue or topic as it was read before the send.
+// stableID returns the stable id of a message that was just sent: an id that is unique across clusters and
+// does not change if the message moves to another queue. The parameters ids and number describe the queue
+// or topic as it was read before the send.
 func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
-	if id.Queue != number { // The queue or topic was replaced after it was read. Offset is the same for the whole cluster, but From applied only to the old one.
+	if id.Queue != number { // The queue or topic was replaced after it was read. Keep the cluster-wide id offset, but drop ids.From, which was a message number in the old queue or topic.
 		ids = fsm.IDSpace{Offset: ids.Offset}
 	}
 	return ids.Of(id)

@@ -69,8 +69,9 @@ func (s settlement) run(c *Call, items []item) *wire.Error {
 	return nil
 }
 
-// command returns the command for one entry. As at AWS, a standard queue also accepts the receipt
-// handle of an earlier receive.
+// command returns the state machine command for one message's deletion or visibility change. As at AWS, a
+// standard queue also accepts the receipt handle from an earlier receive of the message, so the command
+// has Late set unless the queue is a FIFO queue.
 func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command {
 	command := fsm.Command{Op: fsm.Op(s), Spool: c.Spool, Token: token, Late: !isFIFO(c.Queue)}
 	if s == visibilityChange {

@@ -34,8 +34,8 @@ func (l *ledger) checkAccounting(r *report) {
 	l.checkTotals(r)
 }
 
-// checkTotals compares each queue's final statistics with the settlements that reported
-// success.
+// checkTotals compares each queue's final statistics with the successful requests that ended its leases,
+// such as acks.
 func (l *ledger) checkTotals(r *report) {
 	final := map[string]*history.Op{}
 	for _, o := range l.h.Ops {
@@ -83,8 +83,8 @@ func (l *ledger) checkEnvelopes(r *report) {
 	}
 }
 
-// checkDeadLetters verifies that only failed messages are moved, once per failure, and that
-// they keep their failure reason.
+// checkDeadLetters verifies that only failed messages are moved to a dead-letter queue, once per failure,
+// and that they keep their failure reason.
 func (l *ledger) checkDeadLetters(r *report) {
 	moved := map[string]*grant{} // keyed by queue and original id
 	for _, s := range inOrder(l.stays) {

@@ -8,10 +8,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is the minimum time for which a channel's claim on a deduplication key lasts once
-// processing has started, even if the claiming node dies. A claim lasts for the channel's timeout plus a
-// margin. Processing starts within the timeout, so at least the margin remains, and channelLapse equals
-// that margin.
+// channelLapse is the minimum time for which a deduplication key stays reserved (claimed) for the node
+// that has started to process it in a channel, even if that node dies. A reservation lasts for the
+// channel's timeout plus a margin. Processing starts within the timeout, so at least the margin remains,
+// and channelLapse equals that margin.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.
@@ -22,13 +22,13 @@ type channelKey struct {
 	attempts map[string]*history.Op // deliveries by payload
 }
 
-// checkChannels verifies that a completed key is not processed again, that a rejected delivery is not
-// processed, that no key is processed twice at the same time, and that only processed keys are reported as
-// completed.
+// checkChannels checks how a channel deduplicates incoming events by their keys. It verifies that a
+// completed key is not processed again, that a rejected event is not processed, that no key is processed
+// twice at the same time, and that only processed keys are reported as completed.
 //
-// A key that succeeds twice is not a violation in itself. A node can die after the backend has reported
-// success, but before the node has recorded the key as completed. The cluster then never learns of the
-// first success.
+// It is not a violation in itself if a key is processed successfully twice. A node can die after the
+// backend that the channel calls has reported success, but before the node has recorded the key as
+// completed. The cluster then never learns of the first success.
 func checkChannels(x *index, r *report) {
 	keys := channelKeys(x.h)
 	r.Checked = len(keys)
@@ -65,8 +65,8 @@ func channelKeys(h *history.History) (keys []*channelKey) {
 	return keys
 }
 
-// checkDone finds the first response that reports the key as completed. It verifies that the
-// key was processed before that response and never after it.
+// checkDone finds the first response in which the channel reports the deduplication key k as processed. It
+// verifies that the channel's backend processed the key before that response and never after it.
 func checkDone(r *report, k *channelKey) {
 	var done *history.Op
 	for _, o := range k.requests {
@@ -87,9 +87,12 @@ func checkDone(r *report, k *channelKey) {
 	}
 }
 
-// checkNoOverlap verifies that no other run of the key starts while the given run is in progress and its
-// claim cannot have lapsed yet. It skips a run in which the backend sent no response, because the channel
-// may have given up on that run before the backend recorded its end.
+// checkNoOverlap verifies that a channel does not process one deduplication key twice at the same time.
+// The parameter run is one request from the channel to the harness's backend, and later holds the
+// subsequent ones for the same key. None of those may start while run is in progress, unless run's
+// exclusive hold on the key may have expired (see channelLapse). The check is skipped if the backend sent
+// no response to run, because the channel may have given up on that request before the backend recorded
+// its end.
 func checkNoOverlap(x *index, r *report, k *channelKey, run *history.Op, later []*history.Op) {
 	if run.Status == 0 {
 		return

@@ -15,7 +15,8 @@ func (s *story) deliver(start, end int64, payload string, status int, kind strin
 	s.add(o, start, end)
 }
 
-// step adds a run of the channel's step at the harness's backend.
+// step adds an HTTP request that a channel made to the harness's backend server while it processed a
+// delivery. The backend responded with the given status.
 func (s *story) step(start, end int64, payload string, status int) {
 	o := history.Op{Kind: history.Step, Key: "k", Payload: payload, Status: status}
 	if status == 500 {

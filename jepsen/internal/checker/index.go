@@ -46,7 +46,7 @@ type message struct {
 	seen       []*history.Op // the operations whose responses contained the message's id, in order
 	sends      []*history.Op // the sends that returned 201
 	deliveries []*lease      // sorted in log order
-	byHandle   []*history.Op // the discards, recovers and inspects that named the message by a handle instead of a lease token
+	byHandle   []*history.Op // the discards, recovers and inspects that used a handle (a token that identifies a message without leasing it)
 	existsBy   int64         // a time by which the message had certainly been appended
 }
 
@@ -61,7 +61,7 @@ type lease struct {
 	recv    *history.Op
 	message *message
 	settles []*history.Op // sorted by start time
-	granted int64         // the log time at which the lease began, or 0 if unknown
+	granted int64         // when the lease began, by the cluster's clock; 0 if unknown
 	expires int64         // the log time of the expiry, or never
 }
 
@@ -107,9 +107,10 @@ func newIndex(h *history.History) *index {
 	return x
 }
 
-// setExistsBy computes the existsBy field of each message. A message must have been appended before the
-// first response that contains its id. A queue numbers its messages in order, so a response with the id of
-// a later message of the same queue also proves that the message exists.
+// setExistsBy computes each message's existsBy field, the time by which the message certainly existed. A
+// message must have been stored before the first response that contains its id. A queue numbers its
+// messages in order, so a response with the id of a later message of the same queue also proves that the
+// message exists.
 func (x *index) setExistsBy() {
 	by := map[int]int64{} // keyed by generation
 	for _, m := range slices.Backward(x.inLogOrder()) {
@@ -249,7 +250,8 @@ func (x *index) addObservation(o *history.Op) {
 	}
 }
 
-// message returns the record of a message id, and creates it if necessary.
+// message returns what the index knows about the message with the given id. It adds the message to the
+// index if necessary.
 func (x *index) message(id, queueName string) *message {
 	m := x.messages[id]
 	if m == nil {

@@ -14,7 +14,8 @@ import (
 const inFlightGrace = int64(20 * time.Second)
 
 // maxOverlap is the largest difference between the timestamps of two log entries that the leader
-// replicates at the same time.
+// replicates at the same time. After an outage, the leader restarts only the deduplication windows that
+// began within this time before the outage.
 const maxOverlap = int64(250 * time.Millisecond)
 
 // claimed is a message that was appended under a key.
@@ -45,7 +46,7 @@ func checkKeys(x *index, r *report) {
 	}
 }
 
-// claims returns the messages that were appended under the key, in log order.
+// claims returns the messages that were appended under the deduplication key k, in log order.
 func (x *index) claims(k *key) []claimed {
 	var list []claimed
 	add := func(m *message, o *history.Op) {
@@ -130,8 +131,9 @@ func (q *queue) effect(o *history.Op) int {
 	return mayClear
 }
 
-// checkHit verifies that a duplicate response names a message with the same key, and that the
-// queue should still remember that key.
+// checkHit checks a send (the parameter "hit") that the server reported as a duplicate. The message that
+// the response names must have been sent with the same deduplication key, and the queue must not have been
+// due to forget that key before the send.
 func checkHit(x *index, r *report, k *key, claims []claimed, hit *history.Op) {
 	q := x.queue(k.name.queue)
 	i := slices.IndexFunc(claims, func(c claimed) bool { return c.m.id == hit.MessageID })
@@ -184,10 +186,11 @@ func (x *index) windowStart(c claimed, hit *history.Op) int64 {
 	return start
 }
 
-// newerEntryBy returns a time by which the log had an entry that is more than maxOverlap newer than start.
-// The result is at most the end of hit. An outage after that time cannot restart a deduplication window
-// that began at start, because the leader restarts only the windows from the last maxOverlap before an
-// outage.
+// newerEntryBy returns a time by which the Raft log had an entry that is more than maxOverlap newer than
+// start. The result is at most the end of hit, a send that was reported as a duplicate.
+//
+// Once such an entry exists, an outage can no longer restart a deduplication window that began at start.
+// After an outage, the leader restarts only the windows that began within maxOverlap before the outage.
 func (x *index) newerEntryBy(start int64, hit *history.Op) int64 {
 	by := hit.End
 	for _, o := range x.h.Ops {

@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// lookBack is the number of earlier deliveries of a message that each delivery is compared
-// with.
+// lookBack is the number of a message's earlier deliveries that [checkLeases] compares each delivery with,
+// to verify that their leases do not overlap.
 const lookBack = 40
 
 // checkLeases verifies that a message has at most one lease at a time, that it is not delivered
@@ -47,7 +47,8 @@ func (l *lease) heldUntil(x *index) (int64, *history.Op) {
 	until, by := never, (*history.Op)(nil)
 	expires := l.expires
 	// The variable final holds the first removal, such as an ack, whose outcome is unknown. That removal does
-	// not shorten the result: if it succeeded, the message is gone, and if it failed, the lease continues.
+	// not make the returned time earlier: if it succeeded, the message is gone, and if it failed, the lease
+	// continues. In neither case may the message be leased again sooner.
 	var final *history.Op
 	for _, o := range l.settles {
 		switch {
@@ -139,7 +140,8 @@ func checkDelay(x *index, r *report, m *message, l *lease) {
 	}
 }
 
-// checkFailed verifies that a failed message is delivered only after it was recovered.
+// checkFailed verifies that the lease l was not granted while m was in the failed state. A failed message
+// may be delivered again only after a client has recovered it, that is, made it deliverable again.
 func checkFailed(x *index, r *report, m *message, l *lease) {
 	limit := x.queue(m.queue).maxRetries
 	for _, other := range m.deliveries {

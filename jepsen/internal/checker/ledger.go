@@ -93,8 +93,8 @@ func (l *ledger) addSend(o *history.Op) {
 	}
 }
 
-// receiveName returns a name that all attempts of one receive share. A receive without a key
-// has only one attempt.
+// receiveName returns a name that all attempts of one receive share. Retries are recognized by their queue
+// and idempotency key, so a receive without such a key has only one attempt.
 func receiveName(o *history.Op) string { return o.Queue + " " + cmp.Or(o.Key, fmt.Sprint("#", o.ID)) }
 
 func (l *ledger) addReceive(o *history.Op) {
@@ -124,10 +124,10 @@ func (l *ledger) addSettlement(g *grant, o *history.Op) {
 	}
 }
 
-// addUnseen records the period in which a receive may have held leases that no client saw. Its argument is
-// all attempts of that receive. Such leases are possible if the response to one attempt was lost and no
-// other attempt returned messages. The lost attempt may then have been granted leases that expired before
-// the client repeated the request.
+// addUnseen records the period in which a receive may have held leases that no client saw. The argument
+// holds the original request and all of its retries. Unseen leases are possible if the response to one
+// attempt was lost and no other attempt returned messages. The server may have granted leases to the lost
+// attempt, and they may have expired before the client retried.
 func (l *ledger) addUnseen(attempts []*history.Op) {
 	if !slices.ContainsFunc(attempts, isUnknown) || slices.ContainsFunc(attempts, func(o *history.Op) bool { return len(o.Deliveries) > 0 }) {
 		return
@@ -145,7 +145,8 @@ func (l *ledger) addUnseen(attempts []*history.Op) {
 }
 
 // unseenLeases returns an upper bound on the number of leases that one message of the queue may have had
-// during the period without any client seeing them.
+// during the period without any client seeing them. It counts one lease for each receive whose lost
+// response may have granted leases in that period.
 func (l *ledger) unseenLeases(queue string, during span) (n int) {
 	for _, s := range l.unseen[queue] {
 		if s.from < during.to && s.to > during.from {
@@ -158,8 +159,9 @@ func (l *ledger) unseenLeases(queue string, during span) (n int) {
 // requested returns the start time of the first attempt of the receive that obtained the lease.
 func (l *ledger) requested(g *grant) int64 { return l.receives[receiveName(g.recv)][0].Start }
 
-// heldUntil returns the time, on the harness's clock, until which the lease was certainly held. The lease
-// may have ended later.
+// heldUntil returns the time, on the harness's clock, until which the lease g was certainly held. The
+// lease may have ended later. If a request such as an ack ended the lease, that time is the start of the
+// first attempt to end it.
 func (l *ledger) heldUntil(g *grant) int64 {
 	if g.settled != nil {
 		return g.attempts[0].Start
@@ -171,7 +173,8 @@ func (l *ledger) heldUntil(g *grant) int64 {
 // and of an expiry.
 func (g *grant) countsRetry() bool { return g.settled == nil || g.settled.Kind == history.Nack }
 
-// failed reports whether the message was in the failed state after the lease ended.
+// failed reports whether the end of lease g left its message in the failed state. That happens if the
+// consumer failed the message explicitly, or if a nack or an expiry found no retries left.
 func (l *ledger) failed(g *grant) bool {
 	if g.countsRetry() {
 		s := l.settings[g.recv.Queue]

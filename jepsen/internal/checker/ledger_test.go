@@ -45,7 +45,8 @@ func newSafeStory(base *story) *safeStory {
 	return s
 }
 
-// keyed adds a receive that has a receive key and returns no message.
+// keyed adds a receive that returns no message to the test history. The receive carries the given receive
+// key, which makes it safe to retry.
 func (s *safeStory) keyed(at int64, key string, status int) *history.Op {
 	o := s.add(history.Op{Kind: history.KeyedRecv, Queue: "q", Key: key, LeaseSeconds: 5, PerGroup: 1, Status: status}, at, at+10)
 	if status == 409 {
@@ -54,7 +55,8 @@ func (s *safeStory) keyed(at int64, key string, status int) *history.Op {
 	return o
 }
 
-// grant adds a keyed receive that returns one message of the group g.
+// grant adds a receive to the test's history. The receive has an idempotency key, and returns the delivery
+// d as a message of the group "g".
 func (s *safeStory) grant(at int64, queue string, d history.Delivery) *history.Op {
 	o := s.keyed(at, fmt.Sprint("key", at), 200)
 	d.Group, d.Lease, d.CreatedAt = "g", fmt.Sprint("lease", at), began
@@ -81,7 +83,8 @@ func (s *safeStory) pause(at int64, paused bool, status int) {
 	s.add(history.Op{Kind: history.QueueUpdate, Queue: "q", Status: status, Settings: &history.Settings{Paused: &paused}}, at, at+10)
 }
 
-// together changes the history so that g.2 is delivered in the same response as g.1.
+// together changes the history so that one receive returns both messages of the group g, g.1 and g.2.
+// perGroup is that receive's limit on the messages from one group.
 func (s *safeStory) together(perGroup int) {
 	s.second.PerGroup, s.second.Deliveries = perGroup, append(s.second.Deliveries, s.next.Deliveries...)
 	s.without(s.next)

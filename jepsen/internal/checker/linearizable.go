@@ -14,7 +14,7 @@ const (
 	searchOps = 20_000
 	// searchTime is the timeout of the search.
 	searchTime = 20 * time.Second
-	// searchKeyOps limits the operations on one key. The search skips a key with more operations.
+	// searchKeyOps limits the sends with one deduplication key. [checkLinearizable] skips a key that has more.
 	searchKeyOps = 60
 )
 
@@ -74,16 +74,16 @@ var keyModel = porcupine.Model{
 			return held == a.id && held != "", held
 		}
 		if held == "" {
-			return true, a.id // The response was lost, but the send appended the message. Its id was observed later.
+			return true, a.id // The response was lost, but a client saw the payload later, so this send appended the message and took the key.
 		}
 		return false, held
 	},
 	Equal: func(a, b any) bool { return a == b },
 }
 
-// keyOperations converts the sends of a key for the search. It omits rejected sends, and sends
-// with an unknown outcome whose payload was never seen, because they neither changed nor
-// revealed the state.
+// keyOperations converts the sends of one deduplication key into operations for the linearizability check
+// against [keyModel]. It omits rejected sends, and sends with an unknown outcome whose payload was never
+// seen, because they neither changed nor revealed which message holds the key.
 func (x *index) keyOperations(k *key) []porcupine.Operation {
 	var list []porcupine.Operation
 	for _, o := range k.attempts {

@@ -69,8 +69,8 @@ func checkLog(x *index, r *report) {
 	r.Note = fmt.Sprintf("%d entries; of %d sends of unknown outcome %d are in it", len(l.entries), unknown, numAppended)
 }
 
-// checkDamage verifies that every log is readable and has no gaps, unless a fault of the run
-// can explain the damage.
+// checkDamage verifies that every node's Raft log is readable and skips no index, unless a fault that the
+// test injected can explain the damage.
 func checkDamage(x *index, r *report) {
 	if mayExit(x.h.Header.Faults) {
 		return
@@ -187,7 +187,9 @@ func (x *index) checkQuorum(r *report, p place, o *history.Op) {
 	}
 }
 
-// checkPlaces verifies that the response to a send agrees with the send's result in the log.
+// checkPlaces verifies that the response to the send o agrees with the send's result in the Raft log. The
+// parameter places lists the log entries that contain the send. More than one such entry is a violation
+// too.
 func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
 	if len(places) > 1 {
 		r.add("proposed-twice", fmt.Sprintf("one send is in the log as entry %d and as entry %d", places[0].index, places[1].index), o)

@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// logged gives every node the same log, with one entry for each pair of payload and result. An
-// empty payload produces an entry without commands.
+// logged gives every node the same log, with one entry for each pair of a sent payload and the id of the
+// stored message. An empty id means that the send was refused. An empty payload produces an entry without
+// commands.
 func (s *story) logged(entries ...[2]string) *story {
 	for _, node := range s.h.Header.Nodes {
 		l := &history.NodeLog{Node: node, First: 1, Last: uint64(len(entries))}

@@ -138,8 +138,8 @@ func (x *index) mayRemove(o *history.Op) bool {
 	if o.Kind != history.AckAndSend || o.Outcome == history.OK {
 		return true
 	}
-	// An ack-and-send with an unknown outcome removed the old message only if it also appended the new one.
-	// That is possible if the new message was seen, or if its queue may have been deleted before a client saw
-	// the message.
+	// An ack-and-send is atomic, so if its outcome is unknown, it removed the old message only if it also
+	// appended the new one. It may have appended the new message if a client saw that message, or if the
+	// destination queue may have been deleted before any client could see it.
 	return len(x.attempts[o.Payload].found) > 0 || x.queue(o.Queue).mayBeDeleted(o.Start)
 }

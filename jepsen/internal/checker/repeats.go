@@ -59,9 +59,10 @@ func (l *ledger) checkReplay(r *report, first, replay *history.Op) {
 	}
 }
 
-// checkReceipts checks settlements, such as acks, that the client may retry with repeatable=true. All
-// attempts of one settlement must report the same outcome, and a lease must be settled in only one way.
-// Whether the reported outcome really happened is left to checkTotals.
+// checkReceipts checks the requests that end a lease, such as acks. A client may retry them with
+// repeatable=true, which makes the server remember their results. All attempts of one such request must
+// report the same outcome, and a lease must be ended in only one way. Whether the reported outcome really
+// happened is left to checkTotals.
 func (l *ledger) checkReceipts(r *report) {
 	for _, g := range inOrder(l.grants) {
 		for _, o := range g.attempts {

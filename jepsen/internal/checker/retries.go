@@ -74,8 +74,8 @@ func (l *ledger) checkRedelivery(r *report, prev, next *grant) {
 	}
 }
 
-// visibleFrom returns the earliest log time at which the message can be delivered again after the lease g
-// has ended.
+// visibleFrom returns the earliest time at which the message can be delivered again after the lease g has
+// ended. The time refers to the clock that timestamps log entries.
 func (l *ledger) visibleFrom(g *grant) int64 {
 	ended := g.at
 	if g.settled == nil {
@@ -92,6 +92,6 @@ func (l *ledger) visibleFrom(g *grant) int64 {
 	return ended
 }
 
-// mayOmitReasons reports whether a node's disk may have been full, in which case the leader drops failure
-// reasons.
+// mayOmitReasons reports whether messages may lack the failure reasons that clients gave. That is possible
+// if a node's disk may have been full, because the leader then drops those reasons.
 func (l *ledger) mayOmitReasons() bool { return l.diskMayFill() }

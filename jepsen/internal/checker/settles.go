@@ -8,8 +8,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// checkSettles verifies that a lease or handle is accepted while it is valid, and rejected once
-// it is stale.
+// checkSettles verifies that the cluster accepts a request on a message, such as an ack, while the
+// request's token is valid, and rejects it once the token is stale. The token is a lease, or a handle,
+// which identifies a message without leasing it.
 func checkSettles(x *index, r *report) {
 	for _, o := range x.h.Ops {
 		l := x.leases[o.ID]
@@ -97,8 +98,9 @@ func checkTooEarly(x *index, r *report, l *lease, s *history.Op, before []*histo
 	}
 }
 
-// handleMayWork reports whether the handle may still have been valid when the operation used
-// it.
+// handleMayWork reports whether the handle that o used may still have been valid. A handle identifies a
+// message without leasing it. It is certainly stale if, before o began, another operation used it to
+// change the message, or the message was delivered after the handle was issued.
 func (x *index) handleMayWork(m *message, o *history.Op) bool {
 	issued := x.h.Op(o.TokenOp)
 	return !slices.ContainsFunc(m.byHandle, func(p *history.Op) bool {
@@ -108,9 +110,10 @@ func (x *index) handleMayWork(m *message, o *history.Op) bool {
 	})
 }
 
-// checkStaleHandle examines a handle that was rejected as stale after a discard with an unknown
-// outcome. If nothing else changed the message, the discard must have succeeded, so the message
-// must not be delivered later.
+// checkStaleHandle examines a request o whose handle (a token that identifies a message without leasing
+// it) was rejected as stale. It looks for an earlier discard that used the same handle and has an unknown
+// outcome. If nothing else changed the message, only that discard can have made the handle stale, so the
+// message must not be delivered later.
 func checkStaleHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	i := slices.IndexFunc(before, func(p *history.Op) bool {
 		return p.Kind == history.Discard && p.Outcome == history.Unknown && p.TokenOp == o.TokenOp
@@ -126,8 +129,8 @@ func checkStaleHandle(x *index, r *report, m *message, o *history.Op, before []*
 	}
 }
 
-// checkInspected verifies that an inspection of an untouched message reports its initial state
-// and no retries.
+// checkInspected verifies that the inspection o reports the message's initial state and no retries,
+// provided that no client can have received or changed the message yet.
 func checkInspected(x *index, r *report, m *message, o *history.Op) {
 	sent := x.attemptOf(m)
 	if o.Kind != history.Inspect || sent == nil || x.untouchedUntil(m) < o.End {
@@ -138,7 +141,8 @@ func checkInspected(x *index, r *report, m *message, o *history.Op) {
 	}
 }
 
-// checkHandle verifies that a handle becomes stale when the state of its message changes.
+// checkHandle checks an operation o that used a handle, which is a token that identifies a message without
+// leasing it. A handle must become stale when the state of its message changes.
 func checkHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	if o.Status == http.StatusGone {
 		checkStaleHandle(x, r, m, o, before)

@@ -12,11 +12,11 @@ import (
 )
 
 // sqsLedger indexes the history of an SQS workload. A grant is one lease on a message. SQS responses do
-// not report lease deadlines, and a delete can succeed without effect. The ledger therefore makes these
+// not report lease deadlines, and a delete can succeed without effect. sqsLedger therefore makes these
 // approximations:
 //
 //   - A grant has the earliest possible start and expiry times.
-//   - A grant counts as settled by the first request that may have ended it before it expired.
+//   - A grant counts as ended by the first request that may have ended it before it expired.
 //   - The receive count determines the order of a message's grants.
 type sqsLedger struct {
 	*ledger
@@ -93,9 +93,9 @@ func (l *sqsLedger) lateUses(g *grant) (late []*history.Op) {
 	return late
 }
 
-// inTime reports whether the response to the request o arrived before the lease g can have expired or been
-// ended by another request. A request of the same kind as o is taken for an attempt of o, so it does not
-// count as another request.
+// inTime reports whether the response to the request o arrived before the lease g could have expired or
+// been ended by another request. If the request that ended g is of the same kind as o, inTime assumes that
+// the two are attempts of the same call, and does not count it as another request.
 func (l *sqsLedger) inTime(g *grant, o *history.Op) bool {
 	return o.End < g.expires-l.tolerance && (g.settled == nil || g.settled.Kind == o.Kind)
 }

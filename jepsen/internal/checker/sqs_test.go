@@ -44,7 +44,8 @@ func (s sqsStory) receive(at int64, id, payload string, count int) *history.Deli
 	return &s.request(at, history.Op{Kind: history.KeyedRecv, Status: 200, PerGroup: 10, LeaseSeconds: 5, Deliveries: []history.Delivery{d}}).Deliveries[0]
 }
 
-// use adds a request that uses the receipt handle of d. A renewal asks for 8 seconds.
+// use adds to the test's history a request of the given kind that uses the receipt handle of d. If the
+// request is a renewal, it asks for a lease of 8 seconds.
 func (s sqsStory) use(at int64, d *history.Delivery, kind history.Kind, status int) {
 	s.request(at, history.Op{Kind: kind, Settles: d.Lease, Status: status, LeaseSeconds: 8})
 }

@@ -65,7 +65,8 @@ func (s *story) send(start, end int64, key, payload string, status int, id strin
 	return s.add(history.Op{Kind: history.Send, Queue: "q", Key: key, Payload: payload, Status: status, MessageID: id}, start, end)
 }
 
-// recv adds a receive whose lease was granted at the receive's end time.
+// recv adds a successful receive to the test's history. Its lease begins when the receive ends, and lasts
+// five seconds.
 func (s *story) recv(start, end int64, id, payload string) *history.Op {
 	o := s.add(history.Op{Kind: history.Recv, Queue: "q", Status: 200, MessageID: id, Payload: payload}, start, end)
 	o.LeaseExpiresAt = began.Add(time.Duration(end)*time.Millisecond + 5*time.Second)

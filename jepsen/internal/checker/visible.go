@@ -10,8 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// untouchedUntil returns the earliest time at which a client may have received the message or
-// changed it through a handle.
+// untouchedUntil returns the earliest time at which a client may have received the message, or changed it
+// through a handle (a token that identifies a message without leasing it).
 func (x *index) untouchedUntil(m *message) int64 {
 	until := x.undeliveredUntil(m)
 	for _, o := range m.byHandle {
@@ -51,12 +51,12 @@ func (x *index) undeliveredUntil(m *message) int64 {
 type visibility struct {
 	messages    []*message
 	from, until []int64
-	// longest[i] is the index of the message in messages[:i+1] whose period ends last.
+	// longest[i] is the index of the message in messages[:i+1] that stays visible until the latest time.
 	longest []int
 }
 
-// visibilities returns the visibility of each queue. The key is the generation of the queue's messages,
-// which is the queue's number. A recreated queue gets a new number.
+// visibilities returns, for each queue, the periods in which its messages were certainly visible. The map
+// key is the queue's number (message.generation). A recreated queue gets a new number.
 func (x *index) visibilities() map[int]*visibility {
 	all := map[int]*visibility{}
 	for _, m := range x.inLogOrder() {

@@ -81,13 +81,14 @@ func object(h http.Header, name string, into any) error {
 	return nil
 }
 
-// RepeatableLease returns the lease of one delivery of a keyed receive. An ack or other settlement that
-// uses this lease is safe to retry, because the server reports the original result for a repeat.
+// RepeatableLease returns the lease of the message d, which the receive recv returned. That receive
+// carried a key that made it safe to retry. An ack or any other request that ends this lease is also safe
+// to retry, because the server reports the original result for a repeat.
 func RepeatableLease(recv *history.Op, d history.Delivery) Token {
 	return Token{Secret: d.Lease, IssuedBy: recv.ID, MessageID: d.ID, Queue: recv.Queue, Repeatable: true}
 }
 
-// query returns the query parameters of a settlement that uses the token.
+// query returns the query parameters for a request that uses the token, such as an ack or a nack.
 func (t Token) query() url.Values {
 	if t.Repeatable {
 		return url.Values{"repeatable": {"true"}}

@@ -95,7 +95,8 @@ func (c *Client) Recv(ctx context.Context, at Target, client int, queue string, 
 	return o
 }
 
-// Token is a lease or a handle, and the operation that issued it.
+// Token holds a lease token or a handle, together with the operation that issued it. A handle identifies a
+// message without leasing it.
 type Token struct {
 	Secret     string
 	Handle     bool // whether the token is a handle instead of a lease

@@ -123,9 +123,9 @@ func (c *Client) Stats(ctx context.Context, at Target, client int, queue string,
 	return o
 }
 
-// Messages lists the messages of a queue, and returns one operation per page. The result is a
-// consistent snapshot only if it fits in one page. If handles is true, each message includes a
-// handle.
+// Messages lists the messages of a queue, and returns one history operation per page. The result is a
+// consistent snapshot only if it fits in one page. If handles is true, each message includes a handle,
+// which is a token that identifies the message without leasing it.
 func (c *Client) Messages(ctx context.Context, at Target, client int, queue, state string, handles, stale bool) []*history.Op {
 	var ops []*history.Op
 	after := ""

@@ -24,9 +24,9 @@ type Attempt struct {
 
 type members = map[string]any
 
-// sqs makes one attempt of an SQS call in the JSON protocol. The "list" argument has one operation for
-// each entry of the request. Each operation is recorded with the outcome of the whole request, unless the
-// "parse" callback gives it a different outcome.
+// sqs makes one attempt of an SQS call in the JSON protocol, and records it in the test history. The
+// "list" argument has one history operation for each entry of the request. Each operation is recorded with
+// the outcome of the whole request, unless the "parse" callback gives it a different outcome.
 func (c *Client) sqs(ctx context.Context, at Attempt, action string, body members, list []*history.Op, parse func([]byte) error) {
 	for _, o := range list {
 		o.Client, o.Node, o.Invocation, o.Attempt = at.Client, at.Node, at.Invocation, at.Number

@@ -58,7 +58,7 @@ const Clients = "clients"
 
 // Disked is a cluster whose disks can lose power, fill up and hang.
 type Disked interface {
-	// HasDisks returns an error if the cluster was started without such disks.
+	// HasDisks returns an error if the cluster was started without disks that can simulate faults.
 	HasDisks() error
 	// PowerLoss kills the nodes simultaneously. Each write that they have not fsynced survives with
 	// probability keep, and is otherwise discarded.

@@ -150,9 +150,10 @@ func (p *Process) remove(ctx context.Context, node string) error {
 	}
 }
 
-// instanceOf asks the node at the URL api for the instance id of the member named node. It returns "" if
-// the cluster is unhealthy, if the member is still joining, or if two members have that name. Two members
-// share a name while one of them is about to replace the other.
+// instanceOf asks the API at the given URL for the instance id of the cluster member whose name is the
+// parameter "node". The instance id tells apart two members that share a name, which happens while one is
+// about to replace the other. instanceOf returns "" if two members have that name, if the member is still
+// joining, or if the cluster is unhealthy.
 func instanceOf(ctx context.Context, api, node string) string {
 	status, body, err := request(ctx, operator, http.MethodGet, api+"/v1/cluster")
 	var o struct {

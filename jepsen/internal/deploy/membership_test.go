@@ -51,7 +51,8 @@ func TestNodesJoinAndLeave(t *testing.T) {
 	}
 }
 
-// The node is paused during its removal, so it cannot exit by itself.
+// A removed node normally exits by itself. This one is paused during its removal and cannot exit, so
+// Retire must kill it.
 func TestPausedRemovedNodeIsKilled(t *testing.T) {
 	p := startStubs(t, false)
 	must(t, p.Pause("n2", true))

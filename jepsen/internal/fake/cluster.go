@@ -28,7 +28,8 @@ type node struct {
 	cut    bool // whether the node is isolated from the others
 }
 
-// New starts n front ends on loopback, with at most one planted bug.
+// New starts a fake cluster of n nodes, which are HTTP servers on loopback that share one in-memory state.
+// The cluster simulates the given bug, if any.
 func New(n int, seed uint64, bug Bug) (*Cluster, error) {
 	c := &Cluster{state: &state{
 		bug: bug, dice: rand.New(rand.NewPCG(seed, 1)),
@@ -45,7 +46,7 @@ func New(n int, seed uint64, bug Bug) (*Cluster, error) {
 	return c, nil
 }
 
-// Start starts a front end. A restarted front end reuses its previous address.
+// Start starts the HTTP server of fake node i. A restarted node reuses its previous address.
 func (c *Cluster) Start(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,8 +69,8 @@ func (c *Cluster) Start(i int) error {
 	return nil
 }
 
-// Kill stops a front end and closes all of its connections. Requests in progress may or may not
-// have taken effect.
+// Kill stops the HTTP server of fake node i and closes all of its connections. Requests in progress may or
+// may not have taken effect.
 func (c *Cluster) Kill(i int) error {
 	c.mu.Lock()
 	n := c.nodes[i]
@@ -98,7 +99,7 @@ func (c *Cluster) elect() {
 	c.state.failover()
 }
 
-// Pause suspends or resumes a front end. A suspended front end does not respond.
+// Pause suspends or resumes the HTTP server of fake node i. A suspended node does not respond.
 func (c *Cluster) Pause(i int, paused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,7 +153,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-// errStopped means that the front end was stopped while a request was waiting.
+// errStopped means that a fake node was stopped while a request to it was waiting.
 var errStopped = errors.New("stopped")
 
 // ready blocks while the node is paused, and returns errStopped if the node is down. The caller

@@ -42,7 +42,8 @@ type call struct {
 	nowMs int64
 }
 
-// handlerFunc returns the status and body of a response, or a refusal as the error.
+// handlerFunc handles one request to the fake cluster. It returns the status and body of the response, or
+// an error if it rejects the request.
 type handlerFunc func(k *call, h http.Header) (status int, body any, err error)
 
 const base = "/v1/spools/default"

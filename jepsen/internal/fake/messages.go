@@ -7,12 +7,14 @@ import (
 	"time"
 )
 
-// token returns a lease or handle that is valid until the message's state changes.
+// token returns a lease token or a handle (which identifies a message without leasing it), depending on
+// sort. The token is valid until the message's state changes.
 func token(sort string, q *queue, m *message) string {
 	return fmt.Sprintf("%s.%d.%d.%d", sort, q.number, m.number, m.moves)
 }
 
-// open returns the queue and message that a token refers to, or an error if the token is
+// open parses the token in text, and returns the queue and the message that the token refers to. The
+// parameter "sort" is the expected kind of token, such as "lease". open returns an error if the token is
 // invalid or stale.
 func (k *call) open(sort, text string) (*queue, *message, error) {
 	var number, message, moves int
@@ -124,7 +126,8 @@ func (c *Cluster) tick() (stop func()) {
 	return func() { close(done) }
 }
 
-// settle returns the handler for an action that takes a lease or a handle.
+// settle returns the handler for an action on one message, such as ack or recover. The request identifies
+// the message by its lease, or by a handle, which is a token that refers to a message without leasing it.
 func settle(verb string) handlerFunc {
 	return func(k *call, h http.Header) (int, any, error) {
 		lease, handle := k.r.Header.Get("Spooler-Lease"), k.r.Header.Get("Spooler-Handle")

@@ -18,7 +18,8 @@ type message struct {
 	expiresMs            int64 // when the lease expires
 }
 
-// claim records the message that a deduplication key belongs to, and when the key was claimed.
+// claim records the message that was stored with a deduplication key, and when the key was assigned to
+// that message.
 type claim struct {
 	number int
 	atMs   int64
@@ -202,7 +203,8 @@ func (s *state) ack(q *queue, m *message) {
 	}
 }
 
-// failover applies the planted bugs that take effect when the leader changes.
+// failover simulates the bugs that take effect when the leader changes, if the fake cluster was configured
+// to have one of them.
 func (s *state) failover() {
 	for _, q := range s.queues {
 		if s.has(ForgetKeys) {

@@ -42,8 +42,8 @@ func (d *Disk) Mount(dir string) (*Mount, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create the mount point: %w", err)
 	}
-	// All changes go through the kernel, so it can cache entries and attributes for a long
-	// time.
+	// All changes to the file system go through the kernel, so the kernel can cache directory entries and
+	// attributes for a long time.
 	long := time.Hour
 	root := &node{disk: d, inode: d.root}
 	server, err := fs.Mount(dir, root, &fs.Options{

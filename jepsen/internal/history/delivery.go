@@ -17,8 +17,8 @@ func (e Envelope) Equal(other Envelope) bool {
 	return e.Group == other.Group && e.Traceparent == other.Traceparent && maps.Equal(e.Attributes, other.Attributes)
 }
 
-// Delivery is one message in the response to a keyed receive. Its JSON names are those of
-// the API.
+// Delivery is one message in the response to a receive that has an idempotency key. Its JSON names are
+// those of the API.
 type Delivery struct {
 	Envelope
 	ID             string    `json:"id"`

@@ -29,8 +29,8 @@ type Header struct {
 	TimeMs      int64     `json:"timeMs"`
 	EveryMs     int64     `json:"everyMs"`
 	StartedAt   time.Time `json:"startedAt"`
-	// ClockToleranceMs is how far the run's faults may shift the time in the cluster's log away from real
-	// time. The checkers allow for this difference.
+	// ClockToleranceMs is how far the run's faults may shift the timestamps of the cluster's Raft log entries
+	// away from real time. The checkers allow for this difference.
 	ClockToleranceMs int64 `json:"clockToleranceMs"`
 	MaxMessages      int   `json:"maxMessages,omitempty"` // the cluster's message quota; 0 if unlimited
 
@@ -77,7 +77,8 @@ type History struct {
 	Ops    []*Op
 	Faults []Fault
 	Phases []Phase
-	// Digests is unsorted. Logs is loaded from separate files in the run's directory.
+	// Digests holds the state hashes that the nodes reported, unsorted. Logs holds the nodes' Raft logs, which
+	// are loaded from separate files in the run's directory.
 	Digests []Digest
 	Logs    []*NodeLog
 }

@@ -104,8 +104,9 @@ func ReadNodeLog(node string, in io.Reader) (*NodeLog, error) {
 	}
 }
 
-// contentOf returns a digest of a log entry. It excludes the fields that a replay adds, and the
-// time at which the node appended the entry.
+// contentOf returns a digest of a Raft log entry, given the entry's JSON from a log dump. It excludes the
+// time at which the node appended the entry, and the hash and command results that a dump gets by
+// replaying the log.
 func contentOf(text []byte) (string, error) {
 	var fields map[string]any
 	if err := json.Unmarshal(text, &fields); err != nil {

@@ -14,7 +14,8 @@ const (
 	filler   = "."
 )
 
-// Wire returns the payload with its padding, as it is sent to the server.
+// Wire returns the payload as it is sent to the server. A payload that ends with "~N" gets N filler bytes
+// appended, and any other payload is unchanged.
 func Wire(payload string) string {
 	_, more, _ := strings.Cut(payload, moreMark)
 	n, err := strconv.Atoi(more)
@@ -24,7 +25,8 @@ func Wire(payload string) string {
 	return payload + strings.Repeat(filler, n)
 }
 
-// Unwire reverses Wire. It returns the text unchanged if the padding is incomplete or damaged.
+// Unwire reverses [Wire]: it strips the padding that was added to a payload for sending. It returns the
+// text unchanged if the padding is incomplete or damaged.
 func Unwire(text string) string {
 	if short := strings.TrimRight(text, filler); Wire(short) == text {
 		return short
@@ -32,8 +34,8 @@ func Unwire(text string) string {
 	return text
 }
 
-// Damaged reports whether the text is a padded payload whose padding was changed, and
-// returns the payload that was sent.
+// Damaged reports whether text is a payload whose padding, the filler bytes that [Wire] appends, was
+// changed. It also returns the payload without the padding, as the history stores it.
 func Damaged(text string) (sent string, ok bool) {
 	name, rest, _ := strings.Cut(text, moreMark)
 	padding := strings.TrimLeft(rest, digits)
@@ -43,7 +45,8 @@ func Damaged(text string) (sent string, ok bool) {
 
 const digits = "0123456789"
 
-// Paddings yields the offset and length of each intact padding in the content of a file.
+// Paddings searches the content of a file for the filler bytes that [Wire] appends to payloads. It yields
+// the offset and length of each sequence of filler bytes that is complete and undamaged.
 func Paddings(content []byte) iter.Seq2[int, int] {
 	return func(yield func(offset, length int) bool) {
 		for rest, found := content, true; found; {

@@ -18,12 +18,13 @@ const (
 	Replace    = "replace"
 )
 
-// rotChance is the share of a node's eligible payloads that one fault damages.
+// rotChance is the probability that one [payloadRot] fault flips a bit in a payload, for each payload that
+// it may damage on a node.
 const rotChance = 0.1
 
 // payloadRot damages payloads on all running nodes at once. It never damages the same payload on two
 // nodes: the payload's length selects the one node whose copy is eligible. With at least three nodes, an
-// intact copy therefore remains even if a second node loses its disk to the replace fault.
+// intact copy therefore remains even if the fault named "replace" destroys the disk of a second node.
 func payloadRot(_ context.Context, e *env) (activeFault, error) {
 	if len(e.initialMembers) < 3 {
 		return activeFault{}, errNoTarget

@@ -114,7 +114,7 @@ func hungIdle(ctx context.Context, e *env) (activeFault, error) {
 // segmentList is the file in which the log store records that a segment is full.
 const segmentList = "log/wal-meta.db"
 
-// fillTime is how long a log segment may take to fill up.
+// fillTime is how long [killFull] waits for the nodes to fill their current log segments.
 const fillTime = 15 * time.Second
 
 // killFull kills every node after its last write to a log segment, but before it has recorded that the
@@ -171,10 +171,11 @@ func power(targets choose) func(context.Context, *env) (activeFault, error) {
 }
 
 const (
-	// hangTime is how long powerHung waits after it blocks each disk. That is long enough for an entry to
-	// reach a healthy disk, and too short for a leader to step down.
+	// hangTime is how long the [powerHung] fault waits after it blocks fsync on each disk. That is long enough
+	// for a log entry to reach a healthy disk, and too short for a leader to step down.
 	hangTime = 200 * time.Millisecond
-	// headStart is the maximum time for which the restarted quorum runs before the other nodes restart.
+	// headStart is the maximum time for which the quorum that [powerHung] restarts first runs before the other
+	// nodes restart.
 	headStart = 10 * time.Second
 )
 
@@ -191,7 +192,7 @@ func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	followers := slices.DeleteFunc(e.some(len(nodes)), func(node string) bool { return node == leader })
 	hung := append(followers[:e.majority()-1], leader)
 	var errs []error
-	for _, node := range hung { // The leader's disk hangs last, so the hung followers miss its last entry.
+	for _, node := range hung { // The leader's disk hangs last, so the leader still writes entries that the hung followers cannot store.
 		errs = append(errs, d.HangSyncs(node, true))
 		e.sleep(ctx, hangTime)
 	}

@@ -22,7 +22,8 @@ type Fault struct {
 	inject func(ctx context.Context, e *env) (activeFault, error)
 	// shortest and longest bound how long the fault is held before it is healed.
 	shortest, longest time.Duration
-	// ClockToleranceMs is how far the fault may shift the time in the cluster's log away from real time.
+	// ClockToleranceMs is how far the fault may shift the timestamps of the cluster's Raft log entries away
+	// from real time.
 	ClockToleranceMs int64
 }
 

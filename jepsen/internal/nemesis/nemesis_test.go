@@ -266,9 +266,9 @@ func TestPowerHungRestartsTheHungMajorityFirst(t *testing.T) {
 	}
 }
 
-// The hung-idle fault must use the clock to measure how long the leader takes to step down. If it counted
-// its polls instead, slow responses would lengthen its timeout. The run could then end before the fault
-// reports a leader that never steps down.
+// The hung-idle fault blocks fsync on an idle leader. The fault must use the clock to measure how long the
+// leader takes to step down. If it counted its polls instead, slow responses would lengthen its timeout.
+// The test run could then end before the fault reports a leader that never steps down.
 func TestHungIdleMeasuresElapsedTime(t *testing.T) {
 	b := newRecordingCluster(t)
 	b.response = time.Second

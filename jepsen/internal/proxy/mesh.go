@@ -32,7 +32,7 @@ type Mesh struct {
 
 	mu        sync.Mutex
 	links     map[Link]Condition
-	delay     time.Duration // added to the latency of every link that does not involve the party in m.exempt
+	delay     time.Duration // added to the latency of every link, except links to or from the endpoint that m.exempt names
 	exempt    string
 	changed   chan struct{} // closed and replaced on every change
 	listeners map[string]*listener
@@ -60,8 +60,9 @@ func New(seed uint64) *Mesh {
 	}
 }
 
-// Listen starts a proxy in front of the party's target address, and returns the proxy's
-// address. The name distinguishes several listeners of one party.
+// Listen starts a proxy in front of the address target, and returns the proxy's address. The argument
+// party names the owner of that address, such as a node. The argument name distinguishes several listeners
+// of one owner. A new listener replaces an earlier one with the same name.
 func (m *Mesh) Listen(name, party, target string, identify Identify) (string, error) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -85,8 +86,8 @@ func (m *Mesh) Set(l Link, c Condition) {
 	m.change(func() { m.links[l] = c })
 }
 
-// SetDelay adds a constant latency to every link that does not involve the exempt party. It
-// applies on top of any condition, and Clear does not remove it.
+// SetDelay adds a constant latency to every link that neither starts nor ends at the endpoint named
+// exempt. The latency adds to any fault that a link's [Condition] injects, and Clear does not remove it.
 func (m *Mesh) SetDelay(d time.Duration, exempt string) {
 	m.change(func() { m.delay, m.exempt = d, exempt })
 }
@@ -145,7 +146,7 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 				return false
 			}
 			if changed == nil {
-				changed = ch // Keep the first channel, so that a change at any time during this loop ends the wait below.
+				changed = ch // Keep the first link's change signal, so that a change at any time during this loop ends the wait below.
 			}
 			open = open && !c.Cut
 		}

@@ -91,8 +91,9 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 	defer f.Close()
 	for s := bufio.NewScanner(f); s.Scan(); {
-		// Split only the wanted lines into fields, because splitting every line is slow under the race detector.
-		// Slow lookups would make dials time out, and each repeated dial would add a line to the table.
+		// Split only the wanted lines into fields, because splitting every line is slow under the race detector. A
+		// slow scan would make dials to the proxy time out, and each repeated dial would add another line to the
+		// kernel's connection table.
 		_, line, _ := strings.Cut(s.Text(), ": ")
 		own, line, _ := strings.Cut(line, " ")
 		peer, line, _ := strings.Cut(line, " ")
@@ -106,8 +107,8 @@ func readInodes(table string, wanted map[socket]string) {
 	}
 }
 
-// tableAddress formats an address as the kernel's table does: the IP address as a hexadecimal
-// number in native byte order, followed by the port.
+// tableAddress formats an address as /proc/net/tcp does: the IP address as a hexadecimal number in native
+// byte order, followed by the port.
 func tableAddress(a *net.TCPAddr) string {
 	ip := a.IP.To4()
 	if ip == nil {

@@ -34,8 +34,8 @@ func echoServer(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// newTestMesh returns a mesh with an echo server as party b, and a function that dials it as
-// party a.
+// newTestMesh returns a set of proxies with an echo server behind the endpoint named "b". It also returns
+// a function that connects to that server as the endpoint named "a".
 func newTestMesh(t *testing.T) (*Mesh, func() net.Conn) {
 	t.Helper()
 	m := New(1)
@@ -220,7 +220,8 @@ func TestDialerIsFoundByItsProcess(t *testing.T) {
 	}
 }
 
-// Each of many concurrent lookups must get the result for its own connection.
+// The function that ByOwner returns looks up which process owns a connection. Each of many concurrent
+// lookups must get the result for its own connection.
 func TestOwnersOfManyConnections(t *testing.T) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {

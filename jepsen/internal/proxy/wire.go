@@ -31,8 +31,9 @@ func newWire() *wire {
 	return w
 }
 
-// put appends a chunk. It waits while the buffer is full and the oldest chunk is overdue, and
-// returns false if the wire is closed.
+// put adds a chunk of data to the buffer. It waits while the buffer is full and the oldest chunk is past
+// the time at which it should have been forwarded. Chunks that are only waiting out the simulated latency
+// do not block put, because latency must not reduce the bandwidth. It returns false if w is closed.
 func (w *wire) put(c chunk) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

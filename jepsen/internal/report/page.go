@@ -48,7 +48,7 @@ type bar struct {
 	Left, Width float64
 }
 
-// timeline is the data of the timeline for the whole run. Each operation is packed into an
+// timeline is the data from which the report page draws the whole run. Each operation is packed into an
 // array of its client, kind, start, end, outcome and id. Times are in microseconds.
 type timeline struct {
 	Kinds   []string   `json:"kinds"`

@@ -19,7 +19,8 @@ const (
 	digestTries = 10
 )
 
-// watchDigests periodically records the digests of all nodes, until stop is called.
+// watchDigests periodically records the hash of each node's state, until stop is called. It does nothing
+// if the cluster cannot report such hashes.
 func (r *run) watchDigests(ctx context.Context) (stop func()) {
 	d, ok := r.Cluster.(deploy.Digested)
 	if !ok {

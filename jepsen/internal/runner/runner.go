@@ -31,8 +31,8 @@ type Config struct {
 	Cluster  deploy.Cluster
 	Workload workload.Workload
 	Faults   []nemesis.Fault
-	// Header starts the history. The caller sets its fields Seed, Workload, Faults, Deploy, Concurrency, Rate,
-	// TimeMs and EveryMs.
+	// Header is written at the start of the run's history. The caller sets its fields Seed, Workload, Faults,
+	// Deploy, Concurrency, Rate, TimeMs and EveryMs.
 	Header   history.Header
 	Dir      string
 	Timeout  time.Duration                    // the timeout of one request

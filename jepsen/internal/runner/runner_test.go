@@ -85,8 +85,8 @@ func (tr trial) run(dir string) (r result) {
 	return r
 }
 
-// runTrials runs the trials concurrently, because a run mostly waits. It judges each result in
-// a subtest.
+// runTrials runs the trials (short runs against the in-memory cluster) concurrently, because each one
+// mostly waits. It calls judge to check each result in a subtest.
 func runTrials(t *testing.T, trials map[string]trial, judge func(t *testing.T, name string, r result)) {
 	results := map[string]chan result{}
 	room := make(chan struct{}, 10)
@@ -117,7 +117,7 @@ func TestCleanRunsPass(t *testing.T) {
 	trials := map[string]trial{}
 	for _, name := range workload.Names() {
 		if name == workload.Channel || name == workload.Bulk || name == workload.Backlog || workload.RetrySafe(name) || workload.UsesSQS(name) {
-			continue // The in-memory cluster has no channels, batches, disks, receive keys or SQS API.
+			continue // The in-memory cluster has no channels, batches, disks, idempotent receives or SQS API.
 		}
 		trials[name] = trial{workload: name, length: 3 * time.Second, faults: defaultFaults}
 	}

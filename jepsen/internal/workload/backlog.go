@@ -22,7 +22,7 @@ const (
 	largestPayload  = 112 << 10
 )
 
-// Prefilled is a workload that builds up a state before the faults begin.
+// Prefilled is a workload that fills the cluster with messages before the faults begin.
 type Prefilled interface {
 	// Fill builds a backlog of the given size, or stops when ctx is done.
 	Fill(ctx context.Context, s *Session, bytes int64)

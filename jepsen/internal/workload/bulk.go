@@ -10,7 +10,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// bulk is the workload that sends, receives and settles messages in batches.
+// bulk is the workload that uses batches to send and receive messages and to end their leases, for example
+// by acks.
 type bulk struct {
 	queue, brief string // the main queue, and a queue that is repeatedly drained and recreated
 	kept         string // a queue with a retention of one minute
@@ -134,20 +135,22 @@ func (w *bulk) limit(s *Session, intervalMicros int) {
 	if intervalMicros > 0 {
 		l.Burst = 2 * bulkItems
 	}
-	// Read the queue's settings before the update. A change of the deduplication window makes a queue forget
-	// its keys. The checkers rule that out by comparing the window in the two responses.
+	// Read the queue's settings before the update, so that the checkers can compare the deduplication window
+	// in the two responses. They need to know that the window did not change, because a change makes a queue
+	// forget its deduplication keys.
 	s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
 	s.API.UpdateQueue(requestContext(), s.Anywhere(), s.Client, w.queue, history.Settings{RecvRateLimit: l})
 }
 
-// drain deletes the queue w.brief in drain mode, and then recreates it.
+// drain requests that the queue w.brief reject sends and be deleted once it is empty. It then recreates
+// the queue.
 func (w *bulk) drain(ctx context.Context, s *Session) {
 	s.API.DeleteQueue(requestContext(), s.Anywhere(), s.Client, w.brief, "drain", "")
 	w.recreate(ctx, s)
 }
 
-// recreate consumes the messages of w.brief while that queue drains, and creates the queue again once it
-// is gone.
+// recreate consumes the messages of the short-lived queue w.brief while that queue is draining, which
+// means that it will be deleted once it is empty. When the queue is gone, recreate creates it again.
 func (w *bulk) recreate(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
 		o := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.brief)

@@ -12,21 +12,23 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout limits how long the channel may take to process one delivery. It also determines how long
-	// a retry is blocked if a node dies during a delivery: that node's claim on the deduplication key expires
-	// ten seconds after this timeout.
+	// channelTimeout limits how long the channel may take to process one incoming event. It also determines
+	// how long a retry is blocked if a node dies while it processes the event: the event's deduplication key
+	// stays locked by that node until ten seconds after this timeout.
 	channelTimeout = time.Second
 )
 
-// channel is the workload that sends deliveries through a channel to a backend. It retries each
-// delivery at other nodes until a response confirms it.
+// channel is the workload that tests a channel, the server's pipeline that processes a request once per
+// deduplication key. This channel passes each request (a delivery) to an HTTP backend. The workload
+// retries each delivery at other nodes until a response confirms it.
 type channel struct {
 	mu    sync.Mutex
 	steps *stepServer // nil until the channel is configured
 	open  []*delivery
 }
 
-// delivery is one deduplication key that the workload delivers, and the state of its retries.
+// delivery is one request that the workload sends to a channel (a deduplicating pipeline). It holds the
+// request's deduplication key and the state of its retries.
 type delivery struct {
 	key      string
 	attempts int

@@ -95,8 +95,8 @@ func (k *keyed) confirm(ctx context.Context, s *Session) bool {
 	return false
 }
 
-// ledger holds all keyed sends that still lack a definite response, and a random sample of the
-// confirmed ones.
+// ledger holds all sends with a deduplication key that still lack a definite response, and a random sample
+// of those that succeeded.
 type ledger struct {
 	mu     sync.Mutex
 	open   []*keyed
@@ -104,7 +104,8 @@ type ledger struct {
 	seen   int
 }
 
-// ledgerKeys limits the number of confirmed keys that are kept for resending.
+// ledgerKeys limits the number of successful sends that a [ledger] keeps, so that they can be repeated
+// later with the same deduplication key.
 const ledgerKeys = 2000
 
 // add records a keyed send as open (without a definite response) or as confirmed. It does not record a
@@ -127,7 +128,8 @@ func (l *ledger) add(s *Session, k *keyed, confirmed bool) {
 	}
 }
 
-// old returns a new send that reuses a random confirmed key, or nil if there is none.
+// old returns a new send that reuses the deduplication key of a random earlier send that succeeded. It
+// returns nil if there is no such send.
 func (l *ledger) old(s *Session) *keyed {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,7 +149,8 @@ func (l *ledger) take() []*keyed {
 	return open
 }
 
-// finishers is the number of clients that confirm open sends at the end of a run.
+// finishers is the number of clients that, at the end of a test run, retry the sends that still have no
+// definite response.
 const finishers = 4
 
 // settleAll retries each unconfirmed send until it gets a definite response. It also sends a random sample
@@ -168,7 +171,7 @@ func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	}
 	for i := range resend {
 		f := s.fork(finishers + i)
-		f.Unit = -int64(i) - 1 // The payload includes f.Unit, so give each resend its own value. Regular units are positive.
+		f.Unit = -int64(i) - 1 // f.Unit numbers a client's units of work and is part of the payload, so give each resend its own number. Negative numbers cannot collide with the regular ones, which are positive.
 		if k := l.old(f); k != nil {
 			work <- k
 		}

@@ -27,9 +27,9 @@ const (
 	redriveJob     = `{"action":"move","toOrigin":true,"perSecond":50}`
 )
 
-// retries implements the workload named "delivery". Its consumers settle grouped and ungrouped messages in
-// every possible way. Meanwhile an operator pauses queues, makes failed messages visible again, and moves
-// dead letters back to their queues.
+// retries implements the workload named "delivery". Its consumers end the leases of grouped and ungrouped
+// messages in every possible way (ack, nack and so on). Meanwhile an operator pauses queues, makes failed
+// messages visible again, and moves dead-lettered messages back to their original queues.
 type retries struct {
 	keys    receiveKeys
 	pausing sync.Mutex
@@ -158,8 +158,9 @@ func (w *retries) handle(s resolver, got *history.Op, d history.Delivery) {
 	}
 }
 
-// Finish implements Workload. It acks all messages. It does not recover the messages that failed in
-// retriedQueue, because the server itself must move them to the dead-letter queue.
+// Finish implements Workload. It acks all messages. It makes the failed messages of blockingQueue
+// deliverable again, but not those of retriedQueue, because the server itself must move those to the
+// dead-letter queue.
 func (w *retries) Finish(ctx context.Context, s *Session) {
 	probeWakeUps(ctx, s)
 	queues := []string{blockingQueue, retriedQueue, deadQueue}

@@ -98,12 +98,12 @@ func consume(ctx context.Context, s *Session, queue string) {
 	}
 }
 
-// settleTries limits the attempts of a settlement, because retries are pointless once the lease
-// has expired.
+// settleTries limits the attempts of one operation on a lease, such as an ack, because retries are
+// pointless once the lease has expired.
 const settleTries = 5
 
-// settleUntilKnown retries a settlement at other nodes until its outcome is definite, up to
-// settleTries times. It returns the last attempt.
+// settleUntilKnown sends a request on a lease, such as an ack, and retries it at other nodes until its
+// outcome is definite. It makes at most settleTries attempts, and returns the last one.
 func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *history.Op {
 	target := s.Anywhere()
 	var o *history.Op

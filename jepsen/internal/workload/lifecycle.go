@@ -8,8 +8,8 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// lifecycle is the workload that takes messages through every state, using both valid and stale
-// tokens. Leases are short in one queue, and outlast a failover in the other.
+// lifecycle is the workload that takes messages through every state, using both valid and stale tokens,
+// such as leases. It uses two queues: leases are short in brief, and outlast a failover in long.
 type lifecycle struct{ brief, long stage }
 
 // stage is a queue and its lease timeout.
@@ -117,7 +117,9 @@ func (w stage) work(ctx context.Context, s *Session) {
 	}
 }
 
-// handleFailed recovers or discards a failed message, and sometimes reuses the stale handle.
+// handleFailed recovers or discards a random failed message by its handle, a token that identifies the
+// message without leasing it. Sometimes it then repeats the request with the same handle, which is stale
+// by then.
 func (w stage) handleFailed(ctx context.Context, s *Session) {
 	pages := s.API.Messages(requestContext(), s.Anywhere(), s.Client, w.queue, "failed", true, false)
 	var failed []history.Item

@@ -21,8 +21,8 @@ var pipelineStages = []string{"ordered-1", "ordered-2", "ordered-3"}
 
 // Bounded is a workload that can end after a number of messages.
 type Bounded interface {
-	// Limit sets the number of messages, and must be called before the run. The returned
-	// channel is closed when all messages have arrived.
+	// Limit sets the number of messages to send, and must be called before the workload starts. The returned
+	// channel is closed when all these messages have arrived.
 	Limit(messages int) <-chan struct{}
 }
 

@@ -43,7 +43,8 @@ func (w *pipeline) Unit(ctx context.Context, s *Session) {
 // Finish implements Workload.
 func (w *pipeline) Finish(ctx context.Context, s *Session) { w.keys.settleAll(ctx, s, 0) }
 
-// Root returns the name of the original message from which a pipeline payload descends.
+// Root returns the name of the message that entered the pipeline's first stage and led to this payload.
+// Each stage keeps that name at the start of the payload that it forwards, before a "#".
 func Root(payload string) (root string, ok bool) {
 	root, _, ok = strings.Cut(payload, "#")
 	return root, ok && strings.HasPrefix(root, "root-")

@@ -12,17 +12,20 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// RetrySafe reports whether a workload makes its receives and settlements safe to retry, by using receive
-// keys and [client.RepeatableLease]. The clients of such a workload repeat every request until they know
-// the outcome, even after the run has ended.
+// RetrySafe reports whether the named workload makes its receives and its operations on leases, such as
+// acks, safe to retry. Such a workload sends an idempotency key with each receive, and uses
+// [client.RepeatableLease]. Its clients repeat every request until they know the outcome, even after the
+// test run has ended.
 func RetrySafe(name string) bool { return name == Delivery || name == OrderedPipeline }
 
-// resolveWithin is how long a resolver keeps retrying, in total for all its requests. It is shorter than
-// the 120 seconds for which the server remembers receive keys and the results of repeatable settlements,
-// so that the server recognizes every retry.
+// resolveWithin is how long a [resolver] keeps retrying requests whose outcome is unknown, in total for
+// all its requests. It is shorter than the 120 seconds for which the server remembers the idempotency keys
+// of receives and the results of acks and similar requests that are marked as safe to repeat. The server
+// therefore recognizes every retry.
 const resolveWithin = 100 * time.Second
 
-// resolver repeats the requests of one unit of work until their outcomes are known.
+// resolver is a session that retries each request until it learns whether the request took effect, or
+// until the deadline passes. One deadline covers all requests of a unit of work.
 type resolver struct {
 	*Session
 	deadline time.Time
@@ -30,8 +33,8 @@ type resolver struct {
 
 func newResolver(s *Session) resolver { return resolver{s, time.Now().Add(resolveWithin)} }
 
-// resolveAll repeats a request, each time at another node, until the outcome of all its
-// items is definite or the unit's time is up. It returns the last attempt.
+// resolveAll repeats a request, each time at another node, until the outcome of all its items is definite
+// or s.deadline has passed. It returns the operations of the last attempt.
 func (s resolver) resolveAll(attempt func(client.Target) []*history.Op) []*history.Op {
 	for at := s.Anywhere(); ; at = s.Elsewhere(at.Node) {
 		items := attempt(at)
@@ -76,8 +79,9 @@ func (s resolver) ackAll(got *history.Op) {
 	}
 }
 
-// forward acks a delivery and sends a new message to the queue, in one ack-and-send request. The new
-// message has the delivery's [history.Envelope], and its payload with the suffix [history.Forwarded].
+// forward acks a received message and sends a new message to the queue, in one ack-and-send request. The
+// new message copies the group, attributes and trace context of the received one. Its payload is the
+// received payload with the suffix [history.Forwarded].
 func (s resolver) forward(got *history.Op, d history.Delivery, queue string, keyed bool) {
 	r := client.SendRequest{Queue: queue, Payload: d.Payload + history.Forwarded, Envelope: d.Envelope}
 	if keyed {
@@ -101,17 +105,18 @@ func (s resolver) message(queue, group, payload string) client.SendRequest {
 	return r
 }
 
-// receiveKeys holds the keyed receives that returned no messages. An earlier attempt of such a receive may
-// have been delayed, and can still reach the server and lease messages under the receive's key. Clients
-// therefore reuse these keys, because a receive with the same key returns any messages that were leased in
-// that way.
+// receiveKeys holds the receive requests that had an idempotency key and returned no messages. An earlier
+// attempt of such a receive may have been delayed, and can still reach the server and lease messages under
+// that key. Clients therefore reuse these keys, because a receive with the same key returns any messages
+// that were leased in that way.
 type receiveKeys struct {
 	mu     sync.Mutex
 	unused []client.KeyedRecvRequest
 }
 
-// receive repeats the oldest receive that returned no messages from r.Queue. If there is no such receive,
-// it sends the new request r. It returns the request that it sent and the response.
+// receive reuses the key of the oldest receive that returned no messages from r.Queue, by repeating that
+// request. If there is no such receive, it sends the new request r. It returns the request that it sent
+// and the response.
 func (k *receiveKeys) receive(s resolver, r client.KeyedRecvRequest) (client.KeyedRecvRequest, *history.Op) {
 	k.mu.Lock()
 	if i := slices.IndexFunc(k.unused, func(u client.KeyedRecvRequest) bool { return u.Queue == r.Queue }); i >= 0 {
@@ -129,7 +134,8 @@ func (k *receiveKeys) receive(s resolver, r client.KeyedRecvRequest) (client.Key
 	return r, got
 }
 
-// finalConsumers is how many clients empty the queues of a retry-safe workload.
+// finalConsumers is how many concurrent clients [repeatUntil] runs, for example to empty a workload's
+// queues at the end of a test run.
 const finalConsumers = 8
 
 // repeatUntil runs unit in a loop on several clients, until done returns true or ctx ends.
@@ -163,8 +169,9 @@ func emptied(queues []string) func(resolver) bool {
 			}
 			left, added = left+o.Stats.Total, added+o.Stats.AddedTotal
 		}
-		// Compare AddedTotal too. The queues are read one after another, so the reads can miss a message that
-		// moves between queues, but such a move increases AddedTotal.
+		// Also require that AddedTotal has not changed since the previous check. The queues are read one after
+		// another, so they can all appear empty while a message moves between them. Such a move increases
+		// AddedTotal.
 		quiet := left == 0 && added == addedBefore
 		if addedBefore = -1; left == 0 {
 			addedBefore = added

@@ -12,8 +12,9 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// stepServer is the backend that a channel's step calls. It randomly succeeds, responds slowly, fails,
-// hangs or drops the connection. It records each request in the history as one run of the step.
+// stepServer is the HTTP backend that a channel calls as a step of processing a request. It randomly
+// succeeds, responds slowly, fails, hangs or drops the connection. It records each call in the test's
+// history as one execution of that step.
 type stepServer struct {
 	http http.Server
 	url  string
@@ -35,9 +36,9 @@ func newStepServer(rec *history.Recorder, seed uint64) (*stepServer, error) {
 	return t, nil
 }
 
-// ServeHTTP implements http.Handler. Its behavior depends on the seed, the delivery's deduplication key
-// and the number of earlier runs of that key. It records the run before it responds, so that every effect
-// of the response comes later in the history.
+// ServeHTTP implements http.Handler. Its behavior depends on the seed, the deduplication key in the
+// request's body, and the number of earlier requests with that key. It records the request in the test's
+// history before it responds, so that every effect of the response comes later in the history.
 func (t *stepServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -22,7 +22,7 @@ func newWindow() *window { return &window{queue: "window", turn: make(chan struc
 const windowKeys = 15
 
 // windows lists the deduplication windows that the queue uses, in seconds. Each window is longer than a
-// run.
+// whole test run.
 var windows = []int{3600, 7200, 14400}
 
 // Queues implements Workload.
@@ -30,8 +30,9 @@ func (w *window) Queues() []Queue {
 	return []Queue{{Name: w.queue, Settings: settings(3, 1000, windows[0])}}
 }
 
-// Unit implements Workload. It sends, consumes or, one time in ten, changes the queue. It skips the change
-// if another client is already making one.
+// Unit implements Workload. It sends or consumes messages or, one time in ten, changes the queue's
+// deduplication window or recreates the queue. It skips that change if another client is already making
+// one.
 func (w *window) Unit(ctx context.Context, s *Session) {
 	switch s.Dice.Weighted(70, 20, 10) {
 	case 0:
@@ -51,7 +52,8 @@ func (w *window) Unit(ctx context.Context, s *Session) {
 	}
 }
 
-// changeQueue sets a random window, sets the current window again, or recreates the queue.
+// changeQueue sets the queue's deduplication window to a random value, sets it to its current value again,
+// or recreates the queue.
 func (w *window) changeQueue(ctx context.Context, s *Session) {
 	now := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.queue)
 	if now.Outcome != history.OK || now.Settings == nil || now.Settings.DedupWindowSeconds == nil {

@@ -49,7 +49,8 @@ type Session struct {
 	Unit    int64 // the number of this unit for this client, starting at 1
 }
 
-// NewSession returns the session for one unit, with its own random stream.
+// NewSession returns a client's state for one unit of work, which is a short sequence of requests. The
+// session has its own random number generator.
 func NewSession(api *client.Client, targets []client.Target, seed uint64, clientNumber int, unit int64) *Session {
 	return &Session{
 		API: api, Targets: targets, Client: clientNumber, Seed: seed, Unit: unit,
@@ -57,7 +58,8 @@ func NewSession(api *client.Client, targets []client.Target, seed uint64, client
 	}
 }
 
-// fork returns a copy of the session with its own random stream, for use in another goroutine.
+// fork returns a copy of the session with its own random number generator, for use in another goroutine.
+// The generator's seed includes n, so that copies with different n draw different numbers.
 func (s *Session) fork(n int) *Session {
 	f := *s
 	f.Dice = dice.New(s.Seed, "client", s.Client, "unit", s.Unit, "fork", n)
@@ -76,7 +78,8 @@ func (s *Session) Elsewhere(node string) client.Target {
 	return dice.Pick(s.Dice, others)
 }
 
-// name returns a name with the given prefix that is unique to this unit.
+// name returns a name that has the given prefix and is unique to the client's current action, which s.Unit
+// numbers.
 func (s *Session) name(prefix string) string {
 	return fmt.Sprintf("%s-%d-%d", prefix, s.Client, s.Unit)
 }

@@ -150,8 +150,8 @@ func TestMissedOperations(t *testing.T) {
 		c := f.config(ModeSend)
 		c.RatePerSecond = 10
 		r := f.measure(t, c)
-		// Of 100 scheduled operations, one per second completes during the 10 s run and the 10
-		// s grace period.
+		// The run schedules 100 operations, but the node answers only one per second. About 20 therefore complete:
+		// 10 during the run, and 10 during the grace period after it.
 		if done := r.Operations; done < 19 || done > 22 || done+r.Missed != 100 || r.Warning() == "" {
 			t.Errorf("%d done, %d missed, %q", done, r.Missed, r.Warning())
 		}
@@ -210,8 +210,8 @@ func TestCycle(t *testing.T) {
 	})
 }
 
-// The wait mode measures from a message's scheduled time to its receipt. Messages from other
-// senders are acked but not counted.
+// The benchmark's wait mode measures the time from when a message is scheduled to be sent until it is
+// received. Messages from other senders are acked but not counted.
 func TestWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		messages := make(chan string, 1000)

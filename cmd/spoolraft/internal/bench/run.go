@@ -113,8 +113,9 @@ func (r *run) awaitReceived() {
 	r.missed.Add(r.sent.Load() - r.received.Load())
 }
 
-// loop performs operations until the run ends. Without a target rate (a closed loop), it performs them
-// back to back. With a target rate (an open loop), it starts each one at its scheduled time.
+// loop performs operations until the benchmark ends. Without a target rate (a closed loop), it performs
+// them back to back. With a target rate (an open loop), it starts each one at its scheduled time. The
+// clients take the scheduled operations in rotation, and turn is this client's position in that rotation.
 func (c *client) loop(turn, clients int) {
 	do := operations[c.run.config.Mode]
 	if c.run.config.RatePerSecond == 0 {

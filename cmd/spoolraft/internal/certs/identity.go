@@ -31,7 +31,7 @@ type identity struct {
 	certificate   *tls.Certificate
 	intermediates []*x509.Certificate
 	firstToExpire *x509.Certificate
-	authorities   *x509.CertPool // nil for an API certificate, which clients verify with their own CAs
+	authorities   *x509.CertPool // the trusted CAs; nil for the HTTP API's certificate, which clients verify with their own CAs
 	unread        error          // set if some certificates in the CA file could not be parsed
 	unfit         bool           // whether the certificate would fail verification
 }

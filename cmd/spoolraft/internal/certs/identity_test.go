@@ -82,7 +82,7 @@ func TestUnfitCertificates(t *testing.T) {
 					t.Errorf("for node %q: %v, want %q", node, err, want)
 				}
 				i = New(dir, node)
-				for _, lenient := range []bool{true, false} { // The first round is the startup and the second is a renewal.
+				for _, lenient := range []bool{true, false} { // The first Reload stands for a node's startup, and the second for a certificate renewal.
 					warning, err := i.Reload(lenient)
 					if err != nil || (warning == "") != (want == "") {
 						t.Errorf("for node %q, made by an earlier version: %q, %v", node, warning, err)

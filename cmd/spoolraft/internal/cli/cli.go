@@ -180,8 +180,8 @@ func partly(err error, format string, args ...any) error {
 	return fmt.Errorf("%w: %w", unfinished{fmt.Sprintf(format, args...)}, err)
 }
 
-// afterSome returns the error of a loop that failed after n completed steps. It wraps the error
-// with [partly], unless n is 0.
+// afterSome returns the error of a loop that failed after n completed steps. Unless n is 0, it wraps err
+// with [partly], so that the command reports the completed steps and exits with [ExitUnknown].
 func afterSome(err error, n int, what string) error {
 	if n == 0 {
 		return err

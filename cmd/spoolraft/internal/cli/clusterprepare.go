@@ -102,7 +102,8 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	return outputError(err)
 }
 
-// belongsTo reports whether a context has the admin key or the CAs of a prepared directory.
+// belongsTo reports whether saved connection settings belong to the cluster whose files were prepared in
+// dir. They do if they have that directory's admin key or its CA certificates.
 func belongsTo(saved savedContext, dir string) bool {
 	if _, err := os.Stat(filepath.Join(dir, prepare.NodesDir)); err != nil {
 		return false // dir has no nodes yet, so the context belongs to another cluster even if it has the same CA.

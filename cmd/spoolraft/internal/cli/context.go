@@ -125,7 +125,7 @@ func (r *remote) savedSettings() (savedContext, error) {
 		switch {
 		case !current.lists(r.addresses()):
 			return savedContext{}, nil
-		case r.key != "": // The command has its own API key, so the context's key and spool do not apply.
+		case r.key != "": // The command has its own API key, so use only the CA from the saved connection settings, not their key and spool.
 			return savedContext{CA: current.CA}, nil
 		}
 		return current, nil

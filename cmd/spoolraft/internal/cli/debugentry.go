@@ -47,7 +47,8 @@ type commandLine struct {
 	Result        *resultLine    `json:"result,omitempty"`
 }
 
-// tokenLine is the printed form of a command's [fsm.Token], which is a lease or a handle.
+// tokenLine is the printed form of a command's [fsm.Token]. The token is a lease, or a handle, which
+// identifies a message without leasing it.
 type tokenLine struct {
 	Sort  string `json:"sort"`
 	ID    string `json:"id"`

@@ -170,7 +170,8 @@ func payloads(ctx context.Context, api *client.Client, queue string) (all []stri
 	}
 }
 
-// compare finds the difference between what was sent and what is stored.
+// compare records in v which of the sent payloads were lost or stored too often, and which of the stored
+// payloads were never sent.
 func (v *verdict) compare(sent, stored []string) {
 	if !slices.ContainsFunc(stored, blank) { // Blank input lines count as messages only if some stored payload is blank.
 		sent = slices.DeleteFunc(sent, blank)

@@ -53,8 +53,8 @@ func byTheBook(status int, kind string) step {
 	return done
 }
 
-// unless returns a variant of byTheBook that wrongly stops retrying whenever the function mistaken reports
-// true.
+// unless returns a retry policy that follows the documented rules ([byTheBook]), except that it wrongly
+// stops retrying whenever the callback "mistaken" reports true.
 func unless(mistaken func(status int, kind string) bool) func(int, string) step {
 	return func(status int, kind string) step {
 		if mistaken(status, kind) {

@@ -41,7 +41,7 @@ func lineContent(line []byte) []byte {
 type importKeys struct {
 	prefix  string
 	seen    map[contentID]int   // how often each content has occurred
-	earlier map[contentID][]int // for each content, the line numbers that an earlier import used in its deduplication keys
+	earlier map[contentID][]int // for each content, the lines that an older release's import stored under keys based on line numbers
 }
 
 func newImportKeys(prefix string) importKeys {

@@ -30,7 +30,8 @@ func describeStates(s client.Stats) string {
 	return strings.Join(parts, ", ")
 }
 
-// noteLeftOut reports what the queue still holds after recv got fewer messages than it asked for.
+// noteLeftOut tells the user which messages the queue still holds after the recv command got fewer
+// messages than it asked for. If it can, it also says why they were not delivered.
 func (r *receiver) noteLeftOut(ctx context.Context) {
 	q, err := r.first.QueueCounts(ctx, r.queue)
 	if err != nil { // The API key may lack the read scope.

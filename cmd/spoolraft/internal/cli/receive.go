@@ -184,7 +184,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			if !r.answer.keyed.Load() { // The client omits the receive key for older clusters. Without the key, a retry would lease another message instead of returning the same ones.
+			if !r.answer.keyed.Load() { // The client omits the idempotency key for older clusters. Without the key, a retry would lease other messages instead of returning the same ones.
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
 			notef(r.stderr, "retrying: %s", oneLine(err))
@@ -194,7 +194,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	switch {
 	case err == nil:
 		return deliveries, nil
-	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // The leases expired during the retries, so start again with a new key.
+	case errors.Is(err, client.ReceiveKeySpent) && r.receiveKey == "": // The leases of this receive expired during its retries, so start a new receive.
 		return r.next(ctx)
 	case errors.Is(err, client.ReceiveKeySpent):
 		return nil, err
@@ -323,8 +323,8 @@ func (r *receiver) release(deliveries []*client.Delivery) {
 	}
 }
 
-// abandon releases any messages that were leased under the given receive key. It is called if the response
-// to a receive never arrived.
+// abandon releases any messages that a receive leased although its response never arrived. The argument is
+// the key that was sent with that receive to identify it to the server.
 func (r *receiver) abandon(key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()

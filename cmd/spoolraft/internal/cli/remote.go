@@ -34,7 +34,7 @@ type remote struct {
 
 	retryFor   time.Duration // how long to retry; if 0, the client only fails over to another node, and only if the failed attempt had no effect
 	onRetry    func(*client.Error)
-	repeatable bool // whether to make receives and settlements safe to repeat, even if retryFor is 0
+	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
 }
 
@@ -147,7 +147,7 @@ type responseRecorder struct {
 	body  atomic.Pointer[bytes.Buffer]
 	keyed atomic.Bool // whether the last request had a receive key, which makes a receive safe to repeat; the client omits the key for older clusters
 
-	trusting *http.Transport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
+	trusting *http.Transport // whether the last request had an idempotency key, which makes a receive safe to repeat; the client omits the key for older clusters
 }
 
 // trust makes later requests verify servers against the CA certificates in pem. It does nothing if pem is

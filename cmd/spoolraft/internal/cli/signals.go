@@ -72,9 +72,10 @@ func untilSignalThen(parent context.Context, beforeExit func()) (ctx context.Con
 	})
 }
 
-// awaitTwoRequests waits for a first signal and calls cancel. It ignores further signals until the
-// function settle returns, and then waits for a second signal, which it returns. It reports false
-// if the channel is closed first.
+// awaitTwoRequests waits for two separate requests to stop. On the first signal, it calls cancel and then
+// settle, which should pause briefly. It ignores signals during that pause, because one request can cause
+// several signals. It then waits for another signal and returns it. It reports false if the channel is
+// closed first.
 func awaitTwoRequests(signals <-chan os.Signal, cancel context.CancelCauseFunc, settle func()) (interruption, bool) {
 	if first, ok := (<-signals).(syscall.Signal); ok {
 		cancel(interruption{first})

@@ -68,8 +68,8 @@ func (b boolean) Set(text string) error {
 	return nil
 }
 
-// takeDecimals wraps the integer and boolean flags of a command and its subcommands in
-// [decimal] and [boolean].
+// takeDecimals makes the integer flags of a command and its subcommands read a number with a leading zero
+// as decimal instead of octal. It also makes the errors of their boolean flags name the accepted values.
 func takeDecimals(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		switch f.Value.Type() {

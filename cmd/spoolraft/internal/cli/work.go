@@ -21,9 +21,9 @@ const (
 	// a receive in flight to finish, so that the worker can also release the messages that this receive
 	// leases.
 	abortFor = 3 * time.Second
-	// stopJobWithin is how long the consumer waits for a canceled command before it settles the message
-	// anyway. The message must not return to the queue while the command's processes are still running. The
-	// limit is therefore far longer than stopping them takes, even on an overloaded machine.
+	// stopJobWithin is how long the consumer waits for a canceled command to stop before it ends the message's
+	// lease anyway. The message must not return to the queue while the command's processes are still running.
+	// The limit is therefore far longer than stopping those processes takes, even on an overloaded machine.
 	stopJobWithin = time.Minute
 	// sharedSignalWait is how long the worker waits after a stop signal has ended one of its commands, to see
 	// whether the worker gets that signal too. A supervisor may be signaling both processes.

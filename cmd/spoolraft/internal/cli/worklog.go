@@ -13,8 +13,8 @@ const (
 	logFlushWait = time.Second
 )
 
-// backgroundLog writes log lines without making the caller wait, and drops them if its backlog
-// is full. A stalled log must not hold up a renewal, a settlement or the shutdown.
+// backgroundLog writes log lines without making the caller wait, and drops them if its backlog is full. A
+// stalled log must not hold up a lease renewal, an ack or nack, or the shutdown.
 type backgroundLog struct {
 	lines chan []byte // a nil line ends the log
 	ended chan struct{}

@@ -45,8 +45,8 @@ var procIsOurs = sync.OnceValue(func() bool {
 	return self == strconv.Itoa(os.Getpid())
 })
 
-// list returns the running processes of a session, or of all sessions if the argument is anySession. It
-// omits processes that started before the command.
+// list returns the running processes of a Unix session, or of all sessions if the argument is anySession.
+// It omits processes that are older than the command that [table.start] started.
 func (t *table) list(session int) (all []process, ok bool) {
 	if !procIsOurs() && namespace("self") == "" {
 		return nil, false

@@ -73,7 +73,8 @@ func (t *Tree) Finish(ctx context.Context, linger time.Duration) bool {
 		if awaitFor(ctx, linger, working); ctx.Err() != nil {
 			return false
 		}
-		// Stop background processes first, because one of them may hold a filter's pipe open.
+		// Stop background processes before waiting for the output filters (processes that read from a pipe). A
+		// background process may hold a filter's input pipe open, and so keep the filter from ending.
 		t.stop(ctx, "the command has exited without waiting for them; see --linger", background, t.signalEach)
 		left := filters()
 		if len(left) == 0 {

@@ -40,7 +40,7 @@ func (s *system) add(pid int) error {
 
 // Close releases the tree's resources.
 func (s *system) Close() {
-	s.signalAll(nil, true) // Kill any processes that are still in the job. The method members can miss some if its query fails.
+	s.signalAll(nil, true) // Kill any processes that are still in the job object. s.members may have missed some, because its query can fail.
 	_ = windows.CloseHandle(s.job)
 }
 
@@ -68,9 +68,9 @@ func (s *system) descendants() []process { return s.members() }
 // signalAll kills all processes of the job immediately, because Windows has no SIGTERM.
 func (s *system) signalAll([]process, bool) { _ = windows.TerminateJobObject(s.job, 1) }
 
-// signalEach kills all processes of the job, and not only the given ones. On Unix, the caller uses it to
-// spare processes that are still reading the command's output from a pipe, but those cannot be detected on
-// Windows.
+// signalEach kills all processes of the job object, and not only the given ones. On Unix, the caller
+// passes a subset to spare the processes that are still reading the command's output from a pipe. On
+// Windows, such processes cannot be detected.
 func (s *system) signalEach(all []process, kill bool) { s.signalAll(all, kill) }
 
 // RunAsInit does nothing, because Windows has no zombies.

@@ -140,7 +140,7 @@ func TestPeerPortExposure(t *testing.T) {
 	for _, test := range []struct {
 		args    []string
 		private bool
-		dangers int // the expected number of warnings if the node were to listen on c.Peer and c.Gossip, regardless of private
+		dangers int // the expected number of warnings about c.Peer and c.Gossip, even if private keeps the node on loopback
 	}{
 		{nil, true, 2},
 		{[]string{"--expect", "3"}, false, 2},

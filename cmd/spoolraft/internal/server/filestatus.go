@@ -23,7 +23,8 @@ const (
 	flagSQSKeys    = "sqs-keys"
 )
 
-// noKeys is the fingerprint that a node reports for a key file that it does not use.
+// noKeys is what a node reports in place of a key file's fingerprint (a short hash) if it uses no such
+// file.
 const noKeys = "none"
 
 // shorten returns the first bytes of a hash in hex, which are enough to tell files apart.
@@ -64,12 +65,13 @@ func (f *fileStatus) collectors() []prometheus.Collector {
 	return []prometheus.Collector{f.expiry, f.rejected, f.differs}
 }
 
-// note returns the text that this node shares with the other members. It implements
-// cluster.Config.Note.
+// note returns the latest [fileReport] as JSON, for the cluster to pass on to the other nodes. It
+// implements cluster.Config.Note.
 func (f *fileStatus) note() string { return *f.encoded.Load() }
 
-// update refreshes this node's note and the metrics, given the members' notes. It must not run while the
-// key and certificate files are being reloaded.
+// update refreshes the metrics and the encoded [fileReport] that this node shares with the other nodes.
+// The argument notes holds the reports that the nodes have shared, by node name. update must not run while
+// the key and certificate files are being reloaded.
 func (f *fileStatus) update(notes map[string]string) {
 	s := f.secrets
 	report := fileReport{Fingerprints: s.fingerprints}
@@ -153,7 +155,8 @@ func groupByFingerprint(reports map[string]fileReport, flag string) (groups []st
 	return groups
 }
 
-// fileWarnings returns the status warnings about the files of all members that have a note.
+// fileWarnings returns the status warnings about the nodes' key and certificate files, including key files
+// that differ between nodes. The argument notes maps each node's name to its [fileReport] in JSON.
 func fileWarnings(notes map[string]string) (warnings []string) {
 	reports := decodeReports(notes)
 	for _, node := range slices.Sorted(maps.Keys(reports)) {

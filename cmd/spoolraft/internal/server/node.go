@@ -32,7 +32,8 @@ const (
 	// by the delivery's timeout, so the files in deploy/ give a node 90 s to stop. Docker's default is only
 	// 10 s, but resignTimeout is shorter, so the node transfers leadership before Docker kills it.
 	resignTimeout = 4 * time.Second
-	// drainTimeout bounds how long requests other than channel deliveries may take to end.
+	// drainTimeout limits how long the shutdown waits for requests in flight. It does not apply to deliveries
+	// to a channel (a deduplicating request pipeline).
 	drainTimeout = 10 * time.Second
 	// responseTimeout is how long the shutdown waits after the last channel deliveries have ended, so that
 	// their responses and Kafka commits can be sent.
@@ -156,8 +157,9 @@ func (n *node) stop() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer time.AfterFunc(drainTimeout, func() {
-		// Wait for running channel deliveries before closing the servers. An interrupted delivery would be
-		// repeated, although one of its steps, such as an HTTP request, may already have succeeded.
+		// Before closing the servers, wait until the channels (processing pipelines) have finished their running
+		// deliveries. An interrupted delivery would be repeated, although one of its steps, such as an HTTP
+		// request, may already have succeeded.
 		if n.channels.Drain() {
 			time.Sleep(responseTimeout)
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	declareTimeout = 10 * time.Second // the timeout of one attempt
 	declarePause   = 100 * time.Millisecond
-	declareWait    = 5 * time.Second // the pause between attempts if the remaining files need an operator's action
+	declareWait    = 5 * time.Second // the pause between attempts if the queue files that remain to be applied need an operator's action
 )
 
 // declaring wraps a node so that it reports ready only once the queues and topics that the operator has
@@ -115,7 +115,8 @@ func (d *declaring) declareOne(ctx context.Context, q declaration, logger *slog.
 	return nil
 }
 
-// differences returns the names of the settings in which a queue differs from its file.
+// differences returns the names of the settings whose current values differ from those in the queue's
+// configuration file. It ignores the settings that the file does not set.
 func differences(file fsm.Patch, current fsm.Settings) (names []string) {
 	for s := range file.Set.Settings() {
 		if s.Value(&file.To) != s.Value(&current) {

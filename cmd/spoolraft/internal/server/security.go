@@ -110,8 +110,9 @@ type secretFile struct {
 // returns a warning for the log. If lenient is true, it accepts all files that earlier releases accepted.
 type reloader func(lenient bool) (warning string, err error)
 
-// add loads files and registers them for reloading. It computes their digest before loading them, so that
-// the next check notices any change made during the load.
+// add calls reload to load the files at paths, and registers the files to be reloaded when they change. It
+// hashes the files before it loads them, so that the next check for changes also notices a change made
+// during the load.
 func (s *secrets) add(flag string, reload reloader, paths ...string) error {
 	f := &secretFile{flag: flag, paths: paths, reload: reload}
 	f.seen = f.digest()

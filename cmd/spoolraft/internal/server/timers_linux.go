@@ -26,7 +26,7 @@ func relaxTimers() {
 	if err != nil || os.Getenv(timersVariable) != "" {
 		return
 	}
-	runtime.LockOSThread() // The slack is set per thread, so Prctl and Exec must run on the same thread.
+	runtime.LockOSThread() // Timer slack is set per thread, so Prctl and Exec must run on the same thread.
 	defer runtime.UnlockOSThread()
 	if unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlackNs, 0, 0, 0) == nil {
 		_ = unix.Exec(self, os.Args, append(os.Environ(), timersVariable+"=relaxed"))

@@ -145,6 +145,6 @@ func (c kafka) Connect(ctx context.Context, q Queue, node int) (load.Client, err
 	}, nil
 }
 
-// Delete is not implemented, because each fill workload runs on a cluster of its own and never needs to
-// delete its topic.
+// Delete is not implemented. Kafka runs only the fill workload (batched sends), which gets a cluster of
+// its own and so never needs to delete its topic.
 func (c kafka) Delete(context.Context, Queue) error { return errors.ErrUnsupported }

@@ -196,7 +196,9 @@ func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
 		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
 		c.logs[follower].full.Store(true)
 	}
-	c.logs["b"].pause.Lock() // Node "b" will reject the next entry, because its disk is full. Delay that until the leader has told "b" that the entry is committed once "b" stores it.
+	// Node "b" will reject the next entry, because its disk is full. Delay that until the leader has sent its
+	// commit notice, which tells "b" that the entry is committed as soon as "b" has stored it.
+	c.logs["b"].pause.Lock()
 	index, outcome := c.sendAtB()
 	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
 	c.logs["b"].pause.Unlock()

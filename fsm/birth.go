@@ -14,10 +14,9 @@ type Birth struct {
 	AtMs int64
 }
 
-// impliedBirth derives a message's [Birth], the id and creation time that it had when it was first sent,
-// from its current id and its [Origin]. It is used if no birth is recorded. The derived birth is correct
-// for messages that were never moved and for most dead letters, so these messages need no memory for a
-// recorded birth.
+// impliedBirth derives a message's [Birth] from its current id and its [Origin]. It is used if no birth is
+// recorded. The derived birth is correct for messages that were never moved and for most dead letters, so
+// these messages need no memory for a recorded birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -34,13 +33,11 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
 }
 
-// births maps a message's number to its [Birth]: the id and creation time that the message had when it was
-// first sent. It holds only the births that impliedBirth cannot derive.
+// births maps a message's number to its [Birth]. It holds only the births that impliedBirth cannot derive.
 type births = table[[4]uint64, struct{}]
 
-// recordedBirth returns the stored [Birth] of a message: the id and creation time that the message had
-// when it was first sent. It returns the zero value if none is stored, in which case [impliedBirth]
-// derives them.
+// recordedBirth returns the stored [Birth] of a message. It returns the zero value if none is stored, in
+// which case [impliedBirth] derives the birth.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
 	q.births.get(rowKey{first: number}, &r)
@@ -97,8 +94,7 @@ type Locator struct {
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 
-// Locator returns a [Locator], which finds messages in this copy of the state by the ids that they got
-// when they were first sent. The locator is not safe for concurrent use.
+// Locator returns a [Locator] for this copy of the state. The locator is not safe for concurrent use.
 func (i *Image) Locator() *Locator { return &Locator{image: i} }
 
 // Find returns the current id of the message that was first sent with the id born. It reports false if the

@@ -72,7 +72,9 @@ func (s *logSizes) within(first uint64, bytes int64) uint64 {
 // EntriesWithin returns how many of the newest entries fit into the given number of bytes. If the whole
 // log fits, it assumes that the remaining space holds entries of the average size.
 func (s *checkedLog) EntriesWithin(bytes int64) uint64 {
-	first, _ := s.FirstIndex() // After an error, first is 0. That is harmless: within uses it only to forget the sizes of deleted entries, which a later call can do.
+	// After an error, first is 0. That is harmless: within uses it only to forget the sizes of deleted
+	// entries, which a later call can do.
+	first, _ := s.FirstIndex()
 	return s.sizes.within(first, bytes)
 }
 

@@ -48,7 +48,7 @@ func (m *logMark) set(index uint64) error {
 	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
 }
 
-// lower reduces the last log index that the mark file records to index. It fsyncs the file. Otherwise a
+// lower replaces the index in the mark file with a lower one, and fsyncs the file. Without the fsync, a
 // power failure could leave a recorded index beyond the end of the log, and the log would seem to have
 // lost entries.
 func (m *logMark) lower(index uint64) error {

@@ -55,7 +55,7 @@ type osFile interface {
 type segmentFile struct {
 	osFile
 	size    int64 // the preallocated size
-	end     int64 // the end of the range that was filled with zeros ahead of the writes
+	end     int64 // the end of the last write
 	zeroed  int64 // the end of the zeros that were written ahead of the entries
 	dropped int64
 }

@@ -39,8 +39,8 @@ func findSite(dir string) (site, error) {
 	return inside, inside.clear()
 }
 
-// siteBeside returns a site that builds the new data directory dir in a temporary directory beside it. dir
-// must not exist when [site.settle] moves the finished data there.
+// siteBeside returns a site whose temporary directory is a sibling of dir. dir must not exist when
+// [site.settle] moves the finished data there.
 func siteBeside(dir string) (site, error) {
 	s := site{dir, dir + ".tmp"}
 	return s, s.clear()

@@ -100,7 +100,7 @@ type Growth struct {
 // snapshots, and write more bytes for each send.
 type idleDetector struct {
 	bytes  int64 // the bytes that a snapshot would have freed at the previous check
-	checks int   // [Growth.Bytes] at the previous check: the bytes that a snapshot would have freed
+	checks int   // the number of consecutive checks at which the log had hardly grown
 }
 
 const (

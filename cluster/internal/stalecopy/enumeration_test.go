@@ -232,7 +232,9 @@ func (e *explorer) checkEnd(w world) {
 				w = w.reinstate(i).boot(i)
 			case p.phase == down:
 				w = w.boot(i)
-			case attempt == 2: // Restart once more, to check that nothing that peers recorded about a copy of the data directory harms a later restart of the original.
+			case attempt == 2:
+				// Restart the original once more, to check that nothing that its peers recorded about a copy harms a later
+				// restart.
 				w = w.halt(i, down).boot(i)
 			}
 		}

@@ -33,9 +33,9 @@ type Guard struct {
 type peer struct {
 	chosen  bool    // Whether this node has accepted some process as this member.
 	start   int64   // The number that identifies the process accepted as this member. It grows with every restart; see [Report].
-	address string  // The peer address of the process that this node accepts as the member, if known.
-	reply   Verdict // Whether the process that acts as this member accepts this node, according to its latest response; 0 if unknown.
-	told    int64   // Identifies the process that this node most recently told that its data directory is a stale copy; see [Report.Start].
+	address string  // The peer address of that process, if known.
+	reply   Verdict // That process's latest answer to whether it accepts this node; 0 if unknown.
+	told    int64   // The start number of the process that this node most recently told that it is a stale copy.
 	vouched bool    // Some process of this member has accepted this node.
 }
 
@@ -92,8 +92,10 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	}
 	g.choose(r, address)
 	p := g.peers[r.Member]
-	if reply == Accept && !p.vouched { // Each member extends the wait for unreachable voters only once. Otherwise a member that keeps restarting would extend it forever.
-		p.vouched, g.graceEnd = true, now.Add(g.grace) // Wait longer for unreachable voters, because they may be starting at the same moment.
+	// Extend the wait for unreachable voters, because they may be starting at the same moment. Each member
+	// extends it only once. Otherwise a member that keeps restarting would extend it forever.
+	if reply == Accept && !p.vouched {
+		p.vouched, g.graceEnd = true, now.Add(g.grace)
 	}
 	p.reply = reply
 	g.peers[r.Member] = p
@@ -230,9 +232,9 @@ func (g *Guard) Standing() Standing {
 type Configuration struct{ Members, Voters []member.ID }
 
 // MayUseRaft reports whether this node may exchange Raft messages with a process that claims to be member
-// id. The start argument identifies that process. Normally this node and the process must each have
-// accepted the other as genuine, rather than as a stale copy or a clone. That is not required if id is not
-// in c, because c may be outdated.
+// id. The start argument identifies that process. Normally this node must have accepted the process as
+// genuine, rather than as a stale copy or a clone. While this node is [Provisional], the process must also
+// have accepted this node. Neither is required if id is not in c, because c may be outdated.
 func (g *Guard) MayUseRaft(id member.ID, start int64, c Configuration, now time.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -288,8 +290,8 @@ func (g *Guard) Record(id member.ID) (r Record, ok bool) {
 	return r, ok
 }
 
-// Records returns a copy of what this node remembers about each member, such as its latest start and its
-// highest applied index. The caller saves the copy, so that it survives a restart.
+// Records returns a copy of every member's [Record]. The caller saves the copy, so that it survives a
+// restart.
 func (g *Guard) Records() map[member.ID]Record {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -50,7 +50,7 @@ type proc struct {
 	guard     *Guard
 	base      uint64
 	hasLeader bool
-	early     bool // The process is not stale (its directory has every entry that the member acknowledged), and no stale process had started before it.
+	early     bool // The process is not stale, and no stale process had started before it.
 }
 
 func (p *proc) id() member.ID { return members[p.member] }
@@ -109,7 +109,9 @@ func (w world) key() string {
 		for _, id := range members {
 			peer, record := g.peers[id], g.records[id]
 			if g.standing == Established {
-				peer.reply = 0 // Leave the peer's reply out of this encoding of the state, because the guard ignores the reply once this node is Established.
+				// Leave the peer's reply out of this encoding of the state, because the guard ignores the reply once this
+				// node is Established.
+				peer.reply = 0
 			}
 			b = append(b, byte(peer.start), byte(peer.reply), byte(peer.told), byte(record.Start), byte(record.Applied))
 		}

@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's data directory is outdated: it lacks log entries that the member is known to have applied, or does not record a known start of the member.
+	Stale             // The process's data directory lacks log entries or a restart that this node has recorded for the member.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -46,9 +46,9 @@ type Report struct {
 // Record is what a node remembers about a member across its own restarts.
 type Record struct {
 	Start   int64  `json:"start"`             // The number that identifies the member's latest process that took part in the cluster; see [Report.Start].
-	Applied uint64 `json:"applied"`           // The highest log index that the member is known to have applied. The entry at that index was therefore on the member's disk.
+	Applied uint64 `json:"applied"`           // The highest log index that the member is known to have applied, and therefore had on its disk.
 	Memory  int64  `json:"memory,omitempty"`  // The member's memory limit in bytes.
-	Address string `json:"address,omitempty"` // Identifies the member's latest process that took part in the cluster. The number grows with every restart.
+	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.
 }
 
 // lacks reports whether the reporting process started on a data directory that is older than known, which

@@ -54,7 +54,9 @@ func (w *watch) gather() {
 	took := now.Sub(w.last).Seconds()
 	w.last = now
 	if took < minPointSeconds || w.second.messages == 0 && w.second.failed() == 0 && now.After(w.run.until) {
-		return // Add no point to the timeline. The interval is too short to give a rate, or it is empty and the benchmark has already ended.
+		// Add no point to the timeline. The interval is too short to give a rate, or it is empty and the benchmark
+		// has already ended.
+		return
 	}
 	h := w.second.latencies[0]
 	w.timeline = append(w.timeline, Point{

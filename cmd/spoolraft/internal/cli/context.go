@@ -125,7 +125,7 @@ func (r *remote) savedSettings() (savedContext, error) {
 		switch {
 		case !current.lists(r.addresses()):
 			return savedContext{}, nil
-		case r.key != "": // The command has its own API key, so use only the CA from the saved connection settings, not their key and spool.
+		case r.key != "": // The command has its own API key, so use only the saved CA, not the saved key and spool.
 			return savedContext{CA: current.CA}, nil
 		}
 		return current, nil

@@ -184,7 +184,9 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 	var lost error // the error of an attempt that may have leased messages
 	if errors.Is(err, client.Unknown) {
 		if lost = err; ctx.Err() == nil && !r.follow {
-			if !r.answer.keyed.Load() { // The client omits the idempotency key for older clusters. Without the key, a retry would lease other messages instead of returning the same ones.
+			// The client omits the receive's idempotency key for older clusters. Without the key, a retry would lease
+			// other messages instead of returning the same ones.
+			if !r.answer.keyed.Load() {
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
 			notef(r.stderr, "retrying: %s", oneLine(err))

@@ -144,10 +144,12 @@ var transport = func() *http.Transport {
 // that body as it is, so that the output includes fields that this version of the CLI does not know.
 // Payloads and backups are not recorded.
 type responseRecorder struct {
-	body  atomic.Pointer[bytes.Buffer]
-	keyed atomic.Bool // whether the last request had a receive key, which makes a receive safe to repeat; the client omits the key for older clusters
+	body atomic.Pointer[bytes.Buffer]
+	// keyed is set if the last request had a receive key, an idempotency key that makes a receive safe to
+	// repeat. The client omits the key for older clusters.
+	keyed atomic.Bool
 
-	trusting *http.Transport // whether the last request had an idempotency key, which makes a receive safe to repeat; the client omits the key for older clusters
+	trusting *http.Transport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
 }
 
 // trust makes later requests verify servers against the CA certificates in pem. It does nothing if pem is

@@ -12,8 +12,10 @@ import (
 type system struct {
 	table
 	leader   int          // the command's pid, which is also its process group id and its session id
-	sessions map[int]bool // the pids of processes that read the command's output from a pipe; remembered because such a process is recognized by that pipe, which it may close before it exits
-	filters  map[int]bool // the pids of processes known to filter the command's output; remembered because a filter is recognized by its input pipe, which it may close before it exits
+	sessions map[int]bool // the sessions that the command and its descendants are known to have started
+	// filters holds the pids of processes that read the command's output from a pipe. They are remembered
+	// because such a process is recognized by that pipe, which it may close before it exits.
+	filters map[int]bool
 }
 
 func (s *system) start(cmd *exec.Cmd) error {

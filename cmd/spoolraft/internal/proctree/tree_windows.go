@@ -40,7 +40,9 @@ func (s *system) add(pid int) error {
 
 // Close releases the tree's resources.
 func (s *system) Close() {
-	s.signalAll(nil, true) // Kill any processes that are still in the job object. s.members may have missed some, because its query can fail.
+	// Kill any processes that are still in the job object. s.members may have missed some, because its query
+	// can fail.
+	s.signalAll(nil, true)
 	_ = windows.CloseHandle(s.job)
 }
 

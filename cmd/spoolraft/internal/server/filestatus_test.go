@@ -47,7 +47,9 @@ func TestFileStatus(t *testing.T) {
 	want := func(warning, metrics string) {
 		t.Helper()
 		notes := make(map[string]string)
-		for range 2 { // A note is the file status that a node shares with the others. Round one updates every note, and round two lets each node see them all.
+		// A note is the file status that a node shares with the others. Round one updates every note, and round
+		// two lets each node see them all.
+		for range 2 {
 			for _, n := range nodes {
 				for _, f := range n.secrets.files {
 					f.reloadIfChanged(slog.New(slog.DiscardHandler))

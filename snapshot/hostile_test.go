@@ -173,7 +173,9 @@ func TestForgedSnapshots(t *testing.T) {
 		{"unknown part of a message", withParts(1 << 6), "a record is not"},
 		{"details of a missing origin", withParts(partOrigin), "a record is not"},
 		{"more gaps than bytes", func(f *forge, n counts) {
-			record := appendQueue(nil, queue, 4) // The last three bytes encode the count of skipped ranges of message numbers (fsm.Gap) and the empty metadata. The next line replaces those bytes with a huge count.
+			// The record's last three bytes encode the count of skipped ranges of message numbers (fsm.Gap) and the
+			// empty metadata. Replace those bytes with a huge count.
+			record := appendQueue(nil, queue, 4)
 			f.block(blockRecords, binary.AppendUvarint(record[:len(record)-3], 1<<60))
 		}, "a record is not"},
 		{"half a record", func(f *forge, n counts) { f.block(blockRecords, appendQueue(nil, queue, Version)[:9]) }, "a record is not"},

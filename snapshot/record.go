@@ -22,7 +22,9 @@ const (
 
 	recordMark = 9 // a channel's position in a source, such as a Kafka partition; from format version 3 on
 
-	recordReceipt = 10 // a receive, or a request that ended a lease, remembered so that its retry is recognized; from format version 4 on
+	// recordReceipt remembers a receive with a retry key, or a request that ended a lease, so that a retry of
+	// it is recognized. It needs format version 4.
+	recordReceipt = 10
 
 	recordKeyStores = 11 // the stores that may hold a channel's deduplication keys; from format version 5 on
 	recordTopic     = 12 // from format version 5 on

@@ -111,8 +111,7 @@ func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
 
-// OutlineBytes returns the number of bytes that [Outline] writes: the size of the snapshot with each
-// reference to a payload replaced by that payload's length and checksum.
+// OutlineBytes returns the number of bytes that [Outline] writes.
 func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)

@@ -293,7 +293,9 @@ func (r *restore) records(payload []byte) error {
 // previous record, or 0 if there is none.
 func follows(kind, last byte) bool {
 	if last == recordTopic {
-		last = recordClaim // Any kind of record that may follow a deduplication key's record (recordClaim) may also follow a topic's record.
+		// Any kind of record that may follow a deduplication key's record (recordClaim) may also follow a topic's
+		// record.
+		last = recordClaim
 	}
 	switch kind {
 	case recordSpool:

@@ -140,8 +140,8 @@ func (p *project) produce(name string) *producer {
 	return r
 }
 
-// send repeats the send of one message until the message is stored. It keeps trying even after ctx is
-// canceled, so that the test learns the message id for every deduplication key.
+// send repeats the send of one message until the message is stored, within a time limit. It keeps trying
+// even after ctx is canceled, so that the test learns the message id for every deduplication key.
 func (r *producer) send(ctx context.Context, key string, first int) error {
 	start := time.Now()
 	last := ""

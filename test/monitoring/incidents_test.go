@@ -66,7 +66,9 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	binary := parts.Build(t)
 	parts.NeedRelease(t)
-	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir()) // rollBackAfter needs a release that cannot read the log of a newer cluster. The first release qualifies, because it does not support paused queues.
+	// rollBackAfter needs a release that cannot read the log of a newer cluster. The first release qualifies,
+	// because it does not support paused queues.
+	released, err := parts.BuildCommit(parts.FirstRelease, t.TempDir())
 	must(t, err)
 	buggy := buildWithBug(t)
 	incidents := []incident{

@@ -74,7 +74,9 @@ var keyModel = porcupine.Model{
 			return held == a.id && held != "", held
 		}
 		if held == "" {
-			return true, a.id // The response was lost, but a client saw the payload later, so this send appended the message and took the key.
+			// The response was lost, but a client saw the payload later, so this send appended the message and took the
+			// key.
+			return true, a.id
 		}
 		return false, held
 	},

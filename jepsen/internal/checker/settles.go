@@ -110,10 +110,9 @@ func (x *index) handleMayWork(m *message, o *history.Op) bool {
 	})
 }
 
-// checkStaleHandle examines a request o whose handle (a token that identifies a message without leasing
-// it) was rejected as stale. It looks for an earlier discard that used the same handle and has an unknown
-// outcome. If nothing else changed the message, only that discard can have made the handle stale, so the
-// message must not be delivered later.
+// checkStaleHandle examines a request o whose handle was rejected as stale. It looks for an earlier discard
+// that used the same handle and has an unknown outcome. If nothing else changed the message, only that
+// discard can have made the handle stale, so the message must not be delivered later.
 func checkStaleHandle(x *index, r *report, m *message, o *history.Op, before []*history.Op) {
 	i := slices.IndexFunc(before, func(p *history.Op) bool {
 		return p.Kind == history.Discard && p.Outcome == history.Unknown && p.TokenOp == o.TokenOp

@@ -14,8 +14,7 @@ const (
 	filler   = "."
 )
 
-// Wire returns the payload as it is sent to the server. A payload that ends with "~N" gets N filler bytes
-// appended, and any other payload is unchanged.
+// Wire returns the payload as it is sent to the server, with its padding if it has any.
 func Wire(payload string) string {
 	_, more, _ := strings.Cut(payload, moreMark)
 	n, err := strconv.Atoi(more)
@@ -34,8 +33,8 @@ func Unwire(text string) string {
 	return text
 }
 
-// Damaged reports whether text is a payload whose padding, the filler bytes that [Wire] appends, was
-// changed. It also returns the payload without the padding, as the history stores it.
+// Damaged reports whether text is a padded payload whose padding was changed. It also returns the payload
+// without the padding, as the history stores it.
 func Damaged(text string) (sent string, ok bool) {
 	name, rest, _ := strings.Cut(text, moreMark)
 	padding := strings.TrimLeft(rest, digits)

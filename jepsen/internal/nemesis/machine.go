@@ -192,7 +192,8 @@ func powerHung(ctx context.Context, e *env) (activeFault, error) {
 	followers := slices.DeleteFunc(e.some(len(nodes)), func(node string) bool { return node == leader })
 	hung := append(followers[:e.majority()-1], leader)
 	var errs []error
-	for _, node := range hung { // The leader's disk hangs last, so the leader still writes entries that the hung followers cannot store.
+	// The leader's disk hangs last, so the leader still writes entries that the hung followers cannot store.
+	for _, node := range hung {
 		errs = append(errs, d.HangSyncs(node, true))
 		e.sleep(ctx, hangTime)
 	}

@@ -32,7 +32,7 @@ type Mesh struct {
 
 	mu        sync.Mutex
 	links     map[Link]Condition
-	delay     time.Duration // added to the latency of every link, except links to or from the endpoint that m.exempt names
+	delay     time.Duration // added to the latency of every link, except those to or from exempt
 	exempt    string
 	changed   chan struct{} // closed and replaced on every change
 	listeners map[string]*listener
@@ -146,7 +146,8 @@ func (m *Mesh) passable(gone <-chan struct{}, links ...Link) bool {
 				return false
 			}
 			if changed == nil {
-				changed = ch // Keep the first link's change signal, so that a change at any time during this loop ends the wait below.
+				// Keep the first link's change signal, so that a change at any time during this loop ends the wait below.
+				changed = ch
 			}
 			open = open && !c.Cut
 		}

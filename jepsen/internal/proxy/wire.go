@@ -32,8 +32,7 @@ func newWire() *wire {
 }
 
 // put adds a chunk of data to the buffer. It waits while the buffer is full and the oldest chunk is past
-// the time at which it should have been forwarded. Chunks that are only waiting out the simulated latency
-// do not block put, because latency must not reduce the bandwidth. It returns false if w is closed.
+// the time at which it should have been forwarded. It returns false if w is closed.
 func (w *wire) put(c chunk) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -41,7 +41,8 @@ func (r *run) readReplicas(ctx context.Context, queue string) bool {
 	for _, t := range r.targets {
 		o := r.api.Stats(ctx, t, Runner, queue, true)
 		if o.Outcome != history.OK {
-			return o.Status == 400 // On 400, return true so that the caller does not retry: the server does not support reads of a node's local state.
+			// Status 400 means that the server does not support reads of a node's local state, so a retry is pointless.
+			return o.Status == 400
 		}
 		if first == nil {
 			first = o

@@ -149,8 +149,8 @@ func (w *bulk) drain(ctx context.Context, s *Session) {
 	w.recreate(ctx, s)
 }
 
-// recreate consumes the messages of the short-lived queue w.brief while that queue is draining, which
-// means that it will be deleted once it is empty. When the queue is gone, recreate creates it again.
+// recreate consumes the messages of the short-lived queue w.brief while that queue is draining. When the
+// queue is gone, recreate creates it again.
 func (w *bulk) recreate(ctx context.Context, s *Session) {
 	for ctx.Err() == nil {
 		o := s.API.GetQueue(requestContext(), s.Anywhere(), s.Client, w.brief)

@@ -12,9 +12,9 @@ import (
 
 const (
 	channelName = "jepsen"
-	// channelTimeout limits how long the channel may take to process one incoming event. It also determines
-	// how long a retry is blocked if a node dies while it processes the event: the event's deduplication key
-	// stays locked by that node until ten seconds after this timeout.
+	// channelTimeout limits how long the channel may take to process one request. It also determines how long a
+	// retry is blocked if a node dies while it processes the request: the request's deduplication key stays
+	// locked by that node until ten seconds after this timeout.
 	channelTimeout = time.Second
 )
 
@@ -27,8 +27,8 @@ type channel struct {
 	open  []*delivery
 }
 
-// delivery is one request that the workload sends to a channel (a deduplicating pipeline). It holds the
-// request's deduplication key and the state of its retries.
+// delivery is one request that the workload sends to the channel. It holds the request's deduplication key
+// and the state of its retries.
 type delivery struct {
 	key      string
 	attempts int

@@ -171,7 +171,9 @@ func (l *ledger) settleAll(ctx context.Context, s *Session, resend int) {
 	}
 	for i := range resend {
 		f := s.fork(finishers + i)
-		f.Unit = -int64(i) - 1 // f.Unit numbers a client's units of work and is part of the payload, so give each resend its own number. Negative numbers cannot collide with the regular ones, which are positive.
+		// f.Unit numbers a client's units of work and is part of the payload, so give each resend its own number.
+		// Negative numbers cannot collide with the regular ones, which are positive.
+		f.Unit = -int64(i) - 1
 		if k := l.old(f); k != nil {
 			work <- k
 		}

@@ -102,7 +102,7 @@ func consume(ctx context.Context, s *Session, queue string) {
 // pointless once the lease has expired.
 const settleTries = 5
 
-// settleUntilKnown sends a request on a lease, such as an ack, and retries it at other nodes until its
+// settleUntilKnown sends a request that uses a lease or a handle, and retries it at other nodes until its
 // outcome is definite. It makes at most settleTries attempts, and returns the last one.
 func settleUntilKnown(ctx context.Context, s *Session, r client.SettleRequest) *history.Op {
 	target := s.Anywhere()

@@ -78,8 +78,7 @@ func (s *Session) Elsewhere(node string) client.Target {
 	return dice.Pick(s.Dice, others)
 }
 
-// name returns a name that has the given prefix and is unique to the client's current action, which s.Unit
-// numbers.
+// name returns a name that has the given prefix and is unique to this client's current unit of work.
 func (s *Session) name(prefix string) string {
 	return fmt.Sprintf("%s-%d-%d", prefix, s.Client, s.Unit)
 }

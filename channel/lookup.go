@@ -15,9 +15,8 @@ import (
 // retries.
 const lapseGrace = 4 * lastEndRetry
 
-// Lookup returns the decision that a delivery would get if it tried to claim (take ownership of) a
-// deduplication key: the key is free, already processed, or held by another delivery. Lookup does not
-// claim the key.
+// Lookup returns the decision that a delivery would get if it tried to claim a deduplication key: the key
+// is free, already processed, or held by another delivery. Lookup does not claim the key.
 type Lookup func(ctx context.Context, c Claim) (Decision, error)
 
 // OtherStores holds functions that look for a deduplication key in stores other than the channel's own.
@@ -26,8 +25,7 @@ type Lookup func(ctx context.Context, c Claim) (Decision, error)
 // to mark the key as processed. Both functions are optional. If one returns an error, the delivery is
 // rejected.
 type OtherStores struct {
-	// Cluster reads the replicated store, which holds the keys that the channel's own store failed to record
-	// as processed.
+	// Cluster reads the cluster's replicated store.
 	Cluster Lookup
 	// Previous reads the stores that the channel used earlier, within the current deduplication window.
 	Previous Lookup

@@ -24,12 +24,11 @@ type Claim struct {
 
 // Terms are the durations that apply when a delivery claims a deduplication key.
 type Terms struct {
-	Window time.Duration // how long until another owner may take over a key that was claimed but not marked as processed
+	Window time.Duration // how long the store remembers the key
 	Lapse  time.Duration // how long until another owner may take over a key whose processing has not finished
 }
 
-// Verdict is a store's response to a [Claim], which is a request to hold a deduplication key while a
-// delivery is processed.
+// Verdict is a store's response to an attempt to claim a key.
 type Verdict uint8
 
 // These are the verdicts.
@@ -44,8 +43,10 @@ const (
 type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
-	Holder     fsm.Owner // the delivery that has processed the key (Duplicate) or is processing it (InFlight); zero if the store does not report it
-	Lapsed     bool      // whether [ReadableStore.Lookup] found that another owner had claimed the key but did not finish in time; not every store reports this
+	Holder     fsm.Owner // the key's owner if the verdict is Duplicate or InFlight; zero if the store does not report it
+	// Lapsed is set if [ReadableStore.Lookup] found that another owner had claimed the key but did not finish
+	// in time. Not every store reports this.
+	Lapsed bool
 }
 
 // ErrClaimLost means that an attempt to mark a deduplication key as processed, or to release it, changed

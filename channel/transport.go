@@ -80,8 +80,8 @@ type Ingress interface {
 // Replayed is the result of a replay of dead letters.
 type Replayed struct {
 	Processed int
-	Repeats   int   // dead-lettered records that failed and were dead-lettered again
-	Failed    int   // dead-lettered records that failed again and were dead-lettered again
+	Repeats   int   // dead letters that were skipped as duplicates, because a delivery with the same key has succeeded
+	Failed    int   // dead letters that failed again and were dead-lettered again
 	Remaining int64 // dead letters from before the replay that are still left; -1 if unknown
 	Stopped   error // why the replay stopped early; nil if it finished, or ran out of time while making progress
 }
@@ -89,11 +89,13 @@ type Replayed struct {
 // Record describes a delivery that was read from a source such as a Kafka partition, instead of arriving
 // over HTTP.
 type Record struct {
-	Key    []byte    // identifies this record as the holder of its deduplication key; the same for every attempt
+	Key    []byte    // the deduplication key; nil if the record is not deduplicated
 	Owner  fsm.Owner // identifies this record as the holder of its deduplication key; the same for every attempt
-	Offset int64     // identifies this record as the holder of its deduplication key; the same for every attempt
-	Topic  string    // identifies this record as the holder of its deduplication key; the same for every attempt
-	Whole  []byte    // if not nil, the whole record (key, value, headers and position) as JSON, which the channel processes in place of [Delivery.Body]
+	Offset int64     // the record's position in its source
+	Topic  string    // the topic that the source belongs to
+	// Whole, if not nil, is the whole record (key, value, headers and position) as JSON. The channel's
+	// workflow receives it in place of [Delivery.Body].
+	Whole []byte
 	// Group names the ordered group of the messages that are created from this record, or is empty for none.
 	// If it is not a valid group name, its hash is used instead.
 	Group []byte

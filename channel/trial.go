@@ -35,7 +35,9 @@ func Try(ctx context.Context, s Store, newOwner func() fsm.Owner) error {
 		func() error { return s.Release(ctx, freed) },
 	} {
 		if err := step(); errors.Is(err, ErrKeysOfOthers) {
-			return nil // the node's account in the store may access only certain channels' keys, and the test keys belong to no channel, so only a real delivery can test the store
+			// The node's account in the store may access only certain channels' keys. The test keys belong to no
+			// channel, so only a real delivery can test the store.
+			return nil
 		} else if err != nil {
 			return err
 		}

@@ -64,8 +64,8 @@ type response struct {
 	body     []byte
 	stream   io.ReadCloser // used instead of the body field if [call.stream] is set
 	attempts int
-	legacy   bool // whether this is the response to the request in [call.fallback]
-	// whether this is the response to [call.fallback], the simpler request for an older cluster
+	legacy   bool // whether this is the response to [call.fallback], the simpler request for an older cluster
+	// failOver is set by the call's read function if items of a batch might succeed on another node.
 	failOver bool
 }
 

@@ -73,7 +73,7 @@ type Client struct {
 type clusterState struct {
 	node           atomic.Uint32             // index of the node for the next request, modulo the number of nodes
 	reachedCluster atomic.Bool               // whether any node of the cluster has responded
-	upgradeCheck   atomic.Pointer[time.Time] // when to next check whether the cluster has been upgraded; nil unless the cluster has rejected a feature as too new
+	upgradeCheck   atomic.Pointer[time.Time] // when to next check for an upgrade; nil unless the cluster has rejected a feature as too new
 	shortcut       shortcut
 }
 

@@ -115,7 +115,7 @@ type Error struct {
 	final   bool  // whether retrying is pointless, because the request or the address is invalid
 	foreign bool  // whether the response came from something other than a node
 
-	repeatable bool // whether the request, such as an ack, asked the server to remember its result, so that a retry gets the same result
+	repeatable bool // whether the request asked the server to remember its result, so that a retry gets the same one
 }
 
 // Details holds the additional fields of certain error kinds.

@@ -39,10 +39,12 @@ type Origin struct {
 
 // MessageList holds the options of [Client.Messages]. Zero values select the server's defaults.
 type MessageList struct {
-	State   string // delayed, visible, pending, failed or unavailable; empty for any state
-	Limit   int    // the page size, 1 to 1,000
-	After   string // the message id after which the page starts
-	Handles bool   // whether to return a handle for each message: a token with which the caller can inspect, recover or cancel it without a lease
+	State string // delayed, visible, pending, failed or unavailable; empty for any state
+	Limit int    // the page size, 1 to 1,000
+	After string // the message id after which the page starts
+	// Handles requests a handle for each message. A handle is a token with which the caller can inspect,
+	// recover or cancel the message without a lease.
+	Handles bool
 }
 
 // Messages lists the messages of a queue by id, without payloads.

@@ -13,7 +13,8 @@ import (
 type Metadata struct {
 	Attributes map[string]string `json:",omitempty"`
 	// AttributesOmitted reports that Attributes is missing because the attributes exceed the 2 KiB that fit in
-	// a header. Batch receives, and receives that set [ReceiveOptions.Key], return attributes of any size.
+	// a header. Batch receives return attributes of any size. So do receives that have a key, which comes from
+	// [ReceiveOptions.Key] or is generated if [Config.Repeatable] is set.
 	AttributesOmitted bool `json:",omitempty"`
 
 	Group     string `json:",omitempty"`

@@ -11,8 +11,7 @@ const (
 	// maxSettleRequests is how many requests a [settler] may have in flight before new lease operations, such
 	// as acks and nacks, wait for one of those requests to end.
 	maxSettleRequests = 4
-	// maxSettleWait limits how long new lease operations, such as acks and nacks, wait for one of the requests
-	// in flight to end. Without the limit, slow requests would hold them up.
+	// maxSettleWait limits that wait, so that slow requests do not hold up new operations.
 	maxSettleWait = 20 * time.Millisecond
 )
 
@@ -23,16 +22,15 @@ const (
 // Only first attempts share a request. A settlement that fails is retried alone and on its own schedule,
 // so it cannot delay the other settlements of the shared request.
 type settler struct {
-	ctx      context.Context // used for requests that combine operations on several leases; never cancelled, so only a timeout ends such a request
+	ctx      context.Context // used for shared requests; never cancelled, so only a timeout ends them
 	inFlight chan struct{}   // a semaphore with maxSettleRequests slots
 
 	mu   sync.Mutex
 	open *sharedSettle // the request that settlements can still join, or nil
 }
 
-// sharedSettle is one request that carries several settlements, such as acks and nacks. The goroutine that
-// adds the first settlement also sends the request, using that settlement's schedule of attempts (its
-// [pace]).
+// sharedSettle is one request that carries several settlements. The goroutine that adds the first
+// settlement also sends the request, using that settlement's schedule of attempts (its [pace]).
 type sharedSettle struct {
 	settles  []Settle
 	outcomes []itemOutcome

@@ -55,7 +55,9 @@ func (s *slots) beginReceive(ctx context.Context) int {
 		s.changed.Wait()
 	}
 	s.mu.Unlock()
-	runtime.Gosched() // One request can ack several messages. Yield, so that all their slots become free and this receive can ask for a larger batch.
+	// One request can ack several messages. Yield, so that all their slots become free and this receive can
+	// ask for a larger batch.
+	runtime.Gosched()
 	s.mu.Lock()
 	if ctx.Err() != nil {
 		return 0
@@ -75,7 +77,9 @@ func (s *slots) endReceive(taken, filled int, limited bool) {
 	switch _, receives := s.limits(); {
 	case filled == 0:
 		s.window = max(s.window/2, 1)
-	case !s.limited: // Allow one more concurrent receive, unless the previous receive hit the rate limit. Under a rate limit, getting a message does not show that additional receives would get any.
+	// Allow one more concurrent receive, unless the previous receive hit the rate limit. Under a rate limit,
+	// getting a message does not show that additional receives would get any.
+	case !s.limited:
 		s.window = min(s.window+1, receives)
 	}
 	s.limited = limited

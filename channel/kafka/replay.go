@@ -34,9 +34,9 @@ type replay struct {
 	*ingress
 	group    string
 	metadata metadata
-	ends     map[place]int64 // dead-lettered records that remain to be replayed
-	left     int64           // the dead-lettered records that remained to be replayed at the last count
-	advanced bool            // the count of dead letters left to replay has decreased, through this replay or a concurrent one
+	ends     map[place]int64 // the end offset of each partition when the replay began; nil until they are listed
+	left     int64           // how many dead letters remained to be replayed at the last count
+	advanced bool            // whether left has decreased, through this replay or a concurrent one
 	result   channel.Replayed
 
 	mu      sync.Mutex // guards the fields below, because the Kafka client calls [replay.assigned] in its own goroutine
@@ -71,7 +71,9 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 			err = cmp.Or(err, uncounted)
 		} else if r.left > 0 || len(r.refused) == 0 {
 			r.result.Remaining = r.left
-		} else { // an error would stop the caller from replaying the rest, so report unreadable topics only when no other dead-lettered records are left
+		} else {
+			// An error would stop the caller from replaying the rest, so report unreadable topics only when no
+			// other dead-lettered records are left.
 			topics := slices.Sorted(maps.Keys(r.refused))
 			err = cmp.Or(err, fmt.Errorf("cannot read the dead letters in %s: %w", strings.Join(topics, ", "), r.refused[topics[0]]))
 		}
@@ -164,7 +166,9 @@ func (r *replay) countLeft(ctx context.Context) error {
 		}
 		start, err := starts.of(at)
 		next := r.commitOf(commits, at, r.metadata.topics[at.topic].ID).position
-		if _, checked := located[at]; err == nil && !checked { // If Kafka has truncated the partition below the committed offset, new dead-lettered records reuse the lost offsets. Count the records left to replay from the truncation point, so that those are included.
+		// If Kafka has truncated the partition below the committed offset, new dead-lettered records reuse the
+		// lost offsets. Count the records left to replay from the truncation point, so that those are included.
+		if _, checked := located[at]; err == nil && !checked {
 			var log *partitionLog
 			if log, err = r.logOf(ctx, at); err == nil {
 				next, err = r.keepInHistory(ctx, log, next)
@@ -245,7 +249,9 @@ func (r *replay) redeliver(ctx context.Context, m *mark, letter *kgo.Record) err
 	if dropped, ok := lastHeader(letter, droppedHeader); ok {
 		return r.requeue(ctx, letter, fmt.Errorf("the dead letter cannot be replayed because it was stored without its %s", dropped))
 	}
-	once := r.in.Read != nil && m != nil // if true, one Raft log entry both enqueues the dead-lettered record's message and advances the replay's stored read position
+	// If once is true, one Raft log entry both enqueues the record's message and advances the replay's stored
+	// read position.
+	once := r.in.Read != nil && m != nil
 	if once {
 		if err := m.enter(ctx, letter.LeaderEpoch); err != nil {
 			return err

@@ -67,7 +67,9 @@ func (r *replay) locate(ctx context.Context, at place) (position, error) {
 		return nowhere, err
 	}
 	r.marks[at] = mark
-	return to, r.commit(ctx, at, to) // Overwrite any offset that an operator committed, or the next replay would reset its position to that offset again.
+	// Overwrite any offset that an operator committed, or the next replay would reset its position to that
+	// offset again.
+	return to, r.commit(ctx, at, to)
 }
 
 // logOf returns a partition's log with its current leader epoch.

@@ -195,7 +195,9 @@ func (s *session) dispatch(fetches kgo.Fetches) {
 			p.outOfRange.Store(errors.Is(err, kerr.OffsetOutOfRange))
 			s.relocate(p)
 		case records[0].LeaderEpoch < p.position.Epoch && records[0].Offset != p.rechecked:
-			p.rechecked = records[0].Offset // the record's leader epoch is below that of the read position, so Kafka was rolled back, for example to a disk snapshot
+			// The record's leader epoch is below that of the read position, so Kafka was rolled back, for example to a
+			// disk snapshot.
+			p.rechecked = records[0].Offset
 			s.relocate(p)
 		default:
 			p.outOfRange.Store(false)

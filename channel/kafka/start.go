@@ -77,9 +77,8 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 // brokersTag.
 const unknownBrokers = 1
 
-// brokersTag returns a hash of the configured broker addresses, with which [ingress.beginTopic] detects
-// that the addresses have changed. The hash is always greater than [unknownBrokers], so the two cannot be
-// confused.
+// brokersTag returns the hash with which [ingress.beginTopic] detects that the broker addresses have
+// changed. It is always greater than [unknownBrokers], so the two cannot be confused.
 func (i *ingress) brokersTag() int64 {
 	sum := fsm.FingerprintOf(fmt.Sprintf("%q", slices.Sorted(slices.Values(i.config.Brokers))))
 	return int64(binary.BigEndian.Uint64(sum[:])>>1 | 2)

@@ -25,12 +25,13 @@ const (
 // it in a new file. The new files keep a temporary name until a [Repairer] has checked them and fetched
 // the payloads that are still missing.
 type carry struct {
-	mask   byte // XORed into the first byte of each copy: 0 normally, or [guessMask] if payloads are matched only by length and checksum, so that ordinary reads reject a copy that may be wrong
+	// mask is XORed into the first byte of each copy. It is normally 0. It is [guessMask] if payloads are
+	// matched only by length and checksum, so that ordinary reads reject a copy that may be wrong.
+	mask   byte
 	wanted []wantedPayload
 }
 
-// wantedPayload is a payload that [carry] looks for in this node's old log and state, before a leader's
-// snapshot replaces them. It includes the position in a new file to which the payload is to be copied.
+// wantedPayload is a payload that a [carry] looks for, with the position in a new file to copy it to.
 type wantedPayload struct {
 	Identity
 	in      *file

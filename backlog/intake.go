@@ -35,9 +35,11 @@ type Intake struct {
 	needed   neededBlocks
 	inMemory uint64 // the size of the payloads that stay inline in the snapshot instead of going to a file
 
-	log              Log
-	fromMs, toMs     int64  // the length and checksum of each local payload, to find likely matches for absent ones; empty from log version [fsm.PayloadIdentity] on
-	shapes           shapes // the length and checksum of each local payload, to match payloads that cannot be identified exactly; empty from log version [fsm.PayloadIdentity] on
+	log          Log
+	fromMs, toMs int64 // the earliest and latest times at which the messages in the log were sent
+	// shapes holds the length and checksum of each local payload, to match payloads that cannot be identified
+	// exactly. It is empty from log version [fsm.PayloadIdentity] on.
+	shapes           shapes
 	fromLog, guesses carry
 
 	planned *file

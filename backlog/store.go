@@ -109,7 +109,9 @@ func (s *Store) relieve(m Machine) error {
 	if size <= s.most {
 		return nil // Another goroutine has just moved enough payloads to disk.
 	}
-	left := int(size - s.most/4*3) // Move payloads to disk until memory holds three quarters of the limit, so that the next move is not due at once.
+	// Move payloads to disk until memory holds three quarters of the limit, so that the next move is not due
+	// at once.
+	left := int(size - s.most/4*3)
 	to := s.newPile(m)
 	for run := range m.Image().Oldest() {
 		if err := to.add(run); err != nil {

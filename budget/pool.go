@@ -26,7 +26,7 @@ type Pool struct {
 	size, reserve int64
 
 	mu        sync.Mutex
-	oversized *Reservation // the one reservation that may exceed half of size and grow without limit (see [Reservation.Exceed]); nil if there is none
+	oversized *Reservation // the one reservation that may grow without limit (see [Pool] and [Reservation.Exceed]), or nil
 	taken     int64        // the bytes that all owners hold, counting at most p.size for each owner
 	accounts  map[uint64]*account
 	turns     []*account // the accounts with waiting requests; the least recently served is first
@@ -234,8 +234,9 @@ func (p *Pool) wouldBeSecondOversized(r *request) bool {
 }
 
 // fitsShare reports whether r and its owner's other requests together fit in the memory that one owner may
-// use (p.size). It also reports false if r would grow its reservation beyond half of p.size while another
-// reservation is already that large, because only one at a time may be (see p.oversized).
+// use (p.size). It also reports false if r would make its reservation oversized while another one is,
+// because only one at a time may be. A reservation becomes oversized when it grows beyond half of p.size,
+// or when [Reservation.Exceed] takes bytes for which the pool has no room.
 func (p *Pool) fitsShare(a *account, r *request) bool {
 	return !p.wouldBeSecondOversized(r) && a.held-r.held+r.need <= p.size
 }

@@ -107,13 +107,13 @@ type ending uint8
 const (
 	released   ending = iota
 	settled           // the delivery succeeded
-	remembered        // the delivery succeeded without holding its deduplication key, so the key must be reserved before it is marked as processed
+	remembered        // the delivery succeeded without a claim, so the key must be claimed before it is recorded as processed
 )
 
-// end ends a delivery's claim on a deduplication key, even if the delivery's timeout has passed. It either
-// records the key as processed or releases it. Both operations are idempotent, so end retries them while
-// the store fails, for example during an election. The argument "within" limits how long end blocks. After
-// that time, the retries continue in the background.
+// end ends a claim in the given way, even if the delivery's timeout has passed. Releasing a key and
+// recording it as processed are both idempotent, so end retries them while the store fails, for example
+// during an election. The argument "within" limits how long end blocks. After that time, the retries
+// continue in the background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -125,7 +125,8 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			return err
 		case over:
 			return nil
-		case errors.Is(err, ErrClaimLost) && as == settled: // the workflow has succeeded but its claim on the key is gone, so claim the key again in order to record the success
+		case errors.Is(err, ErrClaimLost) && as == settled:
+			// The workflow has succeeded but its claim is gone, so claim the key again to record the success.
 			ch.observe(EventLost)
 			as = remembered
 			continue
@@ -136,7 +137,9 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 			ch.endLater(c, as)
 			return nil
 		}
-		if errors.Is(err, ErrClaimLost) { // A duplicate delivery holds the key now. Retry in the background, in case that delivery fails and releases the key.
+		if errors.Is(err, ErrClaimLost) {
+			// A duplicate delivery holds the key now. Retry in the background, in case that delivery fails and
+			// releases the key.
 			ch.endLater(c, as)
 			return err
 		}
@@ -190,8 +193,7 @@ type pendingEnd struct {
 	until time.Time // when to stop retrying, because the claim or its deduplication key has expired by then anyway
 }
 
-// endLater retries, in the background, the request that ends the claim c on a deduplication key. That
-// request either marks the key as processed or releases it.
+// endLater retries, in the background, the request that ends the claim c.
 //
 // endLater does not retry a release if c.recurs is set, as it is for a Kafka record. The next attempt to
 // deliver the record claims the key with the same c.Owner, so a late release would cancel that attempt's
@@ -287,8 +289,7 @@ func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	return pendingEnd{}, false
 }
 
-// putBack moves a pending request, which marks a deduplication key as processed or releases it, to the
-// back of the retry queue, so that it does not block unrelated requests.
+// putBack moves a pending request to the back of the queue, so that it does not block unrelated requests.
 func (u *pendingEnds) putBack(c pendingEnd) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

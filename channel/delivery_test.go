@@ -86,7 +86,7 @@ func TestARecordIsIdentifiedByItsKeyAndOwner(t *testing.T) {
 			t.Errorf("a foreign claim gives outcome %d, wait %v", outcome, wait)
 		}
 		r.server = func(*http.Request) (int, string) { return 200, "" }
-		r.ok(record(100)) // a retry of the same record is accepted, although its first attempt still holds the deduplication key
+		r.ok(record(100)) // the first attempt still holds the key, but a retry has the same owner and is accepted
 		return 200, ""
 	}
 	r.ok(record(100))

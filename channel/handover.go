@@ -43,7 +43,9 @@ func (ch *Channel) HandOver(ctx context.Context) {
 				moved++
 			}
 		}
-		if moved == 0 { // The store is failing, or the remaining keys belong to running deliveries. A key is moved only after its delivery has succeeded.
+		if moved == 0 {
+			// The store is failing, or the remaining keys belong to running deliveries. A key is moved only after its
+			// delivery has succeeded.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

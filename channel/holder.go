@@ -26,8 +26,7 @@ const (
 
 type bodyDigest [6]byte
 
-// withBody returns o, the id of a delivery that claims a deduplication key, with the digest of the
-// delivery's body embedded in it.
+// withBody returns a copy of the owner o with the digest of the delivery's body encoded in it.
 func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	sum := sha256.Sum256(body)
 	copy(o[6:10], markBody)
@@ -35,8 +34,7 @@ func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	return o
 }
 
-// digestIn returns the digest of a delivery's body that is encoded in o, or zero if o has none. The owner
-// o identifies the delivery that claimed a deduplication key.
+// digestIn returns the body digest that is encoded in o, or zero if o has none.
 func digestIn(o fsm.Owner) bodyDigest {
 	if mark := string(o[6:10]); mark != markBody && mark != markFinal {
 		return bodyDigest{}
@@ -44,9 +42,8 @@ func digestIn(o fsm.Owner) bodyDigest {
 	return bodyDigest(o[10:])
 }
 
-// withFinalStatus returns a copy of o, the id of the delivery that claimed a key, with the HTTP status
-// that ended the delivery's workflow encoded in it. The response to a repeated delivery depends on that
-// status. The copy keeps o's body digest.
+// withFinalStatus returns a copy of o with the HTTP status that ended the delivery's workflow encoded in
+// it. The response to a repeated delivery depends on that status. The copy keeps o's body digest.
 func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 	digest := digestIn(o)
 	binary.BigEndian.PutUint16(o[:], uint16(status))
@@ -56,7 +53,6 @@ func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 }
 
 // finalStatusIn returns the 4xx HTTP status that [withFinalStatus] encoded in o, or 0 if there is none.
-// That status ended the first delivery of a key, and determines the response to a repeated delivery.
 func finalStatusIn(o fsm.Owner) int {
 	status := int(binary.BigEndian.Uint16(o[:]))
 	if string(o[6:10]) != markFinal || status/100 != 4 {

@@ -83,8 +83,8 @@ func (l *link) failure() error {
 	return err
 }
 
-// end stops the link's attempts to connect to its external store. If the link has a connection, that
-// connection is closed after the last delivery that uses it.
+// end stops the link's attempts to connect to its external store, and its health probes. If the link has a
+// connection, that connection is closed after the last delivery that uses it.
 func (l *link) end() {
 	l.cancel()
 	if c, _ := l.state(); c != nil {

@@ -22,8 +22,9 @@ func (g *gate) enter() bool {
 
 func (g *gate) exit() { g.users.RUnlock() }
 
-// busy reports whether the channel is processing an incoming event. It briefly takes the write lock, which
-// can make a concurrent [gate.enter] reject an event, so call it only just before [gate.shut].
+// busy reports whether any delivery that the gate admitted is still running. It briefly takes the write
+// lock, which can make a concurrent [gate.enter] reject a delivery, so call it only just before
+// [gate.shut].
 func (g *gate) busy() bool {
 	if !g.users.TryLock() {
 		return true

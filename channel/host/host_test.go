@@ -96,7 +96,7 @@ func (n *node) Upgraded() bool    { return false }
 // remote is a fake Redis store for deduplication keys. The test can make it unreachable.
 type remote struct {
 	unreachable atomic.Bool
-	full        atomic.Bool // if set, the store responds but refuses to store any key
+	full        atomic.Bool // if set, the store responds but fails every attempt to claim a key
 	opened      atomic.Int32
 	closed      atomic.Int32
 	store       *channel.MemoryStore

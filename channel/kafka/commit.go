@@ -65,8 +65,8 @@ const (
 	noAuthor     author = iota // there is no commit, or it was made for an earlier topic of this name
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit's metadata names another spoolraft cluster
-	someCluster                // the commit has plainTag
-	outsider                   // the commit has plainTag, which does not say which spoolraft cluster made it
+	someCluster                // the commit has plainTag, which does not say which spoolraft cluster made it
+	outsider                   // the commit is by an operator, another program, or an earlier release that stored no position in the Raft log
 )
 
 // commit is a consumer group's committed position in a partition.

@@ -19,7 +19,9 @@ func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at posit
 	if err != nil || end.Offset < 0 || end.Offset >= at.Offset {
 		return at, err
 	}
-	if at.Epoch == log.leaderEpoch { // For the current leader epoch, Kafka reports the log's current end instead of the point of truncation. The log may have grown again since the truncation, so continuing at end could skip records.
+	if at.Epoch == log.leaderEpoch {
+		// For the current leader epoch, Kafka reports the log's current end instead of the point of truncation.
+		// The log may have grown again since the truncation, so continuing at end could skip records.
 		return i.restart(log, at), nil
 	}
 	i.warn(fmt.Errorf("%v was truncated from offset %d or later to %d", log.at, at.Offset, end.Offset),

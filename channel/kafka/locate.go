@@ -60,7 +60,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	commits, err := s.fetchCommits(ctx, s.config.Group) // Fetch the commits only after takeMark has made this node the only writer of the partition's read position. Until then, another node could still store this partition's records and commit a later offset.
+	// Fetch the commits only after takeMark has made this node the only writer of the partition's read
+	// position. Until then, another node could still store this partition's records and commit a later offset.
+	commits, err := s.fetchCommits(ctx, s.config.Group)
 	if err != nil {
 		return err
 	}
@@ -81,7 +83,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	}
 	s.advance(p, to)
 	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
-	if err := s.commit(ctx, only); err != nil { // An offset that an operator commits to Kafka overrides the position in the Raft log. Replace that commit, or the next call would repeat the operator's reset.
+	// An offset that an operator commits to Kafka overrides the position in the Raft log. Replace that commit,
+	// or the next call would repeat the operator's reset.
+	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
 	return p.mark.adopt(ctx)
@@ -107,9 +111,9 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 			// the stored offset. Log the stored offset, so that an operator can reset the consumer group to it.
 			s.in.Logger.Warn(unverifiedCommit, "topic", log.at.topic, "partition", log.at.partition, "offset", c.Offset, "stored_offset", marked.Offset)
 		}
-		// Check whether Kafka has truncated its log below the committed offset, even if the position stored in the
-		// Raft log (marked) is further ahead. The check needs a Kafka leader epoch, and a position that an earlier
-		// release stored has none. In that case, only the committed offset can reveal the truncation.
+		// Check whether Kafka has truncated its log below the committed offset, even if the stored position is
+		// further ahead. The check needs a Kafka leader epoch, and a position that an earlier release stored has
+		// none. In that case, only the committed offset can reveal the truncation.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
 		if err != nil || c.by == outsider || to != c.position || !markIsBetter {

@@ -30,8 +30,10 @@ type partition struct {
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
-	fetchFailed bool  // the offset of the last record whose lower leader epoch caused the read position to be chosen again; keeps the same record from causing that twice
-	rechecked   int64 // the last offset at which a decrease of the leader epoch made this node choose its read position anew; keeps the same record from causing that again
+	fetchFailed bool  // no records have arrived since a fetch failed
+	// rechecked is the last offset at which a decrease of the leader epoch made this node choose its read
+	// position again. It keeps the same record from causing that twice.
+	rechecked int64
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
@@ -50,14 +52,13 @@ func (p *partition) moved() bool { return p.position != p.committed }
 type run struct {
 	*partition
 	working    context.Context // when it ends, the task starts no further record and stops waiting
-	delivering context.Context // when it ends, this background task starts no further Kafka record and stops waiting
+	delivering context.Context // when it ends, the delivery in progress is canceled
 	leave, cut context.CancelFunc
 	done       chan struct{}
 }
 
-// begin pauses fetching for a partition and starts a background task (a [run]) that processes the given
-// records. If necessary, the task then chooses the position at which reading continues. The caller holds
-// the session's mutex.
+// begin pauses fetching for a partition and starts a [run] that processes the given records. If necessary,
+// the run then chooses the position at which reading continues. The caller holds the session's mutex.
 func (s *session) begin(p *partition, records []*kgo.Record) {
 	s.member.PauseFetchPartitions(named(p.at))
 	r := &run{partition: p, done: make(chan struct{})}

@@ -235,7 +235,7 @@ func TestAChannelEnforcesItsKeyLimit(t *testing.T) {
 	if full := r.want(fsm.CodeChannelFull, claim("c", bob, fsm.OpClaim)); full.Max != 2 {
 		t.Errorf("max %d, want 2", full.Max)
 	}
-	r.ok(claim("a", alice, fsm.OpClaim)) // Claiming a key that the same owner already holds does not count toward MaxKeys again.
+	r.ok(claim("a", alice, fsm.OpClaim)) // Claiming a key again as the same owner does not count toward MaxKeys.
 	r.ok(claim("b", alice, fsm.OpSettleClaim))
 	r.want(fsm.CodeDuplicate, claim("b", bob, fsm.OpClaim))
 	r.nowMs += windowMs // Expired claims do not count toward MaxKeys, even before they are swept.

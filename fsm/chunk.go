@@ -14,7 +14,9 @@ const (
 // stored as offsets from those of the chunk's first message. In its methods, the index i counts from the
 // first message that has not been removed.
 type chunk struct {
-	epoch          uint64 // if older than the machine's epoch, a read-only copy of the state may share the chunk, so copy the chunk before changing it; see [Machine.own]
+	// If epoch is older than the machine's epoch, a read-only copy of the state (an [Image]) may share the
+	// chunk, so the chunk must be copied before a change. See [Machine.own].
+	epoch          uint64
 	number         uint64 // the base for the offsets in the numbers column
 	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
 	dated          bool   // whether the messages have a firstVisibleMs, the time from which their retention counts

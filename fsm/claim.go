@@ -16,9 +16,8 @@ const (
 // from that holder.
 type Owner [16]byte
 
-// ClaimTotals count what has happened to a channel's claims. A claim is a delivery's hold on a
-// deduplication key. Every claim is either still open, or counted as settled (the delivery was processed),
-// released or lapsed.
+// ClaimTotals count what has happened to a channel's claims. Every claim is either still open, or counted
+// as settled, released or lapsed.
 type ClaimTotals struct {
 	Claimed  uint64
 	Settled  uint64
@@ -30,14 +29,14 @@ type ClaimTotals struct {
 // it runs. It then settles the key (marks it as processed) if it succeeds, or releases the key if it
 // fails.
 type ClaimStats struct {
-	Open    uint64 // keys that are held, and neither processed nor released yet; includes timed-out claims that no other owner has taken over
+	Open    uint64 // keys that are held but not settled; includes timed-out claims that no other owner has taken over
 	Settled uint64 // keys that have been processed, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
 
 // channelClaim records that an owner holds a channel's deduplication key while it processes a delivery.
-// Once the key is settled (marked as processed), the value remains, so that later deliveries with that key
-// are recognized as duplicates. It is immutable.
+// Once the key is settled, the value remains, so that later deliveries with that key are recognized as
+// duplicates. It is immutable.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
@@ -137,16 +136,16 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 }
 
 // has reports whether the deduplication key c.Key is already claimed, so that c would not grow the state.
-// A remembered claim always counts if its delivery has succeeded (x.settled), or if it has not yet expired
-// at lapsesAtMs. An expired claim counts only for an OpClaim, which just replaces it. An OpClaimAndSend or
-// OpMarkAndSend would take over that claim and also append a message.
+// A remembered claim always counts if the key is marked as processed (x.settled), or if the claim has not
+// yet timed out at lapsesAtMs. A timed-out claim counts only for an OpClaim, which just replaces it. An
+// OpClaimAndSend or OpMarkAndSend would take over that claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
-// take stores a claim (an owner's hold on a deduplication key) that [channelClaims.admit] has accepted.
-// The new claim replaces an earlier claim of the same owner, or a timed-out claim of another owner.
+// take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of
+// the same owner, or a timed-out claim of another owner.
 func (s *channelClaims) take(x channelClaim) {
 	was, replaced := s.byKey.Get(x)
 	if replaced {
@@ -211,7 +210,7 @@ func (s *channelClaims) sweep(nowMs int64, limit int) int {
 }
 
 // Every change to a claim on a deduplication key goes through the methods insert and remove. They keep the
-// byEnd index, the count of claims that are not yet completed, and the content digest up to date.
+// byEnd index, the count of open (unsettled) claims, and the content digest up to date.
 
 func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)

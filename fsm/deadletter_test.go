@@ -46,7 +46,9 @@ func TestDeadLettersMoveInTheOrderOfFailure(t *testing.T) {
 	r := newDeliveryRig(t, withDeadLetters)
 	r.sendGrouped("a b")
 	a := r.ok(recv("q"))
-	r.ok(lasting(recv("q"), 1)) // The lease of "b" will expire before "a" fails, but the machine will not have processed the expiry by then.
+	// The lease of "b" will expire before "a" fails, but the machine will not have processed the expiry by
+	// then.
+	r.ok(lasting(recv("q"), 1))
 	r.nowMs += 2_000
 	r.ok(withLease(fsm.OpFail, a))
 	r.lead()

@@ -19,7 +19,7 @@ func (c claim) digest() uint64 {
 // of the machine, has no index.
 type claims struct {
 	log    claimLog
-	places *places // the index from keys to log positions; nil in a read-only copy of the state, and while a [Builder] adds keys
+	places *places // the index from keys to log positions; nil in an Image, and while a [Builder] adds keys
 	// oldestMs and newestMs are the times at which the oldest and the newest deduplication key in c.log were
 	// used.
 	oldestMs, newestMs int64
@@ -119,17 +119,17 @@ func (c *claims) restamp(fromMs, toMs int64) {
 	}
 }
 
-// claimLog is a FIFO list of claims, each of which records that a send used a deduplication key. The
-// claims are stored in chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe
-// because each copy reads only up to its own tail, and only one copy may append.
+// claimLog is a FIFO list of claims, each of which records one use of a key. The claims are stored in
+// chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe because each copy reads
+// only up to its own tail, and only one copy may append.
 type claimLog struct {
-	chunks     treeMap[uint64, *claimChunk] // keyed by the position in this log of each chunk's first claim (one use of a deduplication key)
+	chunks     treeMap[uint64, *claimChunk] // keyed by the position in this log of each chunk's first claim
 	last       *claimChunk
-	head, tail uint64 // the positions of the oldest deduplication key and of the next one to be added
+	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }
 
-// claimChunk stores consecutive claims, each of which records that a send used a deduplication key. Their
-// message numbers and times are stored as offsets from those of the chunk's first claim.
+// claimChunk stores consecutive claims of a [claimLog]. Their message numbers and times are stored as
+// offsets from those of the chunk's first claim.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -185,8 +185,8 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near returns the deduplication record at a position in the list, given only the lower 32 bits of that
-// position. It infers the upper bits from l.head.
+// near returns the claim at a position in l, given only the lower 32 bits of that position. It infers the
+// upper bits from l.head.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }

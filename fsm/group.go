@@ -8,7 +8,7 @@ type groups struct {
 	failed  int      // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
-	// removed. The head (first message) of a group counts as ready no earlier than that time.
+	// removed. The head of a group counts as ready no earlier than that time.
 	//
 	// When a message is removed, the entry of the next message in its group becomes the maximum of three
 	// times: the removal time, the removed message's entry and the next message's own entry. Taking the

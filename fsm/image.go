@@ -12,15 +12,14 @@ type Image struct {
 	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
 }
 
-// imageEpoch is the copy-on-write epoch of every [Image], which is a point-in-time copy of the machine.
-// Data from an earlier epoch counts as shared. No live machine reaches this epoch, so an Image treats all
-// data as shared and copies it before changing it.
+// imageEpoch is the copy-on-write epoch of every [Image]. Data from an earlier epoch counts as shared. No
+// live machine reaches this epoch, so an Image treats all data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. The copy may still hold
 // leases, messages and keys whose expiry time has passed, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // From now on, the machine copies any data that it shares with the returned copy before changing that data.
+	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
@@ -40,9 +39,9 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 		if next.atMs > i.dueMs {
 			return false
 		}
-		// A later read of the image, a point-in-time copy of the machine, applies this queue's due expiries, which
-		// changes the queue and its spool. Give the image its own copies of both now, because copying needs the
-		// machine's lock, which that read does not hold.
+		// A later read of the image applies this queue's due expiries, which changes the queue and its spool.
+		// Give the image its own copies of both now, because copying needs the machine's lock, which that read
+		// does not hold.
 		q, _ := i.m.queues.Get(next.number)
 		sp, _ := i.m.spools.Get(q.spool)
 		i.m.own(q)
@@ -131,8 +130,8 @@ func (s SavedQueue) Record() QueueRecord {
 	}
 }
 
-// Stats returns the queue's stats as of nowMs, which must not be earlier than the time of the [Image], the
-// point-in-time copy of the state that s comes from.
+// Stats returns the queue's stats as of nowMs, which must not be earlier than the time of the [Image] that
+// s comes from.
 func (s SavedQueue) Stats(nowMs int64) Stats { return s.q.stats(nowMs) }
 
 // FirstVisibleMs returns the earliest time at which a waiting message became receivable, or will become

@@ -30,7 +30,7 @@ type auditor struct {
 	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
 	grants    map[queueKey]auditedGrant
 	receipts  map[fsm.Command]auditedReceipt
-	counts    []view // the state at each simulated read of the queue statistics; a later job may select its messages as of such a read
+	counts    []view // the state at each read of the queue statistics; a later job may select messages as of one of them
 	jobs      map[[2]string]view
 }
 
@@ -404,7 +404,9 @@ func (a *auditor) auditProspects() {
 	}
 	dueMs, due := m.NextDueMs()
 	if due && dueMs <= m.NowMs() {
-		return // An expiry is overdue. The leader would propose an entry to apply it before relying on Receivable or NextTasks.
+		// An expiry is overdue. The leader would propose an entry to apply it before relying on Receivable or
+		// NextTasks.
+		return
 	}
 	for name, q := range a.view.queues {
 		code := m.Receivable(fsm.DefaultSpool, name, m.NowMs()).Code

@@ -15,7 +15,7 @@ type message struct {
 	backoffMs        uint32   // if pending, the backoff to apply if the lease expires; if delayed or visible, the backoff included in dueMs
 	moves            uint32
 	retries          uint16
-	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, reused to hold the cause, a [Failure]
+	leaseMaxRetries  uint16       // if pending, the retry limit that applies if the lease expires; if failed, the cause, a [Failure]
 	state            MessageState // StateVisible includes delayed messages
 	unlimitedRetries bool         // if pending, an expiry of the lease ignores leaseMaxRetries
 }

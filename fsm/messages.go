@@ -5,13 +5,13 @@ package fsm
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
 type messages struct {
-	untouched  untouched // messages sent without a delay and unchanged since, with no group or tenant
-	grouped    untouched // messages with a group that were sent without a delay and have not changed since
-	named      untouched // messages with a tenant that were sent without a delay and have not changed since
+	untouched  untouched // the untouched messages that have no group or tenant
+	grouped    untouched // the untouched messages that have a group
+	named      untouched // the untouched messages that have a tenant
 	others     touched
-	ready      timeline // the visible or delayed messages in others that have no group or tenant
-	queued     timeline // the waiting messages that have a group, and were delayed or have changed since they were sent
-	namedReady timeline // the visible and delayed messages in the others field that have a tenant
+	ready      timeline // the waiting messages in the others field that have no group or tenant
+	queued     timeline // the waiting messages in the others field that have a group
+	namedReady timeline // the waiting messages in the others field that have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
@@ -47,8 +47,8 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns the index that lists x while x is visible or delayed. A message that was sent without
-// a delay and has not changed since is not listed there (see [message.isUntouched]).
+// waitingOf returns the index that lists x while x is visible or delayed. An untouched message is not
+// listed there (see [message.isUntouched]).
 func (m *messages) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:

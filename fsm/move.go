@@ -18,12 +18,11 @@ type Run struct {
 	ends  []uint32
 }
 
-// Oldest yields the payloads that are in memory, roughly in the order in which they were sent. Each [Run]
-// is a sequence of payloads of one queue. After the caller has written a Run to a [Place], such as a file,
-// it reports the new location with [Machine.Move].
+// Oldest yields each [Run] of payloads that is in memory, roughly in the order in which they were sent.
+// After the caller has written a Run to a [Place], it reports the new location with [Machine.Move].
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
-		order := newTree(lessTimed)   // queues, ordered by the time of their next run (a sequence of payloads in memory)
+		order := newTree(lessTimed)   // queues, ordered by the time of their next run in memory
 		next := make(map[uint64]*run) // by the queue's number
 		enter := func(q *queue, from uint64) {
 			if r := q.payloads.inMemory(from); r != nil {
@@ -63,9 +62,8 @@ func (i *Image) Placed() iter.Seq[Run] {
 	}
 }
 
-// Load fills run.Texts with the payloads of run, a sequence of payloads of one queue. It reads them from
-// their store outside memory (a [Place]), so that the caller can move them to another such store. The
-// error is an [*UnreadError].
+// Load fills run.Texts with the payloads of run. It reads them from their [Place], so that the caller can
+// move them to another Place. The error is an [*UnreadError].
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	q, _ := i.m.queues.Get(run.queue)
 	r := q.payloads.run(run.first)
@@ -148,10 +146,10 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	return true
 }
 
-// endsOf returns the offset at which each message's stored payload ends. The argument lists those of r's
-// messages that the queue still has, by message number minus r.first, as r.after does. It may be shorter
-// than r.after, because messages may have been removed since r was obtained. endsOf reports false if the
-// argument has a message that r lacks.
+// endsOf returns the offset at which each message's stored payload ends. The argument is the queue's
+// current list of the messages in this run. Like r.after, it holds message numbers minus r.first. It may
+// be shorter than r.after, because messages may have been removed since r was obtained. endsOf reports
+// false if the argument has a message that r lacks.
 func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
 	if slices.Equal(after, r.after) {
 		return r.ends, true

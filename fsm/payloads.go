@@ -20,8 +20,8 @@ const (
 	enveloped = 1 << 30
 )
 
-// storedAs returns the [stored] value for a message's text, which is its payload preceded by any trace
-// context and envelope. The arguments bytes and sum are the length and checksum of that whole text.
+// storedAs returns the [stored] value for a message's stored text. The arguments bytes and sum are the
+// length and checksum of the whole text, including any trace context and envelope.
 func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
@@ -62,8 +62,8 @@ const (
 // before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all runs (groups of consecutive payloads) but the last, keyed by the number of their first message
-	last  *run           // the newest run (sequence of consecutive payloads); always in memory, and the only run that can be empty
+	full  ascending[run] // all runs but the last, keyed by the number of their first message
+	last  *run           // the newest run; always in memory, and the only run that can be empty
 	size  PayloadSizes
 }
 
@@ -74,7 +74,7 @@ type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes; Placed counts t
 // or in a [Place] such as a file.
 type run struct {
 	epoch uint64
-	first uint64   // the number of the first message whose payload was added to this struct
+	first uint64   // the number of the first message that was added to the run
 	atMs  int64    // when the first message was created
 	after []uint16 // each message's number minus run.first; may include removed messages
 	left  int      // how many of the messages still exist
@@ -82,8 +82,8 @@ type run struct {
 
 	texts []string // the contents of the messages; nil once they are on disk
 	place Place    // the file or other storage that holds the payloads; nil while they are in memory
-	at    int64    // the offset in the payload file at which these payloads begin
-	ends  []uint32 // the offset at which each payload ends, relative to the start of the first payload
+	at    int64    // the offset in place at which the run begins
+	ends  []uint32 // the offset at which each payload ends, relative to run.at
 }
 
 // noRun is the empty sequence of payloads that all queues share. Its copy-on-write epoch is 0 and a
@@ -158,7 +158,7 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the oldest group of payloads, because its messages are usually about to be consumed.
+	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not thin the oldest run, because its messages are usually about to be consumed.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
@@ -193,7 +193,7 @@ func (p *payloads) own(r *run) *run {
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // If the payloads have been moved out of memory, the copy can share r's slices, because only its counts change.
+	if r.place == nil { // The copy of a run on disk can share r's slices, because only its counts change.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c
@@ -232,8 +232,7 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	return "", &placed
 }
 
-// placed returns the location on disk of the i-th payload of r, a group of consecutive messages' payloads.
-// r must already be on disk.
+// placed returns the location on disk of the i-th payload of r. The run must already be on disk.
 func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }

@@ -88,7 +88,7 @@ type claim struct {
 	message uint64
 	atMs    int64
 
-	attempts []uint8 // the attempt numbers ([fsm.Command.Attempt]) of the sends that were applied with this deduplication key; empty if the send had no attempt number
+	attempts []uint8 // the [fsm.Command.Attempt] numbers of the sends applied with this key; empty if they had none
 	collided bool    // the same attempt number arrived twice, so two different requests share the key
 }
 

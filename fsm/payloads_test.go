@@ -111,7 +111,9 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				for _, i := range images {
 					i.plain.differ(t, &i.payloads)
 				}
-				images = nil // Drop the copies that were taken before the restore, so that the "move" action uses only copies of the restored payloads.
+				// Drop the copies that were taken before the restore, so that the "move" action uses only copies of the
+				// restored payloads.
+				images = nil
 				fork()
 			},
 			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },

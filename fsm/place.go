@@ -14,8 +14,7 @@ type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }
 
-// RepairablePlace is a [Place] (storage for payloads outside memory, such as a file) that is notified when
-// a payload cannot be read from it.
+// RepairablePlace is a [Place] that is notified when a payload cannot be read from it.
 type RepairablePlace interface {
 	Place
 	// ReadFailed must not block.
@@ -258,7 +257,7 @@ type PlaceReader struct {
 func (r *PlaceReader) Read(p *Placed) (string, error) { return p.text(r.from(p)) }
 
 // Check returns a payload's bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
-// not report a failed read to the [Place], such as a file, that holds the payload.
+// not report a failed read to the [Place] that holds the payload.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)
 	if err := p.check(b, err); err != nil {

@@ -88,7 +88,9 @@ func TestPayloadSizes(t *testing.T) {
 		}
 	}
 	want(601, 0)
-	moveOut(r.m, 2) // The payloads form groups of 256, 256, 88 and 1, oldest first. This moves the first and third groups out of memory.
+	// The payloads form groups of 256, 256, 88 and 1, oldest first. This moves the first and third groups out
+	// of memory.
+	moveOut(r.m, 2)
 	want(257, 344)
 	for range 256 {
 		r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))

@@ -12,7 +12,7 @@ type Publication struct {
 	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
 
 	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].
-	AtMs     int64    // ID plus a cluster-specific offset, so that it is unique across clusters (see [StableID])
+	AtMs     int64    // the time of the publish
 	StableID StableID // ID plus a cluster-specific number, which makes it unique across clusters (see [StableID])
 }
 

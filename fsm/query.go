@@ -129,28 +129,30 @@ const (
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
 	QueryStats    QueryKind = 3 // Names, Match, Limit, After -> QueueCount, Sum, Queues, More
 	QueryMessages QueryKind = 4 // Queue, State, Limit, AfterMessage -> Messages, More
-	QueryInspect  QueryKind = 5 // reads Token, which must be a [Handle]; returns Messages[0] and Payload
+	QueryInspect  QueryKind = 5 // Token (which must be a [Handle]) -> Messages[0], Payload
 
 	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
-	QueryDocuments QueryKind = 7 // reads the fields Document, Limit and After; returns Revision, Documents and More
+	QueryDocuments QueryKind = 7 // Document, Limit, After -> Revision, Documents, More
 
 	// Queries on spools work even while the spool is suspended.
 	QuerySpool  QueryKind = 8 // -> Spools[0]
 	QuerySpools QueryKind = 9 // no Spool; Match, Limit, After -> Spools, More
 
-	QueryJobs    QueryKind = 10 // reads Queue and Name ("" for all jobs); returns Jobs
+	QueryJobs    QueryKind = 10 // Queue, Name ("" for all jobs) -> Jobs
 	QueryFind    QueryKind = 11 // Message -> Found
 	QueryFindKey QueryKind = 12 // Key, Limit (queues to look into), After -> Found, Next
 
-	QueryClaim QueryKind = 13 // Looks up the deduplication key Key in the channel Name, and ignores Spool. Sets Claim if the key is known, and Documents to the list of the channel's key stores, if any.
+	// QueryClaim looks up the deduplication key Key in the channel Name. It sets Claim if the key is known, and
+	// Documents to the channel's [KeyStoresDocument], if there is one.
+	QueryClaim QueryKind = 13 // no Spool; Name, Key -> Claim, Documents
 
 	QueryFindStable QueryKind = 14 // Message (a StableID) -> Found
 
 	QueryTopic  QueryKind = 15 // Topic -> Topics[0]
-	QueryTopics QueryKind = 16 // reads Match, Limit and After; returns Topics and More
+	QueryTopics QueryKind = 16 // Match, Limit, After -> Topics, More
 
-	QueryTenants QueryKind = 17 // Lists the tenants of Queue, or only the tenant Name if it is set. Also takes Largest, Limit and After. Sets Tenants and More.
+	QueryTenants QueryKind = 17 // Queue, Name ("" for all tenants), Largest, Limit, After -> Tenants, More
 
 	lastQuery = QueryTenants
 )

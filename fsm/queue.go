@@ -25,7 +25,7 @@ type queue struct {
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
 	late        timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search for a message whose retention starts at its creation
+	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -226,8 +226,7 @@ func (q *queue) change(number uint64, old, x message) {
 	q.replace(number, old, x)
 }
 
-// countChange gives a sequence number to a change of a message. A bulk job uses the number to tell whether
-// the message changed after the job's cutoff, which is a [Point].
+// countChange gives a sequence number to a change of a message, for comparison with a job's [Point].
 func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -329,7 +328,9 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		fromMs -= MaxOverlapMs // Include all entries that may have been in flight together with the last one. Their deduplication keys had not expired, because every deduplication window is longer than MaxOverlapMs.
+		// Include all entries that may have been in flight together with the last one. Their deduplication keys had
+		// not expired, because every deduplication window is longer than MaxOverlapMs.
+		fromMs -= MaxOverlapMs
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
 	for _, q := range m.queues.Values() {

@@ -120,8 +120,8 @@ func breakClaimBound(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// documentListings returns the queries that list every stored document (channel configurations, connectors
-// and API keys), and show the deduplication keys that each channel has claimed.
+// documentListings returns the queries that list the stored channel configurations, connectors and API
+// keys. The listing of a channel includes the statistics of its claims on deduplication keys.
 func documentListings() []fsm.Query {
 	return []fsm.Query{
 		{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 10},

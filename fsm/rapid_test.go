@@ -29,8 +29,8 @@ type subject struct {
 	m          *fsm.Machine
 	sweepLimit int  // 0 for the default
 	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
-	wired      bool // if positive, [moveOut] moves payloads out of memory after each batch, but skips one in this many groups of consecutive payloads
-	lean       int  // if positive, [moveOut] moves payloads to simulated files after each batch, but leaves one in this many groups of payloads in memory
+	wired      bool // if set, all commands and results are encoded and decoded
+	lean       int  // if positive, [moveOut] runs after each batch, and leaves one in this many groups of payloads in memory
 }
 
 func newSubject(name string, sweepLimit int) *subject {

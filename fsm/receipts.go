@@ -16,11 +16,10 @@ type receipts struct {
 	sent    tree[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
 	content uint64            // sum of the digests of the entries in the sent tree
 
-	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A receipt is
-	// the record of a request that lets the machine recognize a retry. A new receipt adds one, unless it is
-	// for an ack or a discard, which frees a message. Each ack, discard or expired receipt subtracts one, down
-	// to 0. [Machine.Ration] uses unpaid to limit new receipts while a node is almost out of memory. The count
-	// is not replicated, and begins at 0 after a restore.
+	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A new receipt
+	// adds one, unless it is for an ack or a discard, which frees a message. Each ack, discard or expired
+	// receipt subtracts one, down to 0. [Machine.Ration] uses unpaid to limit new receipts while a node is
+	// almost out of memory. The count is not replicated, and begins at 0 after a restore.
 	unpaid int
 }
 
@@ -76,8 +75,7 @@ func (r *receipts) nextDueMs() int64 {
 	return r.claims.oldestMs + repeatWindowMs
 }
 
-// sweep forgets at most limit expired receipts. A receipt is the record of a recent request, kept so that
-// the machine recognizes a retry of that request.
+// sweep forgets at most limit expired receipts.
 func (r *receipts) sweep(nowMs int64, limit int) {
 	for ; limit > 0 && r.nextDueMs() <= nowMs; limit-- {
 		r.repay()

@@ -95,7 +95,9 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
 	instant := c.HasLease && c.LeaseSeconds == 0
 	if instant {
-		untilMs = 0 // A lease of 0 seconds expires at once, so the loop below could deliver its message again. Grant the leases without a deadline (0), and end them after the loop.
+		// A lease of 0 seconds expires at once, so the loop below could deliver its message again. Grant the leases
+		// without a deadline (0), and set their deadlines after the loop.
+		untilMs = 0
 	}
 	var number uint64
 	var x message

@@ -28,7 +28,9 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	return a.number < b.number // Positions can be equal if a client reused a receive's expired idempotency key before the machine removed that key's old, expired leases.
+	// Positions can be equal if a client reused an expired receive key before the machine removed that key's
+	// old, expired leases.
+	return a.number < b.number
 }
 
 func newKeyedLeases() keyedLeases {
@@ -70,9 +72,9 @@ func (q *queue) leasedUnder(key Fingerprint, nowMs int64) iter.Seq2[uint64, mess
 	}
 }
 
-// KnowsReceiveKey reports whether, at nowMs, the machine remembers an earlier receive with this receive
-// key, which is a key that makes a receive safe to retry. A new receive with the key then repeats the
-// earlier result, so that receive must be applied even if [Machine.Receivable] finds no message.
+// KnowsReceiveKey reports whether, at nowMs, the machine remembers an earlier receive with this
+// [Command.ReceiveKey]. A new receive with the key then repeats the earlier result, so that receive must be
+// applied even if [Machine.Receivable] finds no message.
 func (m *Machine) KnowsReceiveKey(spool, queue string, key Fingerprint, nowMs int64) bool {
 	nowMs = max(nowMs, m.nowMs)
 	q, ok := m.peek(spool, queue, nowMs)

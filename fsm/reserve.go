@@ -7,7 +7,7 @@ package fsm
 const (
 	chargedBytes   = 64 // the largest size of a message's record and index entries
 	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
-	groupedBytes   = 24 // extra for a message in an ordered group; removing such messages leaves unused capacity in the slices of [untouched]
+	groupedBytes   = 24 // extra for a message in an ordered group, whose removal leaves unused capacity in [untouched]
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
 	tenantRowBytes = 48 // a tenant's record and its entry in the delivery order, without its name
 
@@ -41,8 +41,10 @@ func (q *queue) reserve() int64 {
 // request safely (see [receipts]).
 const (
 	spareReceipts = 50_000
-	spareMessages = 10_000 // All queues share this allowance. It limits moved messages, leases granted to receives with an idempotency key, and the groups and tenants that OpAckAndSend adds.
-	jobMessages   = 500    // A queue may have one job, plus one for each jobMessages messages.
+	// All queues share spareMessages. It limits moved messages, leases granted to receives with an idempotency
+	// key, and the groups and tenants that OpAckAndSend adds.
+	spareMessages = 10_000
+	jobMessages   = 500 // A queue may have one job, plus one for each jobMessages messages.
 )
 
 // Ration returns how many messages a command may handle while a node is almost out of memory. If it
@@ -56,10 +58,9 @@ func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
 
-// RationExceptReceipts is like [Machine.Ration], but does not limit receipts, the records by which the
-// machine recognizes retried requests. It is for nodes that are short of memory only because they count
-// [Machine.Reserve], the memory set aside for stored messages to grow, as used. Receipts may use that
-// memory, because they expire soon.
+// RationExceptReceipts is like [Machine.Ration], but does not limit [receipts]. It is for nodes that are
+// short of memory only because they count [Machine.Reserve] as used. Receipts may use that reserved memory,
+// because they expire soon.
 func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, true)
 }
@@ -91,7 +92,10 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 		if c.Envelope.Tenant() != "" {
 			return m.spare(q.tenants.len())
 		}
-	case OpDeadLetter, OpWork: // Moving a message to another queue needs memory to record where it came from (its [Origin]). A move can also divide an ordered group, or a sequence of adjacent payloads (a [run]), between two queues. Each queue then needs memory to track its part.
+	case OpDeadLetter, OpWork:
+		// Moving a message to another queue needs memory to record where it came from (its [Origin]). A move can
+		// also divide an ordered group, or a sequence of adjacent payloads (a [run]), between two queues. Each
+		// queue then needs memory to track its part.
 		if to, ok := m.peek(c.Spool, q.nextTarget(c.Op), nowMs); ok && to != q {
 			return m.spare(to.messages.len())
 		}

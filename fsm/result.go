@@ -122,7 +122,7 @@ const (
 	CodeJobLimit       Code = 43 // the queue has the maximum number of running jobs; Max is set
 	CodeTargetNotFound Code = 44 // the target queue does not exist
 
-	CodeReceiveKeySpent   Code = 45 // the receive repeats the retry key of an earlier receive whose leases have all ended
+	CodeReceiveKeySpent   Code = 45 // the receive repeats the [Command.ReceiveKey] of an earlier receive whose leases have all ended
 	CodePredecessorFailed Code = 46 // [Result.Item] returns this for a send of an OpSendInOrder that follows a refused send
 	CodeNoDeadLetterQueue Code = 47 // the settings would have DeadLetterExpired without a DeadLetterQueue
 
@@ -179,7 +179,7 @@ type Result struct {
 	Spool            *SpoolInfo   // OpCreateSpool, OpUpdateSpool
 
 	// These fields are set from log version [DeliveryOptions] on.
-	AtMs     int64    // the log time at which a receive or a lease renewal succeeded, or at which a receive was repeated with the same [Command.ReceiveKey]
+	AtMs     int64    // the log time of a successful receive or lease renewal, or of a repeat with the same [Command.ReceiveKey]
 	Backoff  bool     // for a successful receive, or a repeat of it: whether the queue has a RetryBackoff
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string

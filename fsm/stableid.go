@@ -32,8 +32,7 @@ type IDSpace struct {
 	From   uint64 // messages with a lower number were sent before log version [StableIDs], and get no offset
 }
 
-// Of returns a message's [StableID], which stays the same when the message is moved to another queue. The
-// parameter id is the id that the message got when it was sent.
+// Of returns a message's [StableID]. The parameter id is the id that the message got when it was sent.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)

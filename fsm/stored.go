@@ -20,16 +20,14 @@ type Stored struct {
 	Placed
 }
 
-// Extent describes consecutive payloads of one queue in a [Place], which is a store outside memory, such
-// as a file.
+// Extent describes consecutive payloads of one queue in a [Place].
 type Extent struct {
 	First MessageID // the id of the extent's first message, which may have been removed since
 	Bytes int64     // the size of the payloads whose messages still exist
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields each [Extent], a range of consecutive payloads of one queue that are stored outside
-// memory, together with the [Place] (such as a file) that holds the range. Its running time depends on the
+// Extents yields each [Extent] together with the [Place] that holds it. Its running time depends on the
 // number of extents, not on the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
@@ -47,16 +45,15 @@ func (i *Image) Stored() iter.Seq[Stored] {
 	}
 }
 
-// StoredIn yields the payloads that the given [Place], such as a payload file, holds, in the order of
-// their message ids.
+// StoredIn is like [Image.Stored], but yields only the payloads that the given [Place] holds.
 func (i *Image) StoredIn(place Place) iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool { return r.place != place || q.storedIn(r, yield) })
 	}
 }
 
-// StoredInEach returns, for each of the places (payload files), an iterator over the payloads stored
-// there. It is like calling [Image.StoredIn] for each place, but scans the queues only once.
+// StoredInEach returns, for each of the places, an iterator over the payloads stored there. It is like
+// calling [Image.StoredIn] for each place, but scans the queues only once.
 func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	type extent struct {
 		q *queue

@@ -34,10 +34,14 @@ func gapOf(clusterID string) uint64 {
 // messages, publishes, subscriptions and document versions each skip ahead by a large gap.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
-	m.receipts = newReceipts() // Forget the records that recognize a repeated ack, nack, receive or similar request, because their leases are now invalid.
+	// Forget the records that recognize a repeated ack, nack, receive or similar request, because their leases
+	// are now invalid.
+	m.receipts = newReceipts()
 	gap := gapOf(clusterID)
 	m.nextQueue += gap
-	if m.revision > 0 { // The revision counts changes to stored configurations. Leave it at 0 if it is 0, because a nonzero revision requires snapshot format 2, which the oldest nodes cannot read.
+	// The revision counts changes to stored configurations. Leave it at 0 if it is 0, because a nonzero
+	// revision requires snapshot format 2, which the oldest nodes cannot read.
+	if m.revision > 0 {
 		m.revision += gap
 	}
 	for _, number := range m.queues.Keys() {

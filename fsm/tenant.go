@@ -29,7 +29,7 @@ type tenants struct {
 	waiting table[[3]uint64, struct{}] // waiting (visible or delayed) messages, ordered by tenant, visibility time and message number
 	turns   table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
 
-	messages int    // the tenants that have a waiting message, ordered by their number of leases and then by how long they have waited
+	messages int    // the number of messages in any state
 	pending  uint64 // the number of leased messages
 	content  uint64 // a hash of this state: the sum of one digest per row of the turns table and one [tenantDigest] per message
 }
@@ -127,8 +127,7 @@ func (t *tenant) postpone(grantedMs int64) {
 	}
 }
 
-// restoreTurn restores from a snapshot a tenant's turn time, which decides the order in which tenants with
-// equally many leases are served. See [tenants.saved].
+// restoreTurn restores a tenant's turn time, turnMs, from a snapshot. See [tenants.saved].
 func (s *tenants) restoreTurn(name string, turnMs int64) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)

@@ -29,8 +29,8 @@ const (
 )
 
 // Token identifies a message at one point in its life. Moves is the number of state changes that the
-// message had been through by then. There are two sorts of token: a [Lease] identifies a delivery, and a
-// [Handle] identifies a message in any state. Both become stale with the message's next state change.
+// message had been through by then. A [Handle] can identify a message in any state. Both sorts of token
+// become stale with the message's next state change.
 type Token struct {
 	Sort    TokenSort
 	Moves   uint32

@@ -18,9 +18,8 @@ func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
 }
 
-// firstTurn returns the earliest position in the line for the next lease (see [turn]) among the tenants
-// that hold at least minLoad leases. Messages without a tenant are not considered; see
-// [queue.unnamedTurn].
+// firstTurn returns the first [turn] in line among the tenants that hold at least minLoad leases. Messages
+// without a tenant are not considered; see [queue.unnamedTurn].
 func (s *tenants) firstTurn(minLoad uint64) (turn, bool) {
 	k, ok := s.turns.ceiling(rowKey{first: minLoad})
 	return turn{k.first, int64(k.second), k.third}, ok
@@ -52,19 +51,18 @@ func (q *queue) unnamedTurn() (turn, bool) {
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns yields the tenants that are first in line for a lease, each as a [turn] (a position in that
-// line). It ignores messages without a tenant. It groups the tenants by their number of leases, and yields
-// the first tenant of each group, starting with the fewest leases. It stops at the first group that has
-// reached the lease limit. The loop is short: with n leases in total, there are at most √(2n) + 1 groups.
+// namedTurns groups the tenants by their number of leases, and yields the first [turn] of each group,
+// starting with the fewest leases. It ignores messages without a tenant. It stops at the first group that
+// has reached the lease limit. The loop is short: with n leases in total, there are at most √(2n) + 1
+// groups.
 func (q *queue) namedTurns(yield func(turn) bool) {
 	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
 		t, ok = q.tenants.firstTurn(t.load + 1)
 	}
 }
 
-// nextTurn chooses the tenant that gets the next lease. It returns that tenant's position in the line of
-// tenants (a [turn]), which includes the number of its next message. The caller must have applied all
-// overdue expiries.
+// nextTurn chooses the tenant that gets the next lease. It returns that tenant's [turn], which includes the
+// number of its next message. The caller must have applied all overdue expiries.
 func (q *queue) nextTurn(nowMs int64) (turn, bool) {
 	unnamed, ok := q.unnamedTurn()
 	ok = ok && unnamed.atMs <= nowMs

@@ -58,7 +58,7 @@ type DeliveryBroker interface {
 	// ([fsm.Command.ReceiveKey]), because the client's retry with the same key gets those leases.
 	ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	// AwaitKey is like [Broker.Await], but also calls wake when another receive with the same idempotency key
-	// ([fsm.Command.ReceiveKey]) leases messages.
+	// leases messages.
 	AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func())
 	// Rules returns the version of the log's format and rules that the cluster has adopted, according to this
 	// node's own state.

@@ -281,9 +281,9 @@ func deliver(c *request) *problem {
 	return nil
 }
 
-// respondDelivery responds to a request that a channel (a deduplicating pipeline) has processed. It
-// forwards the response that one of the pipeline's steps received. The arguments hold only those parts of
-// that response that the channel is configured to return.
+// respondDelivery responds to a request that a channel has processed. It forwards the response that one of
+// the channel's steps received. The arguments hold only those parts of that response that the channel is
+// configured to return.
 func (c *request) respondDelivery(a *channel.Answer, body string) {
 	for name, values := range a.Header {
 		c.w.Header()[name] = values

@@ -191,8 +191,8 @@ func TestWebhooks(t *testing.T) {
 	}
 }
 
-// TestStepResponsesAreForwarded checks that a channel (a deduplicating pipeline) forwards the response
-// that its HTTP step received to the channel's own caller, if it is configured to do so.
+// TestStepResponsesAreForwarded checks that a channel forwards the response that its HTTP step received
+// to the channel's own caller, if the step is configured to do so.
 func TestStepResponsesAreForwarded(t *testing.T) {
 	t.Parallel()
 	c := newChannelServer(t)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// deadlineStep is how long [deadlines] gives the same timeout context to new commands, which saves a timer
-// per request, before it creates a fresh context.
+// deadlineStep is how long [deadlines] gives the same timeout context to new commands before it creates a
+// fresh one.
 const deadlineStep = time.Second
 
 // deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later. Requests that

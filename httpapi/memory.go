@@ -85,7 +85,9 @@ func (c *request) holdWhileWriting(length int) {
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
-	if c.bodyMemory.Bytes() > pieceBytes { // Let the pool take a large body's memory back from a slow client. Skip small bodies, to keep the pool's lock off the fast path.
+	// Let the pool take a large body's memory back from a slow client. Skip small bodies, to keep the pool's
+	// lock off the fast path.
+	if c.bodyMemory.Bytes() > pieceBytes {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 }

@@ -49,7 +49,7 @@ type request struct {
 
 	sealer       fsm.Sealer
 	token        fsm.Token
-	send         input.Send // the send options from the headers; other requests reuse it for the delay of a nack or similar, and for the deduplication key to search for
+	send         input.Send // a send's options; also holds the delay of a nack or similar, or the deduplication key to search for
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none

@@ -182,7 +182,9 @@ func (w *sqsWalk) receiveElsewhere(missing string) {
 func (w *sqsWalk) drain() {
 	w.ok("DeleteQueue", urlOf(w.queues[2]))
 	w.broker.advance(2 * time.Second)
-	for idle := 0; idle < 2; idle++ { // One empty round is not enough: a receive that returns nothing may have dead-lettered a message into the queue that the round has already read.
+	// One empty round is not enough: a receive that returns nothing may have dead-lettered a message into the
+	// queue that the round has already read.
+	for idle := 0; idle < 2; idle++ {
 		for _, name := range w.queues[:2] {
 			for _, m := range w.receive(name, 10) {
 				w.see(m.Body, m.MessageID)

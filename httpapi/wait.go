@@ -72,7 +72,9 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
 	}
-	if c.bodyMemory.Bytes() > 0 { // The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim the body's memory. Otherwise a client could hold that memory for the whole poll.
+	// The request body counts against a shared memory pool. Let the pool interrupt the poll and reclaim the
+	// body's memory. Otherwise a client could hold that memory for the whole poll.
+	if c.bodyMemory.Bytes() > 0 {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
 	w.await(retryAfterMs)

@@ -205,7 +205,7 @@ func targetOf(r *http.Request) target {
 // attempt is one receive, or one operation on a lease. A worker may send it as a single request or as part
 // of a batch. Fault rules match attempts so that they apply to both forms.
 type attempt struct {
-	operation string // identifies retries: a receive's idempotency key, or the lease token; may be empty
+	operation string // the name that the operation has when it is not part of a batch
 	key       string // the lease token, or a receive's idempotency key (receiveKey); the same in every retry; may be empty
 }
 

@@ -70,10 +70,10 @@ type spec struct {
 	ForMs       int64   `json:"forMs,omitempty"` // how long the "refuse" fault lasts
 	Probability float64 `json:"probability"`
 	Count       uint64  `json:"count,omitempty"` // 0 means no limit
-	// FirstOfKey, if it is not 0, limits how many faults the rule injects into a request and its retries.
-	// Retries are recognized by their deduplication key, their lease, or their receive key (the key that makes
-	// a receive safe to retry). If it is 0, the rule matches every attempt, including requests that have no
-	// such key.
+	// FirstOfKey, if it is not 0, is the maximum number of faults that the rule injects into a request and its
+	// retries. Retries are recognized by their deduplication key, their lease, or their receive key (the key
+	// that makes a receive safe to retry). If FirstOfKey is 0, the rule matches every attempt, including
+	// requests that have no such key.
 	FirstOfKey uint64 `json:"firstOfKey,omitempty"`
 	Seed       uint32 `json:"seed"`
 }
@@ -86,7 +86,7 @@ type rule struct {
 	random      *rand.Rand
 	matched     uint64             // requests that matched the rule
 	injected    uint64             // requests into which the rule injected its fault
-	hidden      uint64             // the longest injected delay of a send that its client waited out without disconnecting or retrying
+	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
 	longestWait time.Duration      // the longest injected delay during which the client of a send neither disconnected nor retried
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 }

@@ -141,7 +141,9 @@ func (p *plainConn) receive() bool {
 		_ = p.SetWriteDeadline(now.Add(wait + p.from.clients.Write))
 	}
 	if p.from.clients.draining.Err() != nil {
-		return false // The server is shutting down. A read could block, because the calls above may have overwritten the deadline by which the shutdown interrupts reads.
+		// The server is shutting down. A read could block, because the calls above may have overwritten the
+		// deadline by which the shutdown interrupts reads.
+		return false
 	}
 	n, err := p.socket.Read(p.in[p.have:])
 	p.keep(p.in[:p.have+n])

@@ -24,7 +24,7 @@ func (m *Masters) load() *[][]byte {
 	return nil
 }
 
-// Credential holds the digest of the API key and the AWS signing secret that belong to an access key id.
+// Credential holds what belongs to an access key id: the API key's digest and the AWS signing secret.
 // Credentials exist only in memory.
 type Credential struct {
 	Digest Digest

@@ -55,7 +55,7 @@ func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 var ListQuery = fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.APIKeyDocument, Limit: fsm.MaxDocuments}
 
 // Decode parses the document in which the cluster stores an API key. It reports false if the key is
-// missing, revoked or otherwise unusable, for example because it has no scopes.
+// missing, revoked or otherwise unusable, for example because its list of spools is empty.
 func Decode(d fsm.DocumentInfo) (Document, bool) {
 	if _, k := keyOf(d); k.usable() {
 		return k.stored.document, true

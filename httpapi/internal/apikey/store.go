@@ -48,12 +48,12 @@ const (
 	useResolution = time.Hour
 )
 
-// a semaphore that limits the concurrent key lookups at the leader
+// Store finds and changes the API keys of one node. It is safe for concurrent use.
 type Store struct {
 	cluster Cluster
 	file    *File
 	masters *Masters
-	lookups chan struct{} // holds a token for each lookup at the leader
+	lookups chan struct{} // a semaphore that limits the concurrent key lookups at the leader
 
 	cache   atomic.Pointer[cache]
 	cacheMu sync.Mutex // serializes rebuilding the cache

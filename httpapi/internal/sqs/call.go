@@ -69,7 +69,9 @@ type Report struct {
 	Job        *fsm.JobOrder
 	Items      []string // the outcome of each batch entry
 	Duplicates int      // the number of sends that repeated an earlier send
-	Collisions int      // the number of sends that were stored although their deduplication key was in use, because they were not retries; see [fsm.Result.Collision]
+	// Collisions is the number of sends that were stored although their deduplication key was in use, because
+	// they were not retries. See [fsm.Result.Collision].
+	Collisions int
 }
 
 // These are the values in Report.Items for the batch entries that succeeded.

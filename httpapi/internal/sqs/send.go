@@ -154,7 +154,9 @@ func (c *Call) identify(items []item, q queue) {
 // does not change if the message moves to another queue. The parameters ids and number describe the queue
 // or topic as it was read before the send.
 func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
-	if id.Queue != number { // The queue or topic was replaced after it was read. Keep the cluster-wide id offset, but drop ids.From, which was a message number in the old queue or topic.
+	// If the queue or topic was replaced after it was read, keep the cluster-wide id offset, but drop
+	// ids.From, which was a message number in the old queue or topic.
+	if id.Queue != number {
 		ids = fsm.IDSpace{Offset: ids.Offset}
 	}
 	return ids.Of(id)

@@ -62,7 +62,7 @@ type lease struct {
 	message *message
 	settles []*history.Op // sorted by start time
 	granted int64         // when the lease began, by the cluster's clock; 0 if unknown
-	expires int64         // the log time of the expiry, or never
+	expires int64         // when the lease expires, by the same clock, or never
 }
 
 // key holds the sends that used one deduplication key.

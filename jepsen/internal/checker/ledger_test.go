@@ -55,8 +55,7 @@ func (s *safeStory) keyed(at int64, key string, status int) *history.Op {
 	return o
 }
 
-// grant adds a receive to the test's history. The receive has an idempotency key, and returns the delivery
-// d as a message of the group "g".
+// grant is like keyed, but the receive returns the delivery d as a message of the group "g".
 func (s *safeStory) grant(at int64, queue string, d history.Delivery) *history.Op {
 	o := s.keyed(at, fmt.Sprint("key", at), 200)
 	d.Group, d.Lease, d.CreatedAt = "g", fmt.Sprint("lease", at), began

@@ -258,7 +258,9 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	u.used["a"].Store(85<<20 - 200<<10) // With the memory set aside for stored messages, the usage exceeds 85% of the limit, the level at which memory is critical.
+	// With the memory set aside for stored messages, the usage exceeds 85% of the limit, the level at which
+	// memory is critical.
+	u.used["a"].Store(85<<20 - 200<<10)
 	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {
 		if err := release(); err != nil {

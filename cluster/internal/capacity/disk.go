@@ -27,7 +27,7 @@ type DiskConfig struct {
 type Disk struct {
 	cfg DiskConfig
 
-	snapshot  atomic.Int64 // the disk space that one step of compacting the payload files should have available, in bytes
+	snapshot  atomic.Int64 // an upper bound on the next snapshot's size
 	step      atomic.Int64 // bytes that one step of the compaction of payload files should be able to write
 	full, low atomic.Bool
 
@@ -53,8 +53,7 @@ func (d *Disk) Low() bool { return d.low.Load() }
 // FreeBytes returns the free space at the last check.
 func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
 
-// ReservedBytes returns the size of the disk reserve at the last check. The reserve is the space that the
-// node keeps free for what it must write before it can delete old files.
+// ReservedBytes returns the size of the disk reserve at the last check.
 func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
 
 // LogBytes returns the size of the Raft log at the last check.
@@ -66,9 +65,8 @@ func (d *Disk) MeasureFree() (uint64, error) {
 	return free, err
 }
 
-// Expect sets the expected sizes of the next snapshot and of the next step of payload file compaction. The
-// disk reserve, which is the free space that the node keeps for writing them, is computed from these
-// sizes.
+// Expect sets the expected sizes of the next snapshot and of the next step of payload file compaction, so
+// that the disk reserve is large enough for both.
 func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 	d.snapshot.Store(snapshotBytes)
 	d.step.Store(stepBytes)
@@ -84,9 +82,8 @@ const (
 	keptPart  = 4
 )
 
-// kept returns how much space a node keeps free on a disk of the given size. That space covers what the
-// node must write before it can delete anything: log entries, one step of the compaction of payload files,
-// and a snapshot.
+// kept returns the size of the disk reserve for a disk of the given size. The reserve covers log entries,
+// one step of the compaction of payload files, and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
 }
@@ -97,9 +94,8 @@ func (d *Disk) snapshotSpace() int64 {
 	return next + next/4
 }
 
-// Spare returns the free space minus twice the disk reserve. The reserve is the space set aside for what
-// the node must write before it can free any space. The result may be negative. Old log entries that the
-// node retains for a lagging member must fit into this spare space.
+// Spare returns the free space minus twice the disk reserve (see [Disk.kept]). The result may be negative.
+// Old log entries that the node retains for a lagging member must fit into this spare space.
 func (d *Disk) Spare() int64 { return int64(d.freeBytes.Load()) - 2*int64(d.keptBytes.Load()) }
 
 // Tight reports whether the disk is full enough that freeing space is worth extra work.
@@ -144,7 +140,9 @@ func (d *Disk) Check() {
 	if d.low.Load() {
 		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {
-		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept) // Compaction briefly keeps two copies of some payloads. Count the borrowed space as free, so that it does not make the disk low.
+		// Compaction briefly keeps two copies of some payloads. Count the borrowed space as free, so that it does
+		// not make the disk low.
+		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept)
 	}
 	full := free < d.cfg.MinFreeBytes
 	if d.full.Swap(full) == full {

@@ -94,7 +94,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 	}
 }
 
-// Recompute the memory set aside for stored messages, because a snapshot may have replaced the state.
+// Update decides whether the cluster has the memory and disk space to store more.
 func (c *Monitor) Update() {
 	c.reserve() // Recompute the memory that is set aside for stored messages, because a snapshot may have replaced the state.
 	now := c.fullNode()

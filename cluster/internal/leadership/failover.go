@@ -103,10 +103,11 @@ func (f *Failover) hasExited(leader member.ID) bool {
 	return f.cfg.Mesh.Contact(leader).Failure != nil && !f.cfg.IsCalledBy(leader)
 }
 
-// when this node began to wait for other possible candidates to start an election; reset to zero whenever
-// no quorum would elect this node
+// Run watches the leader until stop is closed.
 func (f *Failover) Run(stop <-chan struct{}) {
-	var supported time.Time // when this node began to wait for its rivals to start an election; reset to zero whenever no quorum would elect this node
+	// supported is when this node began to wait for other possible candidates to start an election. It is reset
+	// to zero whenever no quorum would elect this node.
+	var supported time.Time
 	for f.pause(stop) {
 		switch elected, rivals := f.canvass(stop); {
 		case !elected:

@@ -135,7 +135,9 @@ func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (tim
 	}
 
 	for _, r := range readings {
-		if r.logTime.Sub(next.time) > c.limit { // This peer's log time is ahead of ours, so it stems from a more recent agreement among a quorum of the clocks. Adopt it.
+		// If a peer's log time is ahead of ours, it stems from a more recent agreement among a quorum of the
+		// clocks. Adopt it.
+		if r.logTime.Sub(next.time) > c.limit {
 			next.time, next.basis = r.logTime, byElapsedTime
 		}
 	}

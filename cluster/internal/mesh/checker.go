@@ -25,7 +25,9 @@ type Checker struct {
 	mesh   *Mesh
 	copies *copyDetector
 
-	bypassedAt atomic.Uint64 // this node's highest applied index when it first saw a member with an outdated data directory (a stale copy) take part in a quorum that has a leader; 0 if it never has
+	// bypassedAt is this node's highest applied index at the time when it first saw a stale copy take part in a
+	// quorum that has a leader. It is 0 if that has never happened.
+	bypassedAt atomic.Uint64
 }
 
 // raftGateTimeout is how long a Raft connection waits for the check that neither end runs on an old copy
@@ -47,8 +49,8 @@ const (
 	LapseTwin  Lapse = 2 // stalecopy.Duplicate
 )
 
-// CopyStatus is the part of a ping that is used to detect a process that runs on an old copy of a member's
-// data directory (the stale-copy check).
+// CopyStatus is the part of a ping or pong by which peers detect an outdated or cloned data directory (the
+// stale-copy check).
 type CopyStatus struct {
 	Starts    []int64            `json:",omitempty"` // The start numbers that this data directory records, oldest first. Each identifies one recent run of the node; see [storage.Identity].
 	Started   int64              `json:",omitempty"` // The number of this start. It is the last element of Starts, unless the disk was too full to record it.
@@ -57,12 +59,12 @@ type CopyStatus struct {
 	HasLeader bool               `json:",omitempty"`
 
 	Probe     bool  `json:",omitempty"` // In a ping: the sender asks only for the receiver's status, and not for a verdict on itself.
-	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected, which is that it runs on an outdated or cloned data directory.
-	Undecided bool  `json:",omitempty"` // In a pong: it is not decided yet whether the ping's sender may act as its member (stalecopy.Wait). Earlier releases treat this as acceptance.
+	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
+	Undecided bool  `json:",omitempty"` // In a pong: there is no verdict yet (stalecopy.Wait). Earlier releases treat this as acceptance.
 }
 
-// Status returns the fields of this node's pings and pongs by which peers detect an outdated or cloned
-// data directory. If this node knows a leader, Status also marks it as [stalecopy.Established].
+// Status returns this node's part of a ping or pong. If this node knows a leader, Status also marks this
+// node as [stalecopy.Established].
 func (c *Checker) Status() CopyStatus {
 	hasLeader := c.cfg.Raft.LeaderID() != ""
 	if hasLeader {
@@ -367,8 +369,8 @@ func (c *Checker) MemoryLimit(id member.ID) int64 {
 	return record.Memory
 }
 
-// Flagged reports whether a process that runs as the given member was recently rejected, for example as a
-// stale or duplicate copy.
+// Flagged reports whether a process that runs as the given member was recently rejected as a stale copy or
+// a clone.
 func (c *Checker) Flagged(id member.ID) bool { return c.copies.flagged(id) }
 
 // Forget drops a member that was removed from the cluster.

@@ -120,8 +120,7 @@ func (d *copyDetector) flag(id member.ID) (first bool) {
 	return first
 }
 
-// flagged reports whether a process that runs as the given member was recently rejected, for example as a
-// stale or duplicate copy.
+// flagged reports whether a process that runs as the given member was rejected within copyWarningTime.
 func (d *copyDetector) flagged(id member.ID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

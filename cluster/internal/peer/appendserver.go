@@ -59,11 +59,13 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 // notices.go).
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
-	requests uint64 // the number of requests, not counting those that only announce a commit index
+	requests uint64 // the number of merged requests, not counting commit notices
 	bytes    int
-	arrived  time.Time // the number of merged requests, not counting commit notices (requests that only let the follower commit early)
+	arrived  time.Time // when the last request arrived
 
-	notice *raft.AppendEntriesRequest // a request without entries that carries a commit index and preceded the entries; Raft gets it separately and first, so that the commit does not wait for the entries' fsync
+	// notice is a commit notice that preceded the entries. Raft gets it separately and first, so that the
+	// commit does not wait for the entries' fsync.
+	notice *raft.AppendEntriesRequest
 }
 
 // extend merges the next request into m, and reports whether it did. It merges only a request that

@@ -62,8 +62,7 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices. A commit
-// notice is an empty AppendEntries request that tells the follower early that an entry is committed.
+// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices.
 type noticesTo struct {
 	pipeline *pipeline // the follower's latest pipeline
 	latest   uint64    // the last index sent on that pipeline
@@ -72,8 +71,8 @@ type noticesTo struct {
 
 type notice struct{ term, index uint64 }
 
-// add records that p's follower is about to be sent a commit notice, a request that lets the follower
-// commit the entries up to index before the leader has committed them. Call it before sending the notice.
+// add records that p's follower is about to be sent a commit notice for the entries up to index. Call it
+// before sending the notice.
 func (n *notices) add(p *pipeline, term, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,8 +91,7 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 }
 
 // retract forgets the commit notices that were sent after a rejected request on the same pipeline, because
-// the follower discards them. A commit notice is an empty AppendEntries request that lets a follower
-// commit entries before the leader does.
+// the follower discards them.
 //
 // A read at the leader waits until the leader has applied every entry that a remembered notice covers. If
 // a follower rejects entries, for example because its disk is full, reads would otherwise wait for entries
@@ -117,9 +115,9 @@ func (n *notices) publish() {
 	n.furthest.Store(&furthest)
 }
 
-// Noticed returns the index of the last entry for which the leader sent a commit notice in the given term,
-// or 0 if there is none. A commit notice tells a follower that an entry is committed as soon as that
-// follower has stored it, so the follower may have applied the entry ahead of the leader.
+// Noticed returns the index of the last entry that a follower may have applied ahead of the leader because
+// of a commit notice in the given term, or 0 if there is none. A commit notice tells a follower that an
+// entry is committed as soon as that follower has stored it.
 func (t *Transport) Noticed(term uint64) uint64 {
 	if n := t.notices.furthest.Load(); n != nil && n.term == term {
 		return n.index

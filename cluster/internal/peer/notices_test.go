@@ -146,7 +146,7 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s.respond(true)
 	s.mustSend(t, awaitedAfter(7))
 	s.respond(false)
-	s.t.notices.add(s.pipeline, 3, 9) // A notice, which lets the follower commit an entry early, may race with the rejection. This notice for index 9 must not count either.
+	s.t.notices.add(s.pipeline, 3, 9) // Another notice may race with the rejection. It must not count either.
 	if got := s.t.Noticed(3); got != 7 {
 		t.Errorf("the follower may have applied up to %d, want 7", got)
 	}
@@ -192,7 +192,9 @@ func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	for prev := uint64(10); prev < 100; prev += 10 { // The gaps between the log indexes keep the follower from merging these requests, so its buffer fills up unless it discards them.
+	// The gaps between the log indexes keep the follower from merging these requests, so its buffer fills up
+	// unless it discards them.
+	for prev := uint64(10); prev < 100; prev += 10 {
 		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
 			t.Fatal(err)
 		}

@@ -250,10 +250,9 @@ func (b *Batcher) CommittedLate() {
 	b.mu.Unlock()
 }
 
-// enter passes an entry to Raft. If the previous entry took unusually long to commit, its clients could
-// not retry in the meantime, so enter first proposes [fsm.OpResume]. That command restarts the
-// deduplication windows of the previous entry's keys, before the new entry advances log time and could
-// expire them.
+// enter passes an entry to Raft. If the previous entry was committed late (see [Batcher.CommittedLate]),
+// enter first proposes [fsm.OpResume]. That command restarts the deduplication windows of the previous
+// entry's keys, before the new entry advances log time and could expire them.
 func (b *Batcher) enter(r *raft.Raft, entry raft.Log) raft.ApplyFuture {
 	b.mu.Lock()
 	resume := fsm.Command{Op: fsm.OpResume, AtMs: b.lateMs}

@@ -65,13 +65,14 @@ func (c *Confirmer) Await(ctx context.Context) bool {
 	}
 }
 
-// the last index that a follower may already have applied; this node must apply it before the check
-// succeeds (see [Noticed])
+// round is one leadership check, which asks each voter for its term.
 type round struct {
 	c          *Confirmer
 	leadership *raftview.Leadership
 	waiting    []func(bool)
-	noticed    uint64 // the index that this node must apply before the check succeeds, because a follower may already have applied it; see [Noticed]
+	// noticed is the last index that a follower may already have applied. This node must apply it before the
+	// check succeeds; see [Noticed].
+	noticed uint64
 
 	mu    sync.Mutex
 	timer *time.Timer

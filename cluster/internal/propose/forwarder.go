@@ -34,13 +34,13 @@ type Forwarder struct {
 	mu          sync.Mutex
 	queue       commandQueue
 	out         int // the number of unsettled frames, in which some command has no outcome yet
-	outBytes    int // the total size of the sent frames that still await an outcome, except those sent while this total was at or above maxForwardedBytes
+	outBytes    int // the total size of those frames, except the ones sent while it was at or above maxForwardedBytes
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
 	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
 
-	leaders int                   // the sent frames in which some command has no outcome yet, by request id
+	leaders int                   // the number of leader changes; f.out counts only the frames sent since the last change
 	frames  map[uint64]*sentFrame // the forwarded frames whose commands still await results, by request id
 }
 

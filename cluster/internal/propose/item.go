@@ -38,8 +38,8 @@ func (i *Item) Replace(c *fsm.Command) { i.cmd = c }
 // stores. Call it only before the item is submitted.
 func (i *Item) Charge(copyBytes int) { i.copyBytes = copyBytes }
 
-// Resolve gives the caller a result that needs no log entry, unless the caller has cancelled the item.
-// Call it only before the item is submitted.
+// Resolve gives the caller a result that needs no log entry, unless the caller has given up and withdrawn
+// the item. Call it only before the item is submitted.
 func (i *Item) Resolve(r fsm.Result) {
 	if i.take() {
 		i.settle(r, nil)

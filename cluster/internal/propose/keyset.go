@@ -135,8 +135,8 @@ func (s *keySet) has(c *fsm.Command) bool {
 	return slices.ContainsFunc(keys, func(k flightKey) bool { return s.keys[k].items > 0 })
 }
 
-// leave removes the item's deduplication keys from the set of keys in flight. It must be called whatever
-// the item's outcome is.
+// leave removes the item's keys (see [appendKeys]) from the set of keys in flight. It must be called
+// whatever the item's outcome is.
 func (i *Item) leave() {
 	if s := i.held.set; s != nil {
 		s.mu.Lock()

@@ -19,9 +19,8 @@ type Noticed struct {
 	moved lifecycle.Broadcast
 }
 
-// NewNoticed returns a [Noticed], with which the leader waits until it has applied the entries that its
-// followers may already have applied. Each wait lasts at most for the timeout. The function last returns
-// the index of the last entry that a follower may have applied before the leader, or 0.
+// NewNoticed returns a [Noticed] whose waits end after the timeout. The function last returns the index of
+// the last entry that a follower may have applied before the leader, or 0.
 func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }

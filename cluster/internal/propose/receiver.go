@@ -18,8 +18,8 @@ type ReceiverConfig struct {
 	Respond     func(id uint64, typ peer.FrameType, payload []byte) // writes a frame to the follower
 	PeerVersion func() fsm.Version                                  // returns the highest log version that the follower supports
 	Received    func(commands int)                                  // is called for each frame
-	Accept      func(...*Item)                                      // loads the message payloads that a command's outcome refers to; it may block
-	Complete    func(*fsm.Outcome)                                  // loads the payloads of an outcome; it may block
+	Accept      func(...*Item)                                      // submits items to the leader's admission control
+	Complete    func(*fsm.Outcome)                                  // loads the message payloads that a command's outcome refers to; it may block
 }
 
 // Receiver is the leader's end of one follower's [Forwarder].

@@ -26,8 +26,8 @@ func followerMaySettle(c *fsm.Command) bool {
 	return false
 }
 
-// ticketsOf returns the tickets for the items of a log entry. A ticket tells a follower where its
-// forwarded commands are in the entry, so that it can take their results from its own state machine.
+// ticketsOf returns a [ticket] for each run of forwarded commands in a log entry whose results the follower
+// may take from its own state machine.
 func ticketsOf(items []*Item) (tickets []ticket) {
 	for position, i := range items {
 		from, ok := i.to.(*forwarded)
@@ -63,9 +63,8 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes the tickets in b and calls f for each. A ticket tells a follower where its forwarded
-// commands are in a log entry, so that it can take their results from its own state machine. Ignoring a
-// truncated ticket is safe, because the leader's response also carries those results.
+// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket. That is safe,
+// because the leader's response also carries the results of the ticket's commands.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

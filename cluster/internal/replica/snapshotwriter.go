@@ -101,7 +101,9 @@ func (w *pacedWriter) Write(b []byte) (int, error) {
 		if err := w.file.Sync(); err != nil {
 			return n, err
 		}
-		storage.DropCachedPages(w.file, 0, w.written) // The kernel can reuse the dropped pages for the next part of the snapshot, which is much cheaper than allocating new ones.
+		// The kernel can reuse the dropped pages for the next part of the snapshot, which is much cheaper than
+		// allocating new ones.
+		storage.DropCachedPages(w.file, 0, w.written)
 	}
 	select {
 	case <-time.After(piecePauseFactor * time.Since(w.begun)):

@@ -51,7 +51,9 @@ type receivingSink struct {
 	index uint64
 	to    deferringSink
 
-	intake *backlog.Intake // decides where in this node's files each payload is stored; nil before the first write and after the snapshot transfer has ended
+	// intake decides where in this node's files each payload is stored. It is nil before the first write and
+	// after the snapshot transfer has ended.
+	intake *backlog.Intake
 	pipe   *io.PipeWriter
 	done   chan error
 }
@@ -127,7 +129,9 @@ func (s *receivingSink) Close() error {
 		err = intake.Finish()
 	}
 	if err == nil {
-		s.intake = nil // Drop s.intake, because its reference to the old state machine keeps that machine in memory, and the old and new states may not both fit.
+		// Drop s.intake, because its reference to the old state machine keeps that machine in memory, and the old
+		// and new states may not both fit.
+		s.intake = nil
 		err = s.to.sink.Close()
 	} else {
 		err = errors.Join(err, s.discard())

@@ -36,7 +36,9 @@ func (m *machine) payloadFiles() map[string][]byte {
 // for each file that has the message, with the offset of its payload.
 func (r *run) damage(s Step, harm func(m *machine, path string, data []byte, at int) error) {
 	r.calm = false
-	synctest.Wait() // Wait until all nodes are idle. Otherwise the damage could fall between a node's check of its payload files and its log truncation, and the node would lose the payload from both the file and the log.
+	// Wait until all nodes are idle. Otherwise the damage could fall between a node's check of its payload
+	// files and its log truncation, and the node would lose the payload from both the file and the log.
+	synctest.Wait()
 	machines, files, names := r.aim(s.Targets[0]), map[*machine]map[string][]byte{}, []string(nil)
 	for _, m := range machines {
 		files[m] = m.payloadFiles()

@@ -23,7 +23,7 @@ type network struct {
 	conns     []*conn
 	cuts      map[direction]bool
 	refused   map[direction]bool       // the directions in which dials fail, from the caller to the callee
-	dialLost  atomic.Bool              // A dial got no response, so nodes may still be reconnecting. The simulation clears this flag when it waits for the nodes to reconnect.
+	dialLost  atomic.Bool              // A dial got no response, so nodes may still be reconnecting. Cleared when the simulation waits for them.
 	extra     map[string]time.Duration // added to the delay of whatever a machine sends
 }
 

@@ -45,8 +45,8 @@ type Report struct {
 	Violation string // how it was broken
 
 	Simulated    time.Duration
-	Acknowledged int            // the number of acknowledged messages
-	Events       map[string]int // the number of messages that the cluster confirmed as stored
+	Acknowledged int            // the number of messages that the cluster confirmed as stored
+	Events       map[string]int // counts each event that a step waited for, and each kind of injected damage
 
 	CPU time.Duration `json:"-"`
 	Log string        `json:"-"` // the log of the schedule and all nodes, if a rule was broken

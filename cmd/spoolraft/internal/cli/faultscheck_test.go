@@ -68,7 +68,8 @@ func (h habits) produce(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, attemptTime)
 }
 
-// hang is like [habits.produce], but uses no request timeout.
+// hang is like [habits.produce], but uses no request timeout. A producer that must see an injected
+// status needs this, because on a busy machine a timeout could hide that status and cause a correct retry.
 func (h habits) hang(t *testing.T, api, queue string, orders []string) {
 	h.send(t, api, queue, orders, 0)
 }
@@ -142,14 +143,14 @@ func TestVerdicts(t *testing.T) {
 			[]string{"drop --count 2", "cut --count 2", "500 --count 2", "502 --count 2", "504 --count 2", "delay --delay 400ms --count 1", "delay --delay 400ms --count 1 --when after"}, false},
 		{"no-key", habits{nil, byTheBook}.produce, []string{"drop --count 2", "504 --count 2", "delay --delay 400ms --count 1"}, false},
 		{"a-key-for-several-orders", habits{func(order string, _ int) string { return strings.Fields(order)[1] }, byTheBook}.produce, []string{"drop --count 1", "reset --count 1"}, false},
-		{"every-answer-a-success", habits{orderNumber, unless(func(status int, _ string) bool { return status != 0 })}.produce,
+		{"every-answer-a-success", habits{orderNumber, unless(func(status int, _ string) bool { return status != 0 })}.hang,
 			[]string{"409 --count 1", "500 --count 1 --when before", "502 --count 1 --when before", "503 --count 1", "504 --count 1 --when before"}, false},
 		{"gives-up-without-an-answer", habits{orderNumber, unless(answered(0))}.produce, []string{"reset --count 1", "refuse --for 300ms"}, false},
-		{"gives-up-on-503", habits{orderNumber, unless(answered(503))}.produce, []string{"503 --count 1"}, false},
-		{"gives-up-on-500", habits{orderNumber, unless(answered(500))}.produce, []string{"500 --count 1 --when before"}, false},
-		{"gives-up-on-pages-of-a-proxy", habits{orderNumber, unless(answered(502, 504))}.produce, []string{"502 --count 1 --when before", "504 --count 1 --when before"}, false},
+		{"gives-up-on-503", habits{orderNumber, unless(answered(503))}.hang, []string{"503 --count 1"}, false},
+		{"gives-up-on-500", habits{orderNumber, unless(answered(500))}.hang, []string{"500 --count 1 --when before"}, false},
+		{"gives-up-on-pages-of-a-proxy", habits{orderNumber, unless(answered(502, 504))}.hang, []string{"502 --count 1 --when before", "504 --count 1 --when before"}, false},
 		{"no-time-limit", habits{orderNumber, byTheBook}.hang, []string{"delay --delay 1100ms --count 1", "delay --delay 1100ms --count 1 --when after"}, false},
-		{"409-a-refusal", habits{orderNumber, unless(answered(409))}.produce, []string{"409 --count 1"}, false},
+		{"409-a-refusal", habits{orderNumber, unless(answered(409))}.hang, []string{"409 --count 1"}, false},
 	}
 	member := readyNode(t)
 	for _, tt := range tests {

@@ -85,6 +85,7 @@ func TestALateInitialMemberMayVote(t *testing.T) {
 // Node "b" restarts with a data directory that contains only its name and instance id, like a copy made
 // before the bootstrap. It may have voted before it lost its state, so it must not vote again.
 func TestAnInitialMemberThatLostItsStateMayNotVote(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, away := range []string{"", "c"} {
 		t.Run("without "+away, func(t *testing.T) {

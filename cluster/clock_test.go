@@ -83,6 +83,7 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 // accepting the send, the cluster must keep the message and its deduplication key for the full hour that
 // the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const gap = 2 * time.Hour
 	for title, x := range map[string]struct {

@@ -87,6 +87,7 @@ func TestManyCommandsThroughAllNodes(t *testing.T) {
 }
 
 func TestRestart(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
 		t.Run(store, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 //   - The backlog is deleted. The follower must catch up through the leader's snapshot, although no client
 //     writes to the cluster after the deletion.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.
 	for name, needed := range map[string]bool{"the backlog is deleted": false, "the other follower stops": true} {

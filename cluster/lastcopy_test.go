@@ -104,6 +104,7 @@ func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
 // At startup, a node keeps the log entries before a damaged segment, because they may have the
 // last copy of a payload. It removes them after the repair.
 func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for what, fromEnd := range map[string]int{"the last segment": 1, "a sealed segment": 2} {
 		t.Run(what, func(t *testing.T) {
@@ -174,6 +175,7 @@ func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 // A node that installs a snapshot keeps the last copy of a payload, wherever it stores that
 // copy and whatever has happened to the message.
 func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for what, test := range map[string]struct{ inSnapshot, moved, upgraded bool }{
 		"in its log": {}, "in its log, and moved": {moved: true}, "in a file, and moved": {inSnapshot: true, moved: true},
@@ -318,6 +320,7 @@ func TestAStrandedVoterIsNamed(t *testing.T) {
 // payloads, not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its
 // release, so it must assume an old one until the cluster has upgraded to that version.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {

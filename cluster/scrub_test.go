@@ -15,6 +15,7 @@ import (
 
 // A running node replaces its damaged files, so that it can later restart or be recovered.
 func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const segmentBytes, segments, snapshots = 16 << 10, "log/*.wal", storage.SnapshotsDir + "/*/state.bin"
 	inSealed := "in a sealed segment" + strings.Repeat(".", segmentBytes)

@@ -210,6 +210,7 @@ func TestQuorumOfStaleCopies(t *testing.T) {
 // log, so Raft finds no conflicting entry when node a returns. Node a must still notice that the cluster
 // lacks its entries, and retire (stop permanently).
 func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
+	long(t)
 	t.Parallel()
 	compact := func(t *testing.T, c *testCluster) {
 		leader := c.leader()

@@ -13,7 +13,7 @@ limit=${LIMIT:-115}
   exit 2
 }
 # The short tests mostly wait for elections and leases, so more of them run at a time than there are cores.
-short_tests=("$hide" go test -short -vet=off -p 4 -parallel 16)
+short_tests=("$hide" go test -short -vet=off -p 3 -parallel 16)
 
 run() {
   printf '\n== %.200s\n' "${*#"$root/"}"
@@ -44,15 +44,22 @@ tests_in() {
 }
 
 # dependents_in prints the packages of the Go module in a directory that the change affects, except for the
-# changed packages themselves. Those with the fewest dependencies come first, so a package precedes its importers.
+# changed packages themselves. Those that depend on the fewest of our packages come first.
 dependents_in() {
   # The dependencies of a test binary include the package under test and all that its tests import.
   go -C "$1" list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... |
-    SOURCES=$sources ALL=$(module_files "$1") awk '
+    MODULE=$module SOURCES=$sources ALL=$(module_files "$1") awk '
       BEGIN { n = split(ENVIRON["SOURCES"], list); for (i = 1; i <= n; i++) edited[list[i]] }
       $2 ~ /^\[/ { next }
-      { sub(/\.test$/, "", $1); if (NF > size[$1]) size[$1] = NF }
-      { for (i = 2; i <= NF; i++) if ($i in edited || ENVIRON["ALL"] != "") affected[$1] }
+      {
+        sub(/\.test$/, "", $1)
+        ours = 0
+        for (i = 2; i <= NF; i++) {
+          if (index($i, ENVIRON["MODULE"]) == 1) ours++
+          if ($i in edited || ENVIRON["ALL"] != "") affected[$1]
+        }
+        if (ours >= size[$1]) size[$1] = ours
+      }
       END { for (package in affected) print size[package], package }' |
     sort -n | cut -d ' ' -f 2 | { grep -vFx "${edited:-none}" || true; }
 }

@@ -20,23 +20,25 @@ const (
 	maxCarryFiles = 32
 )
 
-// carry saves the payloads that this node already has, before a leader's snapshot replaces its log and
-// state. It copies each payload from that log or state to the position that [Intake.plan] has reserved for
-// it in a new file. The new files keep a temporary name until a [Repairer] has checked them and fetched
-// the payloads that are still missing.
+// carry preserves the payloads that this node already has when a leader's snapshot replaces its log and
+// state, so that the node need not fetch them from peers. It copies each payload from the old log or state
+// to the position that [Intake.plan] has reserved for it in a new file. The new files keep a temporary
+// name until a [Repairer] has checked them and fetched the payloads that are still missing.
 type carry struct {
-	// mask is XORed into the first byte of each copy. It is normally 0. It is [guessMask] if payloads are
-	// matched only by length and checksum, so that ordinary reads reject a copy that may be wrong.
+	// mask is XORed into the first byte of each copied payload. It is normally 0. If payloads are matched only
+	// by length and checksum, a copy may belong to another message. The mask is then [guessMask], which
+	// inverts the byte, so that ordinary reads of the copy fail its checksum.
 	mask   byte
 	wanted []wantedPayload
 }
 
-// wantedPayload is a payload that a [carry] looks for, with the position in a new file to copy it to.
+// wantedPayload is a payload that this node tries to copy from its own log or state before a leader's
+// snapshot replaces them (see [carry]). It includes the position in a new file to copy the payload to.
 type wantedPayload struct {
 	Identity
 	in      *file
 	at      int64
-	written uint64 // a hash of the payload that was written, to tell apart payloads with the same Identity; 0 if none was written
+	written uint64 // a hash of the bytes that were copied, to tell apart payloads with the same send time, length and checksum; 0 if none were copied
 }
 
 func (c *carry) want(bornMs int64, p *fsm.Placed) {
@@ -49,9 +51,9 @@ func (c *carry) search(id Identity) (int, bool) {
 	return slices.BinarySearchFunc(c.wanted, id, func(w wantedPayload, id Identity) int { return w.compare(id) })
 }
 
-// copy looks up each payload that the function texts yields in c.wanted, the payloads that the leader's
-// snapshot needs. It writes each match to the position that is reserved for it in a new payload file, and
-// fsyncs the files.
+// copy saves the local payloads that the leader's snapshot needs, which c.wanted lists. The function texts
+// yields the candidates. The method writes each wanted payload to the position that is reserved for it in
+// a new payload file, and fsyncs the files.
 func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil

@@ -66,7 +66,8 @@ func (f *file) ReadFailed() {
 // descriptors remain for the Raft log.
 var reading = make(chan struct{}, 32)
 
-// open opens the file for reading under the name that it has now.
+// open opens the file for reading. It tries both the final name and the name that the file has while it is
+// incomplete.
 func (f *file) open() (r *os.File, err error) {
 	for _, suffix := range [...]string{"", partSuffix, ""} { // Try the final name twice, because a repair may rename the file meanwhile.
 		if r, err = os.Open(f.path + suffix); !errors.Is(err, fs.ErrNotExist) {

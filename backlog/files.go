@@ -51,8 +51,9 @@ func (f *Files) each(visit func(*file)) {
 	}
 }
 
-// Place implements snapshot.Places. A missing file is not an error, but its payloads cannot be read
-// until they have been fetched from another node.
+// Place returns the payload file with the given name, and adds it to the set of files in use. It
+// implements snapshot.Places. A missing file is not an error, but its payloads cannot be read until they
+// have been fetched from another node.
 func (f *Files) Place(name string) (fsm.Place, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -21,10 +21,10 @@ import (
 
 const guessMask = 0xff
 
-// Reread reads a payload's position again after a read has failed. If the payload has been repaired since,
-// Reread returns it. If the position holds a guess, which is a payload that was matched only by length and
-// checksum, Reread returns that payload and true. Otherwise it returns nil. The caller may use a guess
-// only if no member has a good copy.
+// Reread reads a payload from its file again after a read has failed. If the payload has been repaired
+// since, Reread returns it. The file may instead hold a guess: bytes that have the right length and
+// checksum but are not known to belong to the message. Reread then returns those bytes and true. Otherwise
+// it returns nil. The caller may use a guess only if no member has a good copy.
 func Reread(p *fsm.Placed) (b []byte, guessed bool) {
 	b = make([]byte, p.Bytes)
 	if n, _ := p.In.ReadAt(b, p.At); n < len(b) { // The caller's earlier read has already reported the error.

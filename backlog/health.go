@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// maxNamed is the maximum number of message ids in a [Tally].
+// maxNamed is the maximum number of message ids that a [Tally] lists. Further messages are only counted.
 const maxNamed = 10
 
 // Health says which payloads a node lacks.
@@ -17,7 +17,8 @@ type Health struct {
 	// Partial is set while an incomplete payload file on this node lacks payloads that another member may
 	// still have. Unlike MissingBytes, it also covers payloads that only an unreachable member could supply.
 	Partial bool
-	// Unrepaired counts the unreadable payloads in complete files that the repairer will try to fetch again.
+	// Unrepaired counts the unreadable payloads that the repairer will try to fetch again. It covers only
+	// complete payload files.
 	Unrepaired int
 	// Unavailable counts the payloads of which no reachable member has a good copy. An unreachable member may
 	// still have one.
@@ -61,9 +62,9 @@ func (v *verdict) note(s *fsm.Stored, o Outcome, ioError bool) {
 	}
 }
 
-// reconsider makes the file due for another repair immediately, and counts its unavailable payloads as
-// missing again. It is called when the set of reachable members changes, because a member that has those
-// payloads may have returned.
+// reconsider makes the file due for another repair immediately. Payloads for which no reachable member had
+// a good copy count as waiting to be fetched again. It is called when the set of reachable members
+// changes, because a member that has those payloads may have returned.
 func (f *file) reconsider() {
 	if v := f.verdict.Load(); v != nil {
 		again := *v
@@ -87,9 +88,10 @@ func (s *Store) wake() {
 	}
 }
 
-// Replace installs m, a machine that was restored from a snapshot. The swap function must make m the
-// node's state. Replace updates the store's health before it calls swap, so that the node never appears to
-// be complete while payloads are missing. It also marks truncated files for repair.
+// Replace installs m, a state machine that was restored from a snapshot. The swap function must make m the
+// node's state. Before calling swap, Replace records which of m's payloads are missing, so that the node
+// never appears to have all payloads while some are missing. It also marks truncated payload files for
+// repair.
 func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()

@@ -37,16 +37,17 @@ type Intake struct {
 
 	log          Log
 	fromMs, toMs int64 // the earliest and latest times at which the messages in the log were sent
-	// shapes holds the length and checksum of each local payload, to match payloads that cannot be identified
-	// exactly. It is empty from log version [fsm.PayloadIdentity] on.
+	// shapes holds the length and checksum of each payload in this node's state and log. They are the only way
+	// to match a local payload to a message that moved between queues before log version
+	// [fsm.PayloadIdentity]. From that version on, shapes is empty.
 	shapes           shapes
 	fromLog, guesses carry
 
 	planned *file
-	// plannedToCarry is the new file in which offsets are reserved for payloads that will be copied from the
-	// log, or guessed from a local payload with the same length and checksum. A [carry] writes these payloads
-	// in no particular order and keeps the files open meanwhile. Giving these payloads files of their own
-	// keeps the number of open files small.
+	// plannedToCarry is the new file that has space reserved for the payloads that this node will copy from
+	// its own data: from its log or, as a guess, from a local payload with the same length and checksum. A
+	// [carry] copies these payloads in no particular order, and keeps all its destination files open
+	// meanwhile. Keeping these payloads apart from the others limits the number of open files.
 	plannedToCarry *file
 	writing        *file
 	to             *os.File // the open handle of the file in the writing field
@@ -61,8 +62,9 @@ func (s *Store) NewIntake(have *fsm.Image) *Intake {
 	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), guesses: carry{mask: guessMask}}
 }
 
-// ReadLog scans the payloads in the node's whole Raft log, and notes the range of times at which they were
-// sent. Call it before [Intake.Place]. The intake keeps the log, because [Intake.Finish] reads it again.
+// ReadLog scans the payloads in the node's whole Raft log, so that the intake can reuse them for the
+// incoming snapshot. It notes the range of times at which they were sent. Call it before [Intake.Place].
+// The intake keeps the log, because [Intake.Finish] reads it again.
 func (in *Intake) ReadLog(log Log) error {
 	in.log = log
 	guesses := in.have.Header().Rules < fsm.PayloadIdentity
@@ -84,9 +86,9 @@ func (in *Intake) logged(visit visitText) error {
 	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
 
-// Place changes a message's record so that it says where the payload is on this node. After an error, the
-// snapshot cannot be finished. The caller may still pass the remaining messages to Place, so that
-// [Intake.Reclaim] learns which payloads are needed.
+// Place updates m, a message from a snapshot that this node is receiving, so that m says where its payload
+// is on this node. After an error, the snapshot cannot be finished. The caller may still pass the
+// remaining messages to Place, so that [Intake.Reclaim] learns which payloads it must not free.
 func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	want, birth := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}, m.BirthIn(queue)
 	absent := m.Placed != nil
@@ -124,9 +126,10 @@ func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
 	return in.err
 }
 
-// find returns this node's copy of a payload. It looks under the message's current id, and then by birth,
-// which identifies the message even after a move to another queue. If the copy is in a file, find marks
-// its blocks as needed, so that [Intake.Reclaim] does not free them.
+// find returns this node's copy of a payload. It looks under the message's current id. If that fails, it
+// searches by the id that the message got when it was first sent (birth.ID), because a move to another
+// queue changes the current id. If the copy is in a file, find marks its blocks as needed, so that
+// [Intake.Reclaim] does not free them.
 func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *fsm.Placed, ok bool) {
 	if text, placed, ok = in.have.Payload(&want); !ok {
 		if want.ID, ok = in.locator.Find(birth.ID); ok {
@@ -140,8 +143,9 @@ func (in *Intake) find(want fsm.Stored, birth fsm.Birth) (text string, placed *f
 }
 
 // planAbsent reserves an offset in a new file for a payload that the incoming snapshot refers to and this
-// node's state lacks. It also records whether [Intake.Finish] should look for the payload in the Raft log,
-// and whether Finish should look for a guess, which is a local payload with the same length and checksum.
+// node's state lacks. It also records where [Intake.Finish] should look for a local copy: in the Raft log
+// if mayBeLogged is set, and among this node's payloads if one of them may have the same length and
+// checksum.
 func (in *Intake) planAbsent(p *fsm.Placed, birth fsm.Birth, mayBeLogged bool) {
 	mayGuess := in.shapes.has(p)
 	if !mayBeLogged && !mayGuess {
@@ -169,7 +173,8 @@ func (in *Intake) plan(last *file, p *fsm.Placed) *file {
 	return last
 }
 
-// write moves a payload from its record to a file.
+// write appends the payload of the snapshot's message m to a payload file, through a buffer. It replaces
+// the payload in m with its location in that file.
 func (in *Intake) write(m *fsm.MessageRecord, sum uint32) (err error) {
 	if in.to == nil {
 		if in.to, err = in.store.create(); err != nil {
@@ -206,9 +211,10 @@ func (in *Intake) closeFile() error {
 	return err
 }
 
-// Finish writes two kinds of payloads, and makes the files durable. It first writes the guesses: local
-// payloads that stand in for missing ones with the same length and checksum. It then writes the payloads
-// that are only in the Raft log. The caller must not complete the snapshot until Finish has returned.
+// Finish writes the remaining payloads of a received snapshot to the payload files, and makes the files
+// durable. Where this node lacks a payload but has a local one with the same length and checksum, Finish
+// first writes that local payload as a guess. It then writes the payloads that are only in the Raft log.
+// The caller must not complete the snapshot until Finish has returned.
 func (in *Intake) Finish() error {
 	if in.err != nil {
 		return in.err

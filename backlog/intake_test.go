@@ -162,14 +162,14 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 	m.Machine.Move(run, to, at)
 }
 
-// After a payload file is written, the machine learns of its payloads in several calls of Move, one for
-// each [fsm.Run]. An image (a point-in-time copy of the machine) must never be taken between those calls.
-// Such an image would refer to only some of the file's live payloads, so reclaiming space with it would
-// free the rest.
+// After a payload file is written, the machine learns where the payloads now are in several calls of Move,
+// one for each batch of payloads ([fsm.Run]). An image (a point-in-time copy of the machine) must never be
+// taken between those calls. Such an image would refer to only some of the file's live payloads, so
+// reclaiming space with it would free the rest.
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
-	var placed [2]uint64 // how many payload bytes each of the two images has in files
+	var placed [2]uint64 // for each of the two read-only copies of the state, how many payload bytes it has in files
 	m := interruptedMachine{machine, func() {
 		if moves++; moves == 2 || moves == 3 {
 			seen := &placed[moves-2]

@@ -35,10 +35,12 @@ func (n neededBlocks) add(p *fsm.Placed) {
 // index and the snapshot lacks it, the message is gone permanently. If the node's old state still refers
 // to a freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
-	// Do nothing if this node's state is newer than the snapshot. Also do nothing if that state is still at
-	// log version 0 (Rules is 0), because the snapshot may then be at version 0 too. The messages of such a
-	// snapshot are never passed to [Intake.Place], which records in in.needed the disk blocks to keep.
-	// Payloads that are still needed would therefore be freed.
+	// Do nothing if this node's state is newer than the snapshot.
+	//
+	// Also do nothing if this node's state is still at log version 0 (Rules is 0), because the snapshot may
+	// then be at version 0 too. [Intake.Place] records in in.needed which disk blocks to keep, but it is never
+	// called for the messages of a version 0 snapshot. The code below would therefore free payloads that are
+	// still needed.
 	if have := in.have.Header(); have.Index > index || have.Rules == 0 {
 		return
 	}
@@ -49,10 +51,12 @@ func (in *Intake) Reclaim(index uint64) {
 	}
 }
 
-// Reclaim frees the disk space of the payloads in f that the state "later" no longer needs. Files are
-// normally deleted once a newer snapshot no longer refers to them. A node calls Reclaim if its disk is too
-// full to write that newer snapshot. The state "later" must not be older than the snapshot that refers to
-// f.
+// Reclaim frees disk space within f, the payload files that one snapshot refers to. It frees the payloads
+// that are no longer needed by "later", a read-only copy of the state that must not be older than that
+// snapshot.
+//
+// Files are normally deleted once a newer snapshot no longer refers to them. A node calls Reclaim if its
+// disk is too full to write that newer snapshot.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
 	for s := range later.Stored() {

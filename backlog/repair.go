@@ -117,7 +117,8 @@ const (
 	stuck
 )
 
-// round attempts to repair some of the files that are due.
+// round makes one repair pass over a limited number of damaged or incomplete payload files. It skips the
+// files whose last repair attempt was too recent.
 func (r *Repairer) round(ctx context.Context) progress {
 	if r.Store.replaced.Swap(false) {
 		runtime.GC() // A snapshot has replaced the state. A payload file is deleted when its *file value is garbage collected, so this deletes the files that only the old state used.

@@ -49,7 +49,7 @@ func apply(t *testing.T, m *fsm.Machine, c fsm.Command) fsm.Result {
 	return r
 }
 
-const transferred = 150 // payloads of 64 KiB, which need two files
+const transferred = 150 // the number of messages in the leader's state; their 64 KiB payloads need two files
 
 func textOf(i int) string { return strings.Repeat(fmt.Sprintf("%08d", i), 8<<10) }
 

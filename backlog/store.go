@@ -22,7 +22,7 @@ type Store struct {
 	most uint64
 
 	mu     sync.Mutex // held while payloads are spilled, that is, moved from memory to disk
-	moving sync.Mutex // held while a machine's payloads are moved to a new file
+	moving sync.Mutex // held while the state machine is pointed at a new payload file, so that [Store.Image] never copies a half-updated state
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
 
@@ -80,7 +80,8 @@ func (s *Store) Kept() *Files { return s.kept.Load() }
 // previous snapshot.
 func (s *Store) Keep(f *Files) { s.kept.Store(f) }
 
-// Full reports whether a machine is over the memory limit, and should spill payloads to disk.
+// Full reports whether the payloads that the state machine m holds in memory exceed the store's limit, so
+// that some should be moved to disk.
 func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most }
 
 // Swamped reports whether the payloads that m holds in memory exceed the hard limit of 1.5 times the

@@ -17,10 +17,10 @@ type Step struct {
 	Bytes       int64 // The step writes at most this much.
 }
 
-// Waste is the disk space that payload files hold for messages that are gone.
+// Waste is the disk space that payload files still use for messages that no longer exist.
 type Waste struct {
 	Unused int64 // bytes in files that have no live payload; these files are deleted after the next snapshot
-	Sparse int64 // dead bytes in the files that compaction steps would select
+	Sparse int64 // bytes of removed messages in the mostly unused files that a [Compactor] would select
 }
 
 // Compactor copies the live payloads out of files that are mostly dead, so that a few old messages do not
@@ -41,7 +41,8 @@ func NewCompactor(s *Store) *Compactor { return &Compactor{store: s} }
 func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 
 // Survey returns how much disk space in payload files the next snapshot can free, and how much compaction
-// can free within the limits that the step argument sets. It reads no files.
+// can free. For compaction, it counts a file only if the data that is still needed is below
+// step.LivePercent of the file and at most step.Bytes. It reads no files.
 func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	var live map[*file]int64
 	if m.PayloadSizes().Placed > 0 {
@@ -57,12 +58,13 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	return w
 }
 
-// Compact runs one step of compaction, beginning with the sparsest files. The store can spill payloads
-// from memory to disk at the same time.
+// Compact runs one step of compaction, which copies the live payloads out of partly unused files so that
+// those files can be deleted. It begins with the sparsest files. The store can move payloads from memory
+// to disk at the same time.
 //
-// Compact does nothing while the original files of the last step still exist. A backup or a transfer to
-// another node can keep those files on disk for as long as it reads them, and further steps could fill the
-// disk meanwhile.
+// Compact does nothing while the files that the previous step copied from still exist. A backup or a
+// transfer to another node can keep those files on disk for as long as it reads them, and further steps
+// could fill the disk meanwhile.
 //
 // Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].

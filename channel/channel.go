@@ -65,7 +65,7 @@ type Delivery struct {
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
-	Admit        func() error             // called in place of Authenticate, once a signature has been verified
+	Admit        func() error             // further checks of a signed delivery, made after its signature is verified; Authenticate is then not used
 }
 
 // passedOn returns the body that the first step of the channel's workflow receives.
@@ -76,8 +76,7 @@ func (d *Delivery) passedOn() []byte {
 	return d.Body
 }
 
-// Channel processes deliveries as its configuration says. It is safe for
-// concurrent use.
+// Channel processes incoming events (deliveries) as its configuration says. It is safe for concurrent use.
 type Channel struct {
 	name        string
 	config      *Config
@@ -263,7 +262,8 @@ func (ch *Channel) refusal(d Decision) error {
 	}
 }
 
-// Event is something that happened to a delivery's claim on its deduplication key. Metrics count events.
+// Event is the outcome of an attempt to check or update a delivery's deduplication key. Metrics count
+// events.
 type Event uint8
 
 // These are the events.

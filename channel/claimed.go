@@ -15,16 +15,16 @@ const (
 	storeTimeout = 5 * time.Second
 	endRetry     = 50 * time.Millisecond
 	lastEndRetry = 500 * time.Millisecond
-	// maxPendingEnds limits how many deduplication keys a channel queues, to be marked as processed or
-	// released, while its key store is failing. Further keys are not queued. The claims that reserve those
-	// keys then expire, and the store forgets the keys.
+	// maxPendingEnds limits how many deduplication keys a channel queues while its key store is failing. Each
+	// queued key waits to be marked as processed or to be released. Keys beyond the limit are not queued, so
+	// their reservations in the store expire, and the store forgets them.
 	maxPendingEnds  = 10_000
 	maxRetryWorkers = 8 // the number of goroutines per channel that retry completing or releasing deduplication keys
 )
 
-// processClaimed claims the delivery's deduplication key in the store, and runs the workflow. After a
-// success it settles the key, so that repeated deliveries count as duplicates. After a failure it releases
-// the key, so that a retry can claim it.
+// processClaimed reserves (claims) the delivery's deduplication key in the store, and runs the workflow.
+// After a success it marks the key as processed, so that repeated deliveries count as duplicates. After a
+// failure it releases the key, so that a retry can reserve it.
 func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	decision, mayHold, err := ch.claim(ctx, c)
 	switch {
@@ -107,13 +107,15 @@ type ending uint8
 const (
 	released   ending = iota
 	settled           // the delivery succeeded
-	remembered        // the delivery succeeded without a claim, so the key must be claimed before it is recorded as processed
+	remembered        // the delivery succeeded without holding its deduplication key, so it must take the key before recording it as processed
 )
 
-// end ends a claim in the given way, even if the delivery's timeout has passed. Releasing a key and
-// recording it as processed are both idempotent, so end retries them while the store fails, for example
-// during an election. The argument "within" limits how long end blocks. After that time, the retries
-// continue in the background.
+// end ends a delivery's claim on a deduplication key. Depending on the "as" argument, it either releases
+// the key or records it as processed. It does so even if the delivery's timeout has passed.
+//
+// Both operations are idempotent, so end retries them while the key store fails, for example during an
+// election. The "within" argument limits how long end blocks. After that time, the retries continue in the
+// background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
@@ -126,7 +128,8 @@ func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Dura
 		case over:
 			return nil
 		case errors.Is(err, ErrClaimLost) && as == settled:
-			// The workflow has succeeded but its claim is gone, so claim the key again to record the success.
+			// The workflow has succeeded, but this delivery no longer holds its deduplication key. Take the key again,
+			// so that it can be recorded as processed.
 			ch.observe(EventLost)
 			as = remembered
 			continue
@@ -163,7 +166,7 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 			return errors.Is(err, errRemoved) || errors.Is(err, fsm.ErrClosed), err
 		case d.Verdict == Duplicate:
 			return true, nil
-		case d.Verdict == InFlight: // a repeated delivery holds the key; try again later, because it may fail and release the key
+		case d.Verdict == InFlight: // another attempt at this delivery holds the key; try again later, because that attempt may fail and release the key
 			return false, ErrClaimLost
 		}
 	}
@@ -179,8 +182,8 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 	return err == nil || as == released && errors.Is(err, ErrClaimLost) || errors.Is(err, fsm.ErrClosed), err
 }
 
-// pendingEnds queues the requests to mark a deduplication key as processed, or to release it, that the key
-// store has not accepted yet.
+// pendingEnds queues requests that the deduplication key store has not accepted yet. Each request either
+// marks a key as processed or releases it.
 type pendingEnds struct {
 	mu      sync.Mutex
 	waiting []pendingEnd
@@ -193,18 +196,19 @@ type pendingEnd struct {
 	until time.Time // when to stop retrying, because the claim or its deduplication key has expired by then anyway
 }
 
-// endLater retries, in the background, the request that ends the claim c.
+// endLater retries, in the background, the request that ends c, a delivery's hold on a deduplication key.
+// That request either records the key as processed or releases it.
 //
 // endLater does not retry a release if c.recurs is set, as it is for a Kafka record. The next attempt to
-// deliver the record claims the key with the same c.Owner, so a late release would cancel that attempt's
-// claim.
+// deliver the record takes the key again with the same c.Owner, so a late release would free the key while
+// that attempt holds it.
 func (ch *Channel) endLater(c Claim, as ending) {
 	if c.recurs && as == released {
 		return
 	}
 	matters := ch.terms().Lapse
 	if as != released {
-		as, matters = remembered, ch.terms().Window // claim the key again before recording it as processed, because the store may lose the claim meanwhile
+		as, matters = remembered, ch.terms().Window // The store may lose this claim meanwhile, so the retry claims the deduplication key again before marking it as processed.
 	}
 	u := &ch.pendingEnds
 	u.mu.Lock()
@@ -264,7 +268,7 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	over, err := now.tryEnd(ctx, c.claim, c.as)
-	if errors.Is(err, fsm.ErrClosed) { // The node is shutting down, or the store has just been replaced.
+	if errors.Is(err, fsm.ErrClosed) { // The node is shutting down, or the key store was just replaced. Try again only if the channel was reloaded.
 		next, _ := ch.env.Channel(ch.name)
 		return next == now
 	}
@@ -289,7 +293,8 @@ func (u *pendingEnds) take() (next pendingEnd, ok bool) {
 	return pendingEnd{}, false
 }
 
-// putBack moves a pending request to the back of the queue, so that it does not block unrelated requests.
+// putBack moves a pending request to release or complete a deduplication key to the back of the retry
+// queue, so that it does not block unrelated requests.
 func (u *pendingEnds) putBack(c pendingEnd) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

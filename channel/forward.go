@@ -47,13 +47,13 @@ type load struct {
 	body        []byte
 	contentType string      // "" if unknown
 	headers     http.Header // the forwarded headers, and the Content-Encoding of the body
-	group       string      // the ordered group of the messages that the steps store; "" for none
+	group       string      // the ordered group of the messages that the workflow enqueues; "" for none
 	key         string      // the deduplication key; "" for none
 	keyHeader   string      // the forwarded header that holds the key; "" for none
 	quoteKey    bool        // HTTP steps send the key as a quoted string
 	fromRecord  bool        // the delivery is a Kafka record, so no client waits for a response
 	answer      *Answer
-	delivery    *Delivery // the delivery as it arrived, before any step replaced the body
+	delivery    *Delivery // the delivery as it arrived, before any step of the channel's pipeline replaced the body
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
 

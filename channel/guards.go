@@ -41,7 +41,7 @@ func (l *limiter) take(now time.Time) time.Duration {
 	return 0
 }
 
-// giveBack returns the token of a delivery that should not count toward the limit.
+// giveBack returns one token to the rate limiter, for a delivery that should not count toward the limit.
 func (l *limiter) giveBack() {
 	if l == nil {
 		return

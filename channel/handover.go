@@ -24,8 +24,9 @@ func (ch *Channel) lookUpInherited(ctx context.Context, c Claim) (Decision, erro
 	return ch.env.Memory.Lookup(ctx, c)
 }
 
-// HandOver moves the keys that the channel kept in [Env.Memory] to the channel's current store. It returns
-// when no key is left, the channel is replaced, or ctx ends.
+// HandOver moves the channel's deduplication keys from the in-process store [Env.Memory], which the
+// channel used earlier, to its current store. It returns when no key is left, the channel is replaced, or
+// ctx ends.
 func (ch *Channel) HandOver(ctx context.Context) {
 	for ch.inherits() && ctx.Err() == nil {
 		keys, more := ch.env.Memory.settledKeys(ch.name, handOverBatch)
@@ -44,8 +45,8 @@ func (ch *Channel) HandOver(ctx context.Context) {
 			}
 		}
 		if moved == 0 {
-			// The store is failing, or the remaining keys belong to running deliveries. A key is moved only after its
-			// delivery has succeeded.
+			// Wait before trying again. Either the store is failing, or the remaining keys belong to running
+			// deliveries. A key is moved from memory to the store only after its delivery has succeeded.
 			select {
 			case <-time.After(lastEndRetry):
 			case <-ctx.Done():

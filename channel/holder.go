@@ -26,7 +26,9 @@ const (
 
 type bodyDigest [6]byte
 
-// withBody returns a copy of the owner o with the digest of the delivery's body encoded in it.
+// withBody returns a copy of o with the digest of a delivery's body encoded in it. The value o identifies
+// the delivery that holds a deduplication key. Stores save it with the key, so a repeated delivery can be
+// compared with the first.
 func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	sum := sha256.Sum256(body)
 	copy(o[6:10], markBody)
@@ -52,7 +54,9 @@ func withFinalStatus(o fsm.Owner, status int) fsm.Owner {
 	return o
 }
 
-// finalStatusIn returns the 4xx HTTP status that [withFinalStatus] encoded in o, or 0 if there is none.
+// finalStatusIn returns the 4xx HTTP status that ended a delivery's workflow, or 0 if there is none.
+// [withFinalStatus] encodes that status in o, the owner value that is stored with the delivery's
+// deduplication key.
 func finalStatusIn(o fsm.Owner) int {
 	status := int(binary.BigEndian.Uint16(o[:]))
 	if string(o[6:10]) != markFinal || status/100 != 4 {

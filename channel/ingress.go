@@ -81,7 +81,8 @@ const (
 // value from its own environment. A Secret may be empty.
 type Secret string
 
-// Value returns the variable's value. The error names a missing variable.
+// Value returns the value of the environment variable that s refers to. If the variable is missing, the
+// error names it.
 func (s Secret) Value() (string, error) { return expand(string(s), asIs) }
 
 // DeadLetterOf returns the dead-letter topic for a source topic. It never returns the source topic itself,
@@ -105,7 +106,7 @@ type KafkaStatus struct {
 	ForbiddenTopics   []string // topics that the Kafka user may not access
 	BrokersAway       int
 
-	DeadLetters        uint64 // dead letters since the channel was loaded; the counts below cover the same period
+	DeadLetters        uint64 // records dead-lettered since the channel was loaded; the counts below cover the same period
 	DeadLetterFailures uint64 // attempts to write a dead letter that Kafka did not accept
 	Rebalances         uint64
 	LostUpdates        uint64 // records skipped as duplicates of an earlier record that had the same Kafka key but a different value

@@ -57,8 +57,8 @@ var (
 	unescaper    = strings.NewReplacer(`\\`, `\`, `\"`, `"`)
 )
 
-// keyValue returns the key as a valid header value. It escapes the key if necessary, because a Kafka
-// record's key can contain any bytes.
+// keyValue returns the delivery's deduplication key as a valid HTTP header value. It escapes the key if
+// necessary, because the key of a Kafka record can contain any bytes.
 func (l *load) keyValue() string {
 	key := l.key
 	if !isFieldValue(key) || l.quoteKey && strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' }) {

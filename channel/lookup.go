@@ -8,11 +8,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// lapseGrace is how long a delivery waits before it takes over a lapsed claim. A claim reserves a
-// deduplication key for one delivery, and lapses unless its owner settles it (marks the key as processed)
-// in time. If the store has just recovered from an outage, the owner may still be trying to settle the
-// claim. The owner retries at intervals of up to lastEndRetry, so this wait leaves time for several
-// retries.
+// lapseGrace is how long a delivery waits before it takes over a deduplication key that another delivery
+// reserved, but did not record as processed in time. If the store has just recovered from an outage, that
+// other delivery may still be trying to record the key. It retries at intervals of up to lastEndRetry, so
+// this wait leaves time for several retries.
 const lapseGrace = 4 * lastEndRetry
 
 // Lookup returns the decision that a delivery would get if it tried to claim a deduplication key: the key
@@ -31,8 +30,8 @@ type OtherStores struct {
 	Previous Lookup
 }
 
-// Consult makes the channel check other stores before it claims a key. Call it before the
-// first delivery.
+// Consult makes the channel look for a delivery's deduplication key in other stores before it reserves the
+// key in its own. Call it before the first delivery.
 func (ch *Channel) Consult(others OtherStores) { ch.others = others }
 
 // checkElsewhere returns an error if the deduplication key of c is recorded as processed or in flight
@@ -54,10 +53,12 @@ func (ch *Channel) checkElsewhere(ctx context.Context, c Claim) error {
 	return nil
 }
 
-// adoptKey copies a deduplication key from one of the channel's earlier stores to its current one, if the
-// earlier store has the key as processed. A [Reading], the cursor in a source such as a Kafka partition,
-// calls adoptKey before it enqueues a record. A Reading deduplicates only against the current store, so it
-// would otherwise enqueue a record whose key was already processed.
+// adoptKey copies a deduplication key to the channel's current key store, if a store that the channel used
+// earlier has recorded the key as processed.
+//
+// A [Reading], which enqueues the records of a source such as a Kafka partition, checks only the current
+// store for duplicates. It calls adoptKey first, so that it does not enqueue a record whose key was
+// already processed.
 func (ch *Channel) adoptKey(ctx context.Context, c Claim) error {
 	d, err := ch.lookUp(ctx, c, ch.lookUpInherited, ch.others.Previous)
 	switch {

@@ -20,7 +20,8 @@ func isMember(s string) bool {
 
 var integer = regexp.MustCompile(`^-?[0-9]+$`)
 
-// keyIn returns the key in a body. The key is a string, or the literal text of an integer.
+// keyIn returns the value of the field at the path m in a JSON body, for use as a deduplication key or a
+// tenant. The value must be a string, or an integer, which is returned as its literal text.
 func (m member) keyIn(body []byte) (string, error) {
 	if !json.Valid(body) {
 		return "", m.bad("is missing because the body is not valid JSON")

@@ -79,7 +79,8 @@ func (s *MemoryStore) Claim(_ context.Context, c Claim, t Terms) (Decision, erro
 	return Decision{Verdict: Claimed}, nil
 }
 
-// makeSpace drops expired claims if the map is full, and reports whether another claim fits.
+// makeSpace reports whether the map has room for another claim, the record that a deduplication key is
+// being processed or has been processed. If the map is full, makeSpace first drops the expired claims.
 func makeSpace(claims map[memoryKey]memoryClaim, now time.Time) bool {
 	if len(claims) >= maxKeysInMemory {
 		for key, c := range claims {

@@ -21,10 +21,10 @@ type Reading struct {
 	next       uint64 // the offset after the last processed record
 }
 
-// ReadsOnce reports whether the channel can use a [Reading], a cursor that stores each record of a source,
-// such as a Kafka partition, exactly once. That requires all effects of a record to fit in one log entry.
-// The channel's only step must therefore be an enqueue step, and the channel must either keep its
-// deduplication keys in a [ReplicatedStore] or have no deduplication.
+// ReadsOnce reports whether the channel can store each record of a source, such as a Kafka partition,
+// exactly once (see [Reading]). That requires all effects of a record to fit in one log entry. The
+// channel's workflow must therefore consist of a single enqueue step. The channel must also either keep
+// its deduplication keys in a [ReplicatedStore] or have no deduplication.
 func (ch *Channel) ReadsOnce() bool {
 	_, beside := ch.store.(*ReplicatedStore)
 	return ch.onlyEnqueues() && (beside || ch.config.Deduplication == nil)
@@ -46,8 +46,8 @@ func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, 
 // Next returns the offset of the first unprocessed record.
 func (r *Reading) Next() int64 { return int64(r.next) }
 
-// MoveTo sets the position in the source. The offset may lie before records that were already
-// processed.
+// MoveTo stores offset in the Raft log as the position at which reading of the source, such as a Kafka
+// partition, continues. The offset may lie before records that were already processed.
 func (r *Reading) MoveTo(ctx context.Context, offset int64) error {
 	_, err := r.move(ctx, fsm.Command{Generation: r.generation, After: r.next, Offset: uint64(offset)})
 	if err == nil {
@@ -149,9 +149,9 @@ func (r *Reading) outcome(c *fsm.Command, o fsm.Outcome) error {
 		return ErrReplaced
 	case code == fsm.CodeDocumentNotFound:
 		return NotFound()
-	// Skip the deduplication result below if the record has no key. Also skip it if the result has no message
-	// ID, which is how the state machine reports that the channel's stored read position is already past this
-	// record.
+	// The command succeeded without a duplicate check, so there is no deduplication result to examine. Either
+	// the record has no key, or the channel's stored read position was already past the record. The state
+	// machine reports the latter by returning no message ID.
 	case code == fsm.CodeOK && (!keyed || o.Result.ID == fsm.MessageID{}):
 		return nil
 	case code == fsm.CodeOK, code == fsm.CodeDuplicate, code == fsm.CodeClaimInFlight:

@@ -151,7 +151,7 @@ func TestRule2ASuccessIsSettledAfterARepeatHasReleasedItsKey(t *testing.T) {
 		}
 		return 200, ""
 	}
-	r.refused(keyed("k"), 500, "operation_unconfirmed") // with on_backend_error "deny", a delivery reports success only if the store has recorded its key as done (settled)
+	r.refused(keyed("k"), 500, "operation_unconfirmed") // with on_backend_error "deny", a delivery succeeds only if the store has recorded its key as processed
 	if err := r.store.Release(t.Context(), repeat); err != nil {
 		t.Errorf("the repeat lost its claim: %v", err)
 	}

@@ -42,7 +42,8 @@ func asIs(secret string) string { return secret }
 
 func inURL(secret string) string { return strings.ReplaceAll(url.QueryEscape(secret), "+", "%20") }
 
-// refersToSecrets reports whether any step refers to a secret.
+// refersToSecrets reports whether the URL or a header of any HTTP request that the channel is configured
+// to make refers to a secret.
 func (c *Config) refersToSecrets() bool {
 	return slices.ContainsFunc(c.Steps, func(s Step) bool {
 		return s.HTTP != nil && (reference.MatchString(s.HTTP.URL) || slices.ContainsFunc(slices.Collect(maps.Values(s.HTTP.Headers)), reference.MatchString))
@@ -52,8 +53,8 @@ func (c *Config) refersToSecrets() bool {
 // credential matches the names of headers and query parameters that usually hold a secret.
 var credential = regexp.MustCompile(`(?i)^(proxy-)?authorization$|^cookie$|(api[-_]?key|token|secret|password)$`)
 
-// WrittenSecret returns an error if a step contains a literal secret, which every node would
-// store and display. Otherwise it returns nil.
+// WrittenSecret returns an error if an HTTP step of the channel's pipeline contains a literal secret
+// instead of a reference to an environment variable. Every node would store and display such a secret.
 func (c *Config) WrittenSecret() *ConfigError {
 	const what = "must not be a literal secret: set an environment variable on every node and refer to it as ${" + SecretPrefix + "NAME}"
 	for i, s := range c.Steps {

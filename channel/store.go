@@ -19,7 +19,7 @@ type Claim struct {
 	// status.
 	SettledAs fsm.Owner
 
-	recurs bool // a retry of the delivery claims the key with the same Owner, as a retry of a Kafka record does
+	recurs bool // whether retries of the delivery reuse this Owner, as the retries of a Kafka record do
 }
 
 // Terms are the durations that apply when a delivery claims a deduplication key.
@@ -38,8 +38,8 @@ const (
 	InFlight  Verdict = 3 // another owner holds the key
 )
 
-// Decision is a verdict with its details. For InFlight, RetryAfter is the time until the other
-// claim lapses.
+// Decision is a store's response to an attempt to claim a deduplication key. If the verdict is InFlight,
+// another delivery holds the key, and RetryAfter is the time until its hold expires.
 type Decision struct {
 	Verdict    Verdict
 	RetryAfter time.Duration
@@ -90,7 +90,8 @@ type Evictions struct {
 	Warning  string // what an operator should change; "" for nothing
 }
 
-// Message is the message that an enqueue step appends.
+// Message is a message that a channel's pipeline sends to a queue or topic, as the embedded EnqueueStep
+// configures.
 type Message struct {
 	EnqueueStep
 	Body     []byte

@@ -47,9 +47,10 @@ type Intake struct {
 	// [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
-	// Mark is like Read, but is also set for a channel without exactly-once reading. The ingress of such a
+	// Mark gives access to the read position that the cluster stores for a source, such as a Kafka partition.
+	// It works like Read, but is also set for a channel without exactly-once reading. The consumer of such a
 	// channel uses the returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil,
-	// the ingress calls Read instead.
+	// the consumer calls Read instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// ClusterID and Rules return the cluster's ID and its current log version. They are optional.
 	ClusterID func() string
@@ -92,7 +93,7 @@ type Record struct {
 	Key    []byte    // the deduplication key; nil if the record is not deduplicated
 	Owner  fsm.Owner // identifies this record as the holder of its deduplication key; the same for every attempt
 	Offset int64     // the record's position in its source
-	Topic  string    // the topic that the source belongs to
+	Topic  string    // the topic that the record was read from
 	// Whole, if not nil, is the whole record (key, value, headers and position) as JSON. The channel's
 	// workflow receives it in place of [Delivery.Body].
 	Whole []byte
@@ -101,7 +102,8 @@ type Record struct {
 	Group []byte
 }
 
-// Outcome is the result of a delivery, for a transport that has no client to respond to.
+// Outcome is the result of a delivery. It is for transports such as Kafka, which have no client to respond
+// to and must act on the result themselves.
 type Outcome uint8
 
 // These are the outcomes.

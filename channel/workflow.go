@@ -37,7 +37,7 @@ var (
 
 // Answer holds the status and headers of the response to a successful delivery.
 type Answer struct {
-	Status int         // the server's status, which is 2xx or listed in final_statuses; 0 if the step does not pass its status on
+	Status int         // the status that an http step received, which is 2xx or listed in final_statuses; 0 if the step does not pass it on
 	Header http.Header // nil for none
 }
 
@@ -65,7 +65,8 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 	return nil
 }
 
-// run carries out one step of the channel's workflow. The step may replace the delivery's body in l.
+// run carries out the workflow step with the given index. The step may replace l.body, the body of the
+// event that is being processed. The depth is the number of nested channel calls that led to this step.
 func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error {
 	switch s := &ch.config.Steps[step]; {
 	case s.Enqueue != nil:
@@ -167,7 +168,7 @@ func (l *load) noResponse(err error) error {
 func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) error {
 	l.forwardTo(r)
 	w3c.Inject(ctx, propagation.HeaderCarrier(r.Header))
-	if l.contentType != "" && isFieldValue(l.contentType) { // a record's content type can contain any bytes
+	if l.contentType != "" && isFieldValue(l.contentType) { // a Kafka record's content type can contain bytes that are invalid in a header
 		r.Header.Set(contentType, l.contentType)
 	}
 	if s.KeyHeader != "" && l.key != "" {

@@ -35,9 +35,11 @@ func newSlots(c *Client, total int) *slots {
 	return s
 }
 
-// limits returns how many messages one receive may request, and how many receives may run at a time. A
-// cluster that runs an older release cannot repeat a receive's lost response, so there each receive gets
-// only one message. [consumerRun.poll] gives the reasons in full.
+// limits returns how many messages one receive may request, and how many receives may run at a time.
+//
+// If the cluster runs an older release, each receive requests only one message. Such a cluster cannot
+// return the same messages when a receive is retried after a lost response. Their leases would expire, and
+// every message in the lost batch would use up a retry.
 func (s *slots) limits() (messages, receives int) {
 	if s.client.isLegacy() {
 		return 1, s.total

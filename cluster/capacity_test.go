@@ -116,9 +116,9 @@ func TestAFullNodeThatIsDown(t *testing.T) {
 	}
 }
 
-// While a node has almost no memory left, the leader limits the receives that have a receive key (an
-// idempotency key that makes a receive safe to retry), because remembering the key takes memory. The
-// leader never rejects plain receives.
+// While a node has almost no memory left, the leader limits the receives that have an idempotency key
+// ([fsm.Command.ReceiveKey]), because remembering the key takes memory. The leader never rejects receives
+// without such a key.
 func TestACriticalNode(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 1000})
@@ -162,8 +162,9 @@ func TestACriticalNode(t *testing.T) {
 	}
 }
 
-// A stored message needs more memory once it is leased, delayed or failed, and a node counts that memory
-// as used in advance. This reserve can make the node full even though its heap does not grow.
+// A stored message needs more memory once it is leased, delayed or failed, so a node counts that extra
+// memory as used from the start. The memory set aside in this way can make the node reject sends even
+// though its heap does not grow.
 func TestTheReserveCountsAsUsed(t *testing.T) {
 	t.Parallel()
 	u := newUsage(map[string]int64{"a": 100})
@@ -258,8 +259,8 @@ func TestReceiptsBorrowTheReserve(t *testing.T) {
 		}
 		return n.DoAll(within(t), releases)[0].Err
 	}
-	// With the memory set aside for stored messages, the usage exceeds 85% of the limit, the level at which
-	// memory is critical.
+	// Set the usage just below 85% of the limit, the level at which memory is critical. The node also counts
+	// the memory that it sets aside for leasing its stored messages, which takes the total above that level.
 	u.used["a"].Store(85<<20 - 200<<10)
 	await.Until(t, "memory is critical", func() bool { u.memory["a"].Look(); return n.capacity.Critical() })
 	for round := range 52 {

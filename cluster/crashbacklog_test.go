@@ -17,8 +17,9 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// worker is the name of the node under test. In backlogLife, it compacts payload files, repairs payloads
-// and receives a backlog from the other nodes. Each of these activities is one [episode].
+// worker is the name of the node under test. In [backlogLife], this node compacts payload files, repairs
+// payloads and receives a backlog of messages from the other nodes. The disk operations of each activity
+// are recorded as one [episode].
 const worker = "c"
 
 // episode is a range of recorded disk operations during which the node under test did one thing, such as

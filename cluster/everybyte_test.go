@@ -61,7 +61,8 @@ func holdings(t *testing.T, s *testStorage) string {
 	return b.String()
 }
 
-// difference returns the first line that differs.
+// difference describes the first line in which got and want differ. If there is no such line, it reports
+// their line counts.
 func difference(got, want string) string {
 	g, w := strings.Split(got, "\n"), strings.Split(want, "\n")
 	for i := range min(len(g), len(w)) {

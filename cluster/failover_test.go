@@ -42,7 +42,8 @@ func answersNothing(t *testing.T, leader *Node, readers ...*Node) {
 // applyGate keeps one node from applying entries.
 type applyGate struct{ mu sync.RWMutex }
 
-// at returns a configuration function that installs the gate in the named node.
+// at returns a configuration function that installs g in the named node, so that the test can keep that
+// node from applying log entries.
 func (g *applyGate) at(node string) func(string, *Config) {
 	return func(name string, cfg *Config) {
 		if name == node {

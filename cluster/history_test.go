@@ -9,7 +9,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// Each node records the history of its queues. A restarted node fetches the history from its peers.
+// Each node records the recent statistics of its queues, called their history. A restarted node fetches
+// the history from its peers.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)

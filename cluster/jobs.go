@@ -11,10 +11,10 @@ import (
 // commands in the log do not wait long.
 const pieceMessages = 250
 
-// runJobs proposes the commands that advance bulk jobs and dead-letter moves, one piece of at most
-// pieceMessages messages at a time, while this node leads. Their progress is replicated, so the next
-// leader continues them. After each piece, the loop pauses for as long as the piece took, which leaves
-// half of the cluster's capacity to clients.
+// runJobs proposes the commands that advance bulk jobs and dead-letter moves, while this node leads. Each
+// command handles at most pieceMessages messages. The progress is replicated, so the next leader continues
+// the work. After each round of commands, the loop pauses for as long as the round took, which leaves half
+// of the cluster's capacity to clients.
 func (n *Node) runJobs(stop <-chan struct{}) {
 	last := uint64(0)
 	for pause := timeStep; ; {

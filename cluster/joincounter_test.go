@@ -49,9 +49,9 @@ func (c *joinCounter) attempts() int {
 // awaitAttempts waits until the node has kept trying to join for at least the given period.
 func (c *joinCounter) awaitAttempts(t *testing.T, period time.Duration) {
 	t.Helper()
-	// Add three attempts. The first attempt may begin at once, and the division rounds down, so two more are
-	// needed to be sure that an attempt began after the period. The start of the third shows that this attempt
-	// has finished.
+	// The extra three attempts are a margin. The first attempt may begin at once, and the division rounds
+	// down, so two extra attempts are needed to be sure that one began after the period. Once the third extra
+	// attempt begins, that late attempt has finished.
 	want := c.attempts() + int(period/membership.BootstrapInterval) + 3
 	await.Until(t, "the node has tried to join again and again", func() bool { return c.attempts() >= want })
 }

@@ -172,8 +172,9 @@ func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 	})
 }
 
-// A node that installs a snapshot keeps the last copy of a payload, wherever it stores that
-// copy and whatever has happened to the message.
+// A node that installs a snapshot must not discard a payload of which it has the only intact copy. That
+// holds whether the copy is in the node's log or in a payload file, and even if the message has since
+// moved to another queue.
 func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 	long(t)
 	t.Parallel()

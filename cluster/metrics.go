@@ -187,7 +187,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descFree, float64(c.n.disk.FreeBytes()))
 	gauge(descLog, float64(c.n.disk.LogBytes()))
 	c.members(gauge, flag)
-	c.queues(max(s.NowMs, c.n.NowMs()), ch) // The time of the last entry may be old, because an idle cluster writes no entries.
+	c.queues(max(s.NowMs, c.n.NowMs()), ch) // s.NowMs, the time of the last log entry, may be old, because an idle cluster writes no entries.
 }
 
 func (c stateCollector) members(gauge func(*prometheus.Desc, float64, ...string), flag func(*prometheus.Desc, bool, ...string)) {

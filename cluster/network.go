@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-// These interfaces duplicate the interfaces of package peer, because type aliases would change the
-// released API.
+// Network and Credentials duplicate interfaces of package peer. They are not type aliases, because that
+// would change the released API of this package.
 
 // Network opens the peer port and connects to the ports of other nodes.
 type Network interface {

@@ -75,7 +75,8 @@ type Member struct {
 	BehindDetail string `json:",omitempty"`
 }
 
-// overviewTimeout is how long a node waits for the leader's view before it uses its own.
+// overviewTimeout is how long a node waits for the leader to report the cluster's status before it answers
+// from its own knowledge. It also limits the wait for the peers' answers to a history query.
 const overviewTimeout = time.Second
 
 // Overview returns the cluster's status as the leader sees it or, if the leader is unreachable,

@@ -68,7 +68,7 @@ func (s *server) ping(f peer.Frame) error {
 	case isMember && s.n.checker.IsAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block while it contacts the process that was last accepted as this member.
+		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block. It may contact the process that last ran as this member, to detect a copied data directory.
 	case !s.n.raft.Serving():
 		pong(stalecopy.Accept, false)
 	default:
@@ -77,7 +77,8 @@ func (s *server) ping(f peer.Frame) error {
 	return nil
 }
 
-// payloadsOf returns which payloads this node or a reachable member lacks.
+// payloadsOf returns a member's report on the message payloads that it lacks. The member may be this node.
+// The report is empty if the member is unreachable.
 func (n *Node) payloadsOf(id member.ID) mesh.PayloadStatus {
 	if id == n.self {
 		return n.repair.Status()
@@ -144,7 +145,9 @@ func (n *Node) dueIndex(now time.Time) uint64 {
 	return max(n.progress.Due(now), min(n.store.LastIndexAtOpen(), n.replica.AppliedIndex()))
 }
 
-// trackProgress samples the leader's applied index, or this node's if that is higher.
+// trackProgress periodically records the leader's applied index, or this node's if that is higher.
+// [Node.dueIndex] uses these samples to decide how far a healthy member must have applied the log. Each
+// round also updates whether the cluster can commit without this node.
 func (n *Node) trackProgress(stop <-chan struct{}) {
 	lifecycle.Every(n.cfg.tuning.pingInterval, stop, func() {
 		leader, _ := n.mesh.View(n.raft.RemoteLeader())

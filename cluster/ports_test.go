@@ -7,8 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 )
 
-// A node that was created with [Config.Private] listens only on loopback, also after a restart. Once it
-// has been started without that option, it ignores the option, because other nodes may have joined it.
+// A node that was created with [Config.Private] listens only on loopback, also after a restart. Once the
+// node has been started without that option, it ignores the option at all later starts, because other
+// nodes may have joined it.
 func TestPrivateNode(t *testing.T) {
 	for _, made := range []bool{true, false} {
 		dir, private := t.TempDir(), true

@@ -51,7 +51,7 @@ var (
 // Alerts use the spool metrics, which cover every queue.
 const maxQueuesReported = 1000
 
-// queueSample is a queue at the moment of a scrape.
+// queueSample holds the values that are reported for one queue in a metrics scrape.
 type queueSample struct {
 	number           uint64
 	spool, name      string
@@ -71,7 +71,7 @@ type spoolSample struct {
 	stats                      fsm.Stats
 	queues, deadLetters, stuck uint64
 	waitingMs, blockedMs       int64   // the maximum of each over the spool's queues
-	blockedRatio               float64 // the largest fraction of its queue's retention that a message has waited behind another of its ordered group
+	blockedRatio               float64 // the longest wait of a message behind another of its ordered group, as a fraction of the queue's retention; the maximum over the spool's queues
 }
 
 // series receives the metrics of one scrape.

@@ -57,7 +57,8 @@ func (d releasedData) start(t *testing.T, dir, store string) *testCluster {
 	})
 }
 
-// checkBacklog expects every message of the backlog with its payload and its key.
+// checkBacklog checks that queue "q" still holds all the waiting messages in the release's test data, each
+// with its payload and its deduplication key.
 func (d releasedData) checkBacklog(t *testing.T, c *testCluster) {
 	t.Helper()
 	if d.backlog == 0 {

@@ -270,7 +270,8 @@ func (s *testStorage) end() {
 // entries before and after it.
 func dataDir(t *testing.T, store string) string { return usedDir(t, store, 1<<20) }
 
-// usedDir is dataDir with a size for the log's segments.
+// usedDir creates the data directory of a stopped node that has a snapshot, and log entries before and
+// after it. The segment argument is the size of the log's segments.
 func usedDir(t *testing.T, store string, segment int) string {
 	t.Helper()
 	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.LogStore, cfg.tuning.Segment = store, segment })
@@ -374,7 +375,7 @@ func TestHangingDisk(t *testing.T) {
 // An idle leader notices that its disk hangs, and makes another node take over.
 func TestHangingDiskWithoutWrites(t *testing.T) {
 	t.Parallel()
-	disks := make(map[string]chan struct{}) // Each channel holds a token while its disk responds.
+	disks := make(map[string]chan struct{}) // Each channel holds one value. The test takes that value out to make the node's disk probe hang.
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		gate := make(chan struct{}, 1)
 		gate <- struct{}{}

@@ -32,7 +32,7 @@ var (
 // applies separately to subscriptions.
 const maxTopicsReported = 1000
 
-// topicSample is a topic at the moment of a scrape.
+// topicSample holds a topic's statistics at the moment of a metrics scrape.
 type topicSample struct {
 	spool string
 	fsm.TopicStats

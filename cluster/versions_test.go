@@ -173,7 +173,7 @@ func TestAdoption(t *testing.T) {
 	}
 	c.fabric.heal()
 	await.Until(t, "the others have noted the version", func() bool { return noted("a") == fsm.LastVersion && noted("b") == fsm.LastVersion })
-	for range 5 { // This gives the leader several chances to adopt the version.
+	for range 5 { // Give the leader several chances to adopt the new log version, which it must not do yet.
 		before, _ := c.nodes["a"].mesh.View(c.nodes["c"].self)
 		await.Until(t, "a hears of c again", func() bool {
 			now, _ := c.nodes["a"].mesh.View(c.nodes["c"].self)

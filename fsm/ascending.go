@@ -14,7 +14,7 @@ import (
 // The B-tree library is not suitable here. When it splits a node, both halves share one array, which would
 // keep removed blocks and their payloads in memory for a long time.
 type ascending[T any] struct {
-	shared  bool // whether this list is a fork that still shares its entries with the original
+	shared  bool // whether [ascending.fork] made this list and it still shares its entries with the original
 	entries []entry[T]
 }
 

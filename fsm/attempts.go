@@ -26,11 +26,11 @@ func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attem
 // shorter.
 type invocations struct {
 	claims claims
-	// seen holds the set of attempt numbers that were applied under each key. It is indexed by the number of
-	// the key's message. A key under which only attempt 1 was applied has no entry.
+	// seen holds the set of attempt numbers that were applied under each deduplication key. It is indexed by
+	// the number of the key's message. A key under which only attempt 1 was applied has no entry.
 	//
-	// The sets change, so they cannot be stored in claims, which shares its memory with each [Image] of the
-	// machine.
+	// The sets change, so they cannot be stored in the claims field, which shares its memory with
+	// point-in-time copies of the machine (see [Image]).
 	seen    treeMap[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets in the seen map
 }
@@ -81,10 +81,11 @@ func (v *invocations) pop() {
 
 func (q *queue) attemptWindowMs() int64 { return min(q.windowMs(), AttemptWindowSeconds*1000) }
 
-// invoked looks up the key of c, which is a send with an attempt number. It returns the number of the
-// first message that was stored under that key, or 0 if there is none. It also reports whether c is a
-// retry of the call that stored that message. That is the case if c's attempt number is new for the key,
-// and no second call is known to have used the key.
+// invoked looks up the deduplication key of c, which is a send that carries the client's attempt number
+// (see [Command.Attempt]). It returns the number of the first message that was stored under that key, or 0
+// if there is none. It also reports whether c is a retry of the send that stored that message. A retry has
+// an attempt number that is new for the key, whereas a repeated number reveals a different send. Once two
+// different sends are known to have used the key, nothing counts as a retry.
 func (q *queue) invoked(c *Command, nowMs int64) (first uint64, retry bool) {
 	x, ok := q.invocations.claims.get(c.Key)
 	if !ok || nowMs >= x.atMs+q.attemptWindowMs() {
@@ -109,8 +110,8 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 	}
 	if first != 0 {
 		// A different send, not an earlier attempt at this one, has already used this deduplication key. Record
-		// the collision even if this send is rejected below. Otherwise a retry of this send would look like a
-		// retry of the other send.
+		// the collision even if this send is rejected below. Otherwise a retry of this send, which has a new
+		// attempt number, would be taken for a retry of the other send and dropped as a duplicate.
 		q.invocations.set(first, q.invocations.get(first)|collided)
 		m.done(sp, q)
 	}

@@ -14,9 +14,10 @@ type Birth struct {
 	AtMs int64
 }
 
-// impliedBirth derives a message's [Birth] from its current id and its [Origin]. It is used if no birth is
-// recorded. The derived birth is correct for messages that were never moved and for most dead letters, so
-// these messages need no memory for a recorded birth.
+// impliedBirth derives a message's [Birth], the id and creation time with which it was first sent, for a
+// message that has no such values recorded. It takes them from the [Origin], which describes the message
+// in the queue where it failed, or else from the current message. The result is correct for messages that
+// were never moved and for most dead letters, so these messages need no memory for a recorded Birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -33,11 +34,13 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
 }
 
-// births maps a message's number to its [Birth]. It holds only the births that impliedBirth cannot derive.
+// births records the id and creation time that a moved message had when it was first sent (its [Birth]).
+// Each row holds the message's current number, which is the key, followed by its original queue number,
+// message number and creation time. A message has no row if [impliedBirth] can derive these values.
 type births = table[[4]uint64, struct{}]
 
-// recordedBirth returns the stored [Birth] of a message. It returns the zero value if none is stored, in
-// which case [impliedBirth] derives the birth.
+// recordedBirth returns the id and creation time that a message had when it was first sent (its [Birth]),
+// if the queue stores them. Otherwise it returns the zero value, and [impliedBirth] derives them.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
 	q.births.get(rowKey{first: number}, &r)
@@ -94,11 +97,13 @@ type Locator struct {
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 
-// Locator returns a [Locator] for this copy of the state. The locator is not safe for concurrent use.
+// Locator returns a [Locator], which finds messages in this copy of the state by the ids that they got
+// when they were first sent. The locator is not safe for concurrent use.
 func (i *Image) Locator() *Locator { return &Locator{image: i} }
 
-// Find returns the current id of the message that was first sent with the id born. It reports false if the
-// image does not contain that message.
+// Find returns the current id of the message that was first sent with the id born. A message's id changes
+// when it moves to another queue. Find reports false if the locator's copy of the state does not contain
+// the message.
 func (l *Locator) Find(born MessageID) (MessageID, bool) {
 	if q, ok := l.image.m.queues.Get(born.Queue); ok && q.messages.has(born.Message) {
 		return born, true

@@ -5,12 +5,16 @@ import (
 	"fmt"
 )
 
-// Builder restores a machine from the records of a snapshot. They must come in this order: the header, the
-// spools, each queue followed by its messages and claims, each topic followed by its claims, each channel
-// followed by its claims and marks, the connectors, the API keys, the key stores, and the receipts.
-//
-// A claim is a stored deduplication key. A mark is a channel's position in a source of records. A receipt
-// records a settlement or a receive that a client may repeat.
+// Builder restores a machine from the records of a snapshot. They must come in this order:
+//   - the header
+//   - the spools
+//   - each queue, followed by its messages and deduplication keys
+//   - each topic, followed by its deduplication keys
+//   - each channel, followed by its deduplication keys and its read positions in sources such as Kafka
+//   - the connectors
+//   - the API keys
+//   - the key stores
+//   - the receipts, which let a client repeat a receive or a request that ended a lease
 type Builder struct {
 	m         *Machine
 	hash      uint64
@@ -230,7 +234,7 @@ func (b *Builder) Finish() (*Machine, error) {
 	return b.m, nil
 }
 
-// endQueue completes the last queue, if it is still open.
+// endQueue finishes building the queue that was added last, unless that queue is already finished.
 func (b *Builder) endQueue() error {
 	q := b.queue
 	if q == nil {

@@ -2,10 +2,10 @@ package fsm
 
 import "cmp"
 
-// channel holds a channel's configuration (its document), the claims that deliveries have made on
-// deduplication keys, and its read positions in sources such as Kafka (its marks). A channel whose epoch
-// is older than the machine's may be shared with an [Image], so the machine copies it before changing it
-// (see [Machine.own]).
+// channel holds a channel's configuration, its deduplication keys, and its read positions in sources such
+// as Kafka. A channel whose epoch is older than the machine's may be shared with a point-in-time copy of
+// the machine (an [Image]). The machine therefore copies such a channel before changing it (see
+// [Machine.own]).
 type channel struct {
 	epoch    uint64
 	document document
@@ -74,7 +74,7 @@ func (m *Machine) doneChannel(ch *channel) {
 	m.countChannel(ch, channelCounts{digest: ch.digest(), endMs: ch.claims.firstEndMs()})
 }
 
-// dropChannel removes a channel, with the claims on its deduplication keys, in constant time.
+// dropChannel removes a channel and all the deduplication keys that it remembers, in constant time.
 func (m *Machine) dropChannel(name string) {
 	ch, _ := m.findChannel(name)
 	m.countChannel(ch, channelCounts{endMs: never})
@@ -187,8 +187,9 @@ func (m *Machine) claimAndSend(sp *spool, c *Command) Result {
 	return m.withHolder(r, ch, c)
 }
 
-// sendOnce appends a message and records the deduplication key c.Key as processed in the channel, unless
-// c.Owner may not take that key. A c.WindowSeconds of 0 turns deduplication off: sendOnce then ignores
+// sendOnce appends a message and records the deduplication key c.Key as processed in the channel. It does
+// neither if the key is already processed, if an owner other than c.Owner still holds it, or if the
+// channel has no room for a new key. A c.WindowSeconds of 0 turns deduplication off: sendOnce then ignores
 // c.Key and only appends the message.
 func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {

@@ -77,7 +77,7 @@ func TestASettledKeyIsADuplicateUntilItsWindowEnds(t *testing.T) {
 	r.ok(by(alice, fsm.OpClaim))
 	r.nowMs += 1_000
 	r.ok(by(alice, fsm.OpSettleClaim))
-	r.nowMs += windowMs - 1 // More than a window has now passed since the claim.
+	r.nowMs += windowMs - 1 // The deduplication window counts from the key's completion, so it has 1 ms left.
 	r.want(fsm.CodeDuplicate, by(bob, fsm.OpClaim))
 	r.want(fsm.CodeDuplicate, by(alice, fsm.OpClaim))
 	r.nowMs++

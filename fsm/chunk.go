@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	chunkMessages = 256 // At this capacity, each column exactly fills one of the allocator's size classes.
+	chunkMessages = 256 // At this capacity, each of a chunk's per-field slices exactly fills one of the allocator's size classes.
 	minCapacity   = 4
 )
 
@@ -17,7 +17,7 @@ type chunk struct {
 	// If epoch is older than the machine's epoch, a read-only copy of the state (an [Image]) may share the
 	// chunk, so the chunk must be copied before a change. See [Machine.own].
 	epoch          uint64
-	number         uint64 // the base for the offsets in the numbers column
+	number         uint64 // the message number to which the offsets in the numbers slice are added
 	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
 	dated          bool   // whether the messages have a firstVisibleMs, the time from which their retention counts
 	gone           int    // how many messages at the front have been removed
@@ -28,13 +28,16 @@ type chunk struct {
 	tenants        []tenantID     // nil in a chunk of messages without a tenant
 }
 
-// noChunk is the empty chunk that all queues share. Its epoch is 0, which no machine has, so a machine
-// always copies noChunk instead of changing it.
+// noChunk is the empty chunk (a block of messages) that all queues share. A machine changes a chunk in
+// place only if both have the same copy-on-write epoch. The epoch of noChunk is 0, which no machine has,
+// so a machine always copies noChunk instead of changing it.
 var noChunk = new(chunk)
 
 func (k *chunk) len() int { return len(k.numbers) - k.gone }
 
-// takes reports whether the message can be appended to the chunk.
+// takes reports whether the message can be appended to the chunk. A non-empty chunk must not be full, the
+// message's number and creation time must fit as offsets from the chunk's, and either all or none of the
+// messages must have a firstVisibleMs.
 func (k *chunk) takes(number uint64, x *message) bool {
 	return k.len() == 0 || k.len() < chunkMessages && number-k.number <= math.MaxUint16 &&
 		x.createdAtMs-k.createdAtMs <= math.MaxUint32 && (x.firstVisibleMs != 0) == k.dated
@@ -57,9 +60,10 @@ func (k *chunk) push(number uint64, x *message) {
 	}
 }
 
-// withCapacity returns a chunk that holds the messages of k, belongs to the given epoch, and has capacity
-// for one more message. It returns k itself if possible. Otherwise it returns a copy with the given
-// capacity.
+// withCapacity returns a chunk that holds the messages of k, has capacity for one more message, and can be
+// changed in place. It returns k itself if possible, and otherwise a copy with capacity room. If k is not
+// from the given copy-on-write epoch, it is always copied, because a read-only copy of the state may share
+// it.
 func (k *chunk) withCapacity(epoch uint64, room int) *chunk {
 	switch full := len(k.numbers) == cap(k.numbers); {
 	case k.epoch != epoch, full && k.gone < k.len():

@@ -12,12 +12,14 @@ const (
 	MaxClaimWindowSeconds = 604_800
 )
 
-// Owner identifies the holder of a claim. Any later command with the same Owner value is treated as coming
-// from that holder.
+// Owner identifies the holder of a claim, which reserves one of a channel's deduplication keys while a
+// delivery is processed. Any later command with the same Owner value is treated as coming from that
+// holder.
 type Owner [16]byte
 
-// ClaimTotals count what has happened to a channel's claims. Every claim is either still open, or counted
-// as settled, released or lapsed.
+// ClaimTotals count what has happened to a channel's claims. A claim reserves a deduplication key while a
+// delivery is processed. Every claim is either still open, or counted as settled (the key was marked as
+// processed), released (the key was freed for another attempt) or lapsed.
 type ClaimTotals struct {
 	Claimed  uint64
 	Settled  uint64
@@ -29,14 +31,14 @@ type ClaimTotals struct {
 // it runs. It then settles the key (marks it as processed) if it succeeds, or releases the key if it
 // fails.
 type ClaimStats struct {
-	Open    uint64 // keys that are held but not settled; includes timed-out claims that no other owner has taken over
+	Open    uint64 // keys that are held but not yet marked as processed; includes timed-out claims that no other delivery has taken over
 	Settled uint64 // keys that have been processed, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
 
-// channelClaim records that an owner holds a channel's deduplication key while it processes a delivery.
-// Once the key is settled, the value remains, so that later deliveries with that key are recognized as
-// duplicates. It is immutable.
+// channelClaim records that a delivery to a channel (the owner) holds a deduplication key while it is
+// being processed. Once the key is marked as processed (settled), the channelClaim remains, so that later
+// deliveries with that key are recognized as duplicates. A channelClaim is immutable.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
@@ -46,8 +48,9 @@ type channelClaim struct {
 	settled      bool
 }
 
-// endMs returns the time at which the claim is forgotten. A claim is kept past lapsesAtMs until its window
-// ends, because its owner may still settle it as long as no other owner has taken the key.
+// endMs returns the time at which the machine forgets this claim on a deduplication key. Other owners may
+// take the key from lapsesAtMs on, but the claim is kept until its deduplication window ends. As long as
+// no other owner has taken the key, the claim's owner may still mark it as processed.
 func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
 
 func (x channelClaim) digest() uint64 {
@@ -117,7 +120,8 @@ func (s *channelClaims) firstEndMs() int64 {
 	return never
 }
 
-// admit checks whether c.Owner may claim c.Key.
+// admit checks whether the delivery c.Owner may reserve (claim) the deduplication key c.Key. It returns
+// the zero Result if so, and otherwise the reason for the rejection.
 func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	x, known := s.live(c.Key, nowMs)
 	switch {
@@ -135,10 +139,13 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	return Result{Code: CodeChannelFull, Max: uint64(c.MaxKeys)}
 }
 
-// has reports whether the deduplication key c.Key is already claimed, so that c would not grow the state.
-// A remembered claim always counts if the key is marked as processed (x.settled), or if the claim has not
-// yet timed out at lapsesAtMs. A timed-out claim counts only for an OpClaim, which just replaces it. An
-// OpClaimAndSend or OpMarkAndSend would take over that claim and also append a message.
+// has reports whether the channel already holds a claim on the deduplication key c.Key, so that applying c
+// would not grow the state. A claim reserves a key for one delivery.
+//
+// Within the deduplication window, has reports true if the key is marked as processed (x.settled), or if
+// the claim has not yet timed out at lapsesAtMs. After that timeout, it reports true only for an OpClaim,
+// which just replaces the claim. An OpClaimAndSend or OpMarkAndSend would take over the claim and also
+// append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
@@ -209,8 +216,9 @@ func (s *channelClaims) sweep(nowMs int64, limit int) int {
 	return done
 }
 
-// Every change to a claim on a deduplication key goes through the methods insert and remove. They keep the
-// byEnd index, the count of open (unsettled) claims, and the content digest up to date.
+// Every change to a channel's claims on deduplication keys goes through the methods insert and remove.
+// These methods keep three things up to date: the byEnd index, the content digest, and the count of open
+// claims, whose keys are not yet recorded as processed.
 
 func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)

@@ -36,7 +36,7 @@ type decoder struct {
 	err     error
 	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
 	omitted fieldSet // the fields that are not encoded with each command, because all commands of a [Bundle] share them
-	shared  string   // if not empty, a copy of the whole input for decoded payloads to point into; b is the unread rest
+	shared  string   // if not empty, a copy of the whole input, which decoded payloads point into; b holds the input's unread part
 }
 
 // minSharedBytes is the minimum size at which a decoded payload points into its log entry instead of being

@@ -96,7 +96,8 @@ func (c *claims) pop() claim {
 	return x
 }
 
-// restamp changes the time of all claims made at fromMs or later to toMs.
+// restamp sets the recorded time to toMs for every deduplication key that was used at fromMs or later. The
+// deduplication windows of those keys then count from toMs.
 func (c *claims) restamp(fromMs, toMs int64) {
 	var again []claim
 	for c.reaches(fromMs) {
@@ -108,7 +109,7 @@ func (c *claims) restamp(fromMs, toMs int64) {
 			c.newestMs = c.log.at(c.log.tail - 1).atMs
 		}
 	}
-	for _, x := range slices.Backward(again) { // Each claim returns to its old position, so the index stays valid.
+	for _, x := range slices.Backward(again) { // Each entry returns to its old position in c.log, so the index c.places stays valid.
 		x.atMs = toMs
 		if c.len() == 0 {
 			c.oldestMs = toMs
@@ -123,13 +124,14 @@ func (c *claims) restamp(fromMs, toMs int64) {
 // chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe because each copy reads
 // only up to its own tail, and only one copy may append.
 type claimLog struct {
-	chunks     treeMap[uint64, *claimChunk] // keyed by the position in this log of each chunk's first claim
+	chunks     treeMap[uint64, *claimChunk] // keyed by the log position of each chunk's first claim (a recorded use of a deduplication key)
 	last       *claimChunk
-	head, tail uint64 // the positions of the oldest claim and of the next one to be added
+	head, tail uint64 // the positions of the oldest deduplication key and of the next one to be added
 }
 
-// claimChunk stores consecutive claims of a [claimLog]. Their message numbers and times are stored as
-// offsets from those of the chunk's first claim.
+// claimChunk stores consecutive entries of a [claimLog]. Each entry records one use of a deduplication
+// key, with the message's number and the time of the send. The numbers and times are stored as offsets
+// from those of the chunk's first entry.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -167,8 +169,9 @@ func (l *claimLog) push(x claim) {
 	l.tail++
 }
 
-// cut removes the claim at the given position and all later claims. It does not modify any chunk, because
-// copies of the log may still read the chunks.
+// cut removes the claim (one recorded use of a deduplication key) at the given position, and all later
+// claims. It does not modify any chunk, because copies of this claimLog share the chunks and may still
+// read them.
 func (l *claimLog) cut(place uint64) {
 	l.tail, l.last = place, nil
 	for last, _, ok := l.chunks.Max(); ok && last >= place; last, _, ok = l.chunks.Max() {
@@ -185,8 +188,9 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near returns the claim at a position in l, given only the lower 32 bits of that position. It infers the
-// upper bits from l.head.
+// near returns the record of a deduplication key's use at a position in l. The argument holds only the
+// lower 32 bits of that position. near infers the upper bits from l.head, the position of the oldest
+// record.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }

@@ -36,11 +36,12 @@ type Envelope struct {
 	binary string
 }
 
-// tenantMark is the prefix that marks a label as a tenant's name. It is unambiguous, because a group's
-// name cannot contain a space.
+// tenantMark is the prefix that marks an envelope's label as a tenant's name. Without the prefix, the
+// label names a message group. The prefix is unambiguous, because a group's name cannot contain a space.
 const tenantMark = " "
 
-// emptyBody is the content of an envelope that has no label and no attributes.
+// emptyBody is the encoding of an envelope that has no group, tenant or attributes, without the leading
+// total length. Its two bytes are the length of the group or tenant name, and the number of attributes.
 const emptyBody = "\x00\x00"
 
 // ValidGroup reports whether s can name a group: 1 to 128 printable ASCII characters

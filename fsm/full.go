@@ -17,8 +17,8 @@ type FullNode struct {
 }
 
 // Refusal returns the result for a command that was not proposed because the node f is full. The result
-// reuses [CodeSpoolFull] instead of having a code of its own, which a node of an earlier version would not
-// know when it forwards the result.
+// reuses [CodeSpoolFull], because a node of an earlier version may have to forward the result, and would
+// not know a new code.
 func (f *FullNode) Refusal() Result {
 	return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
 }
@@ -102,9 +102,9 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		if !ok {
 			return false
 		}
-		// x is the channel's current position in the source (its mark), and c.After is the position that c
-		// expects. Do not treat a mismatch as a certain rejection, because commands for earlier records may still
-		// advance the mark to c.After before c is applied.
+		// x is the channel's stored read position in the source. The command c expects that position to be
+		// c.After, but the check below deliberately ignores c.After. A mismatch does not make a rejection certain,
+		// because commands for earlier records may still advance the position to c.After before c is applied.
 		x, _ := ch.marks.bySource.Get(mark{source: c.Source})
 		there = x.generation != c.Generation || c.Offset < x.next || c.WindowSeconds > 0 && ch.claims.has(c, nowMs)
 	case OpCreateQueue:

@@ -46,9 +46,9 @@ func (g *groups) replace(number uint64, old, x *message) {
 	}
 }
 
-// remove takes a message out of its group. The time of the removal is atMs, and later messages of the
-// group count as ready no earlier than that. If the group then has a new head, remove returns the new head
-// and its number.
+// remove takes a message out of its ordered group. The time of the removal is atMs, and later messages of
+// the group count as ready for delivery no earlier than that. If the message was the first of its group
+// and others remain, remove returns the new first message and its number.
 func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) (uint64, message) {
 	next, head := g.members.remove(x.group, number)
 	if head {
@@ -119,8 +119,9 @@ func (q *queue) firstReady() (timed, bool) {
 	return first, ok
 }
 
-// firstUnnamed returns the message that is ready first among the messages without a tenant. Of a group,
-// only the first message counts. See [queue.firstReady] for the same search across all tenants.
+// firstUnnamed returns the message that becomes deliverable first among the messages without a tenant. In
+// an ordered group, only the first message is considered. [queue.firstReady] does the same across all
+// tenants.
 func (q *queue) firstUnnamed() (timed, bool) {
 	first, ok := q.messages.firstWaiting()
 	if head, some := q.groups.ready.Min(); some && (!ok || lessTimed(head, first)) {

@@ -12,14 +12,15 @@ type Image struct {
 	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
 }
 
-// imageEpoch is the copy-on-write epoch of every [Image]. Data from an earlier epoch counts as shared. No
-// live machine reaches this epoch, so an Image treats all data as shared and copies it before changing it.
+// imageEpoch is the copy-on-write epoch of every [Image] (a point-in-time copy of a machine). Data from an
+// earlier epoch counts as shared. No live machine reaches this epoch, so an Image treats all data as
+// shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. The copy may still hold
 // leases, messages and keys whose expiry time has passed, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing it.
+	m.epoch++ // From now on, the machine copies any data that it shares with the returned [Image] before changing that data.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()
@@ -29,9 +30,9 @@ func (m *Machine) Image() *Image {
 	return &Image{m: &c}
 }
 
-// ImageAt returns the machine as it would be after an empty batch at nowMs, with all due
-// expiries applied. It needs the same lock as Apply. The expiries are processed later, when the
-// image is read.
+// ImageAt returns a read-only copy of the machine as it would be after an empty batch at nowMs, with all
+// due expiries applied. The caller must hold the same lock as for Apply. The expiries are applied later,
+// when the copy is read.
 func (m *Machine) ImageAt(nowMs int64) *Image {
 	i := m.Image()
 	i.dueMs = max(nowMs, m.nowMs)
@@ -39,9 +40,9 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 		if next.atMs > i.dueMs {
 			return false
 		}
-		// A later read of the image applies this queue's due expiries, which changes the queue and its spool.
-		// Give the image its own copies of both now, because copying needs the machine's lock, which that read
-		// does not hold.
+		// A later query of this copy of the machine applies the queue's due expiries, which changes the queue and
+		// its spool. Both are still shared with the live machine, so copy them now. Copying needs the machine's
+		// lock, which the query does not hold.
 		q, _ := i.m.queues.Get(next.number)
 		sp, _ := i.m.spools.Get(q.spool)
 		i.m.own(q)
@@ -58,7 +59,9 @@ func (m *Machine) ImageAt(nowMs int64) *Image {
 	return i
 }
 
-// Read serves a query as of the image's time.
+// Read serves a query from this point-in-time copy of the machine. If the copy came from
+// [Machine.ImageAt], Read first applies the expiries that affect the query and are due by the time given
+// to that call.
 func (i *Image) Read(q Query) Answer {
 	if i.dueMs != 0 {
 		i.m.nowMs = i.dueMs
@@ -67,9 +70,9 @@ func (i *Image) Read(q Query) Answer {
 	return i.m.Read(i.m.nowMs, q)
 }
 
-// sweep applies the due expiries that can affect a query. If the query reads only the queues that it
-// names, sweep skips the other queues. After an outage, one queue can have millions of due expiries, and
-// they must not delay queries about other queues.
+// sweep applies the due expiries, such as the end of a lease or of a message's retention, that can affect
+// a query. If the query reads only the queues that it names, sweep skips the other queues. After an
+// outage, one queue can have millions of due expiries, and they must not delay queries about other queues.
 func (i *Image) sweep(q *Query) {
 	names := q.Names
 	switch {
@@ -119,7 +122,8 @@ func (i *Image) Queues() iter.Seq[SavedQueue] {
 // SavedQueue is a queue in an [Image], which is a point-in-time copy of the state machine.
 type SavedQueue struct{ q *queue }
 
-// Record returns the queue without its messages and keys.
+// Record returns the queue's own data, such as its settings and counters, without its messages and
+// deduplication keys.
 func (s SavedQueue) Record() QueueRecord {
 	q := s.q
 	return QueueRecord{

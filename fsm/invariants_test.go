@@ -49,7 +49,7 @@ type auditedReceipt struct {
 	sent fsm.MessageID
 }
 
-// view is everything that a reader sees at one time.
+// view is everything that queries can observe of the state machine at one time.
 type view struct {
 	atMs     int64
 	queues   map[string]fsm.QueueStats
@@ -246,9 +246,10 @@ func (a *auditor) auditIDs(before, after view, c *fsm.Command) {
 	}
 }
 
-// auditClearing checks a receive that has NoFailedState set. Before such a receive leases anything, it
-// must dead-letter or retry as many failed messages as it can. auditClearing returns the state that a
-// reader would have seen after the failed messages were handled, but before anything was leased.
+// auditClearing checks a receive that has NoFailedState set, an option that keeps messages from staying in
+// the failed state. Before such a receive leases anything, it must dead-letter or retry as many failed
+// messages as it can. auditClearing returns the state that a query would have seen after the failed
+// messages were handled, but before anything was leased.
 func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Result) view {
 	settings, cleared := before.queues[c.Queue].Settings, before
 	cleared.messages = maps.Clone(before.messages)
@@ -394,8 +395,8 @@ func (a *auditor) auditJob(before, after view, c *fsm.Command, r *fsm.Result) {
 	}
 }
 
-// auditProspects checks Receivable and NextTasks, which tell the leader when to wake consumers and when to
-// move dead letters.
+// auditProspects checks the predictions of [fsm.Machine.Receivable] and [fsm.Machine.NextTasks]. They tell
+// the leader when to wake consumers, and when to move failed messages to a dead-letter queue.
 func (a *auditor) auditProspects() {
 	m, deliverable, failed := a.machine.m, map[string]bool{}, map[string]bool{}
 	for _, x := range a.view.messages {

@@ -6,7 +6,8 @@ import "slices"
 const (
 	MaxJobs = 32 // MaxJobs is how many jobs a queue remembers. Beyond that, a new job replaces the oldest ended job.
 
-	// MaxJobPerSecond is the highest rate limit of a move.
+	// MaxJobPerSecond is the highest rate limit, in messages per second, of a job that moves messages to
+	// another queue.
 	MaxJobPerSecond = 1_000_000
 
 	// maxLooks limits how many messages one OpWork examines. It is higher than the limit on the messages that
@@ -56,8 +57,8 @@ func (r IDRange) valid() bool {
 	return r == IDRange{} || r.Queue > 0 && r.First > 0 && r.First <= r.Last
 }
 
-// Job is a bulk action on all messages of a queue that were in a given state at a [Point]. A series of
-// [OpWork] commands carries it out. A Job is an immutable value.
+// Job is a bulk action on all messages of a queue that were in a given state at a given moment (AsOf). A
+// series of [OpWork] commands carries it out. A Job is an immutable value.
 //
 // A leased message belongs to its consumer, so no job can select the leased state. A job that selects all
 // states skips leased messages, unless its action is [ActionDiscard].
@@ -67,13 +68,13 @@ type Job struct {
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
-	Range  IDRange      `json:",omitzero"`  // the ids that the client requested; opening the job limits Through and AsOf.Last to this range
+	Range  IDRange      `json:",omitzero"`  // the message ids that the client selected; opening the job narrows its scan (from Through to AsOf.Last) to them
 	AsOf   Point
 	Status JobStatus
 
 	OpenedAtMs int64
 	EndedAtMs  int64  // 0 while the job is running
-	Expected   uint64 // the expected number of messages, as known when the job was opened
+	Expected   uint64 // how many messages the job was expected to handle when it was opened
 	Done       uint64 // the number of messages handled
 
 	ToNumber uint64 // the number of the target queue
@@ -86,8 +87,8 @@ type Job struct {
 	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
 	// messages.
 	Skipped uint64 `json:",omitempty"`
-	// Blocked counts the skipped messages that were leased or behind an earlier message of their group, and
-	// whose target queue was available. It stays 0 before log version [FirstOrigins].
+	// Blocked counts those of the Skipped messages that had an available target queue, but were leased or
+	// behind an earlier message of their group. It stays 0 before log version [FirstOrigins].
 	Blocked uint64 `json:",omitempty"`
 	// Credit is the content of the token bucket that enforces PerSecond, in thousandths of a message.
 	// CreditAtMs is the time at which the bucket had that content. Credit, CreditAtMs and Through are zero in
@@ -231,10 +232,13 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
 	default:
 		asked.Last.Message, asked.Changes = min(asked.Last.Message, now.Last.Message), min(asked.Changes, now.Changes)
-		// The requested time comes from a client's earlier read of the queue, and may be ahead of log time (the
-		// machine's own clock). Most jobs then use log time, which selects fewer messages. A job on delayed
-		// messages must keep the requested time. A message whose delay ends between the two times was visible to
-		// the client's read, but would count as delayed at log time.
+		// asked.AtMs is the job's cutoff time. It comes from a client's earlier read of the queue, and may be
+		// ahead of now.AtMs, the machine's clock. Lowering the cutoff is safe for a job on visible or failed
+		// messages, which then only selects fewer of them.
+		//
+		// A job on delayed messages would instead select more, so it keeps the client's cutoff. Otherwise it could
+		// remove or move a message whose delay ends between the two times, although the client saw that message as
+		// visible.
 		if j.State != StateDelayed || m.rules < DeliveryOptions {
 			asked.AtMs = min(asked.AtMs, now.AtMs)
 		}
@@ -358,7 +362,7 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // Hide Through from readers, because it depends on how many expired messages the machine has removed so far.
+			j.Through = 0 // Hide the job's scan position from readers, because it depends on how many expired messages the machine has removed so far.
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

@@ -128,7 +128,7 @@ func TestJobsIgnoreLaterChanges(t *testing.T) {
 	r.wantStates("q", "2:failed/0 3:failed/0 5:failed/0 ")
 	r.wantStates("to", "1:visible/0 ")
 
-	asked.Last.Message = 1 << 40 // AsOf now names a message that has not been sent.
+	asked.Last.Message = 1 << 40 // The job's cutoff now names a message that has not been sent.
 	c := job("all", fsm.ActionDiscard, fsm.AnyState, "")
 	c.AsOf = asked
 	r.ok(c)
@@ -326,8 +326,10 @@ func TestAJobOnDelayedMessagesTakesOnlyThoseCounted(t *testing.T) {
 	}
 }
 
-// A job selects messages as of the moment at which a client read the queue's stats (AsOf). If a new
-// leader's clock is behind, that moment can be later than the log time at which the job is opened.
+// A job (a bulk action on a queue) selects messages as of the moment at which a client read the queue's
+// stats (AsOf). If a new leader's clock is behind, that moment can be later than the log time at which the
+// job is opened. The job must still select by that moment, and so keep a message whose delay had ended by
+// then.
 func TestACountAheadOfLogTime(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	for _, seconds := range []uint32{1, 60} {

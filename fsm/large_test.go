@@ -115,7 +115,8 @@ func TestManySimultaneousExpiries(t *testing.T) {
 			break
 		}
 	}
-	// A command treats the lease as expired, although the sweep has not reached it.
+	// The ack must treat the lease as expired, although the machine's incremental cleanup of expired leases
+	// has not reached it yet.
 	r.want(fsm.CodeStaleToken, withLease(fsm.OpAck, last))
 	r.nowMs += 60_000
 	r.ok(keyedSend("q", fmt.Sprint(many-1)))

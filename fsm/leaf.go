@@ -47,7 +47,7 @@ type leaf[R row, V comparable] struct {
 	rows   uint8  // at most leafRows
 	start  int    // the offset of the first row in data
 	data   []byte // len(data) always equals cap(data)
-	ref    V      // the reference of every row, if refs is nil
+	ref    V      // if refs is nil, the value of type V that all rows share
 	refs   []V
 }
 
@@ -138,8 +138,8 @@ func (l *leaf[R, V]) write(i int, r *R, ref V) {
 	}
 }
 
-// restart prepares an empty leaf for its first row. It keeps the column widths, because the next rows will
-// probably need the same ones.
+// restart prepares an empty leaf for its first row, r. It keeps the number of bytes that each column uses
+// per row, because the next rows will probably need the same widths.
 func (l *leaf[R, V]) restart(r *R, ref V) {
 	l.start, l.ref, l.refs = 0, ref, nil
 	for c := range len(*r) {
@@ -220,8 +220,9 @@ func (u *unpacked[R, V]) add(l *leaf[R, V], from, to int) {
 	}
 }
 
-// pack replaces the leaf's rows. It never narrows a column, because values that alternate between wide and
-// narrow would then cause repeated packing.
+// pack replaces the leaf's rows, and chooses each column's width in bytes to fit its values. It never
+// narrows a column, because values that alternate between large and small would then cause repeated
+// packing.
 func (l *leaf[R, V]) pack(rows []R, refs []V) {
 	l.stride = 0
 	for c := range len(l.base) {

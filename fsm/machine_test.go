@@ -165,7 +165,7 @@ func TestAckAndSendDoesBothOrNeither(t *testing.T) {
 		t.Fatalf("refusals moved the message: %q", s)
 	}
 	r.ok(chain("out", "free"))
-	r.want(fsm.CodeStaleToken, chain("out", "free")) // a retry after the commit appends nothing
+	r.want(fsm.CodeStaleToken, chain("out", "free")) // Repeating the successful ack-and-send sends no second message.
 	if in, out := r.states("in"), r.states("out"); in != "" || out != "1:visible/0 2:visible/0 " {
 		t.Fatalf("in %q, out %q", in, out)
 	}
@@ -335,7 +335,7 @@ func TestAnEntryIsLikeItsCommands(t *testing.T) {
 		keyed(1, "x"), keyed(2, "x"), keyed(1, "x"),
 		{Op: fsm.OpReceiveMany, Spool: "default", Queue: "q", Count: 2, MaxBytes: 100},
 		keyed(3, "x"), {Op: fsm.OpSend, Spool: "default", Queue: "other"}, {Op: fsm.OpSend, Spool: "default", Queue: "other"},
-		keyed(4, "x"), // The spool is full until the ack.
+		keyed(4, "x"), // This send is rejected, because MaxMessages is reached until the ack below.
 		{Op: fsm.OpAck, Spool: "default", Token: fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 1, Moves: 1}},
 		keyed(4, "x"), keyed(5, "x"),
 		{Op: fsm.OpSetCaps, Spool: "default", Caps: fsm.Caps{MaxMessages: 7}},

@@ -12,7 +12,7 @@ const maxOffset = 1<<63 - 1
 // record is stored twice or skipped.
 type mark struct {
 	source     Fingerprint
-	generation uint64 // identifies the source's current reader; each new reader in the channel gets a higher number
+	generation uint64 // identifies the source's current reader; the channel gives each new reader a higher number
 	next       uint64 // the offset after the last handled record
 }
 

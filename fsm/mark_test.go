@@ -149,7 +149,7 @@ func TestAChannelForgetsTheOldestSource(t *testing.T) {
 		take(n)
 	}
 	r.ok(record(r.takeOver(0), 0, 0)) // This new source evicts the oldest source.
-	take(1)                           // The channel already knows this source, so it evicts nothing.
+	take(1)                           // The channel already has a read position for this source, so no other source's position is evicted.
 	r.takeOver(1)
 	marks := 0
 	for ch := range r.m.Image().Channels() {

@@ -15,9 +15,9 @@ type members struct {
 	count    int // the number of messages
 }
 
-// segment holds the numbers of consecutive messages of one group. An [Image] shares the offsets array with
-// the machine, so the machine never overwrites an element. The machine may append in place, because an
-// Image neither reads nor writes past the length of its own slice.
+// segment holds the numbers of consecutive messages of one ordered group. A read-only copy of the state
+// (an [Image]) shares the offsets array with the machine, so the machine never overwrites an element. The
+// machine may append in place, because the copy neither reads nor writes past the length of its own slice.
 type segment struct {
 	prefix  uint64       // the first bytes of the group's fingerprint, so that most comparisons need no pointer dereference
 	group   *Fingerprint // all segments and messages of a group share this pointer
@@ -48,8 +48,9 @@ func (m *members) floor(group *Fingerprint, number uint64) (s segment, ok bool) 
 	return s, ok && *s.group == *group
 }
 
-// firstFrom returns the first message in the group's segments that start at or after base,
-// or 0 if there is none.
+// firstFrom returns the number of a group's first message, or 0 if there is none. The group's message
+// numbers are stored in blocks (segments), and firstFrom considers only those that start at message number
+// base or later.
 func (m *members) firstFrom(group *Fingerprint, base uint64) uint64 {
 	if s, ok := m.segments.Ceiling(segmentAt(group, base)); ok && *s.group == *group {
 		return s.base + uint64(s.offsets[0])

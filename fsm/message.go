@@ -72,7 +72,7 @@ func (x message) failed(atMs int64, why Failure) message {
 // failure returns why x has failed. x must be a failed message.
 func (x message) failure() Failure { return Failure(x.leaseMaxRetries) }
 
-// delivered returns x under a new lease that ends at untilMs, or never if that is 0.
+// delivered returns x under a new lease that ends at untilMs. If untilMs is 0, the lease never ends.
 func (x message) delivered(untilMs int64) message {
 	x.state, x.dueMs = StatePending, untilMs
 	x.moves++

@@ -5,11 +5,11 @@ package fsm
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
 type messages struct {
-	untouched  untouched // the untouched messages that have no group or tenant
-	grouped    untouched // the untouched messages that have a group
-	named      untouched // the untouched messages that have a tenant
+	untouched  untouched // the messages without a group or tenant that were sent without a delay and have not changed since
+	grouped    untouched // the grouped messages that were sent without a delay and have not changed since
+	named      untouched // the messages with a tenant that were sent without a delay and have not changed since
 	others     touched
-	ready      timeline // the waiting messages in the others field that have no group or tenant
+	ready      timeline // the visible or delayed messages in the others field that have no group or tenant
 	queued     timeline // the waiting messages in the others field that have a group
 	namedReady timeline // the waiting messages in the others field that have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
@@ -47,8 +47,8 @@ func (m *messages) columnsOf(x *message) *untouched {
 	return &m.untouched
 }
 
-// waitingOf returns the index that lists x while x is visible or delayed. An untouched message is not
-// listed there (see [message.isUntouched]).
+// waitingOf returns the index that lists x while x is visible or delayed. The index omits a message that
+// was sent without a delay and has not changed since (see [message.isUntouched]).
 func (m *messages) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
@@ -181,8 +181,9 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	}
 }
 
-// ascendUntouched yields, in number order, the messages that were sent without a delay and have not
-// changed since. It merges the three stores that hold them, and reports whether it reached the end.
+// ascendUntouched yields the messages that were sent without a delay and have not changed since, in order
+// of message number. It merges m.named, m.grouped and m.untouched, which each hold some of them, and
+// reports whether it reached the end.
 func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
 	return m.named.merge(from, yield, func(yield func(uint64, message) bool) bool {
 		return m.grouped.merge(from, yield, func(yield func(uint64, message) bool) bool {

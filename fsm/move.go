@@ -22,7 +22,7 @@ type Run struct {
 // After the caller has written a Run to a [Place], it reports the new location with [Machine.Move].
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
-		order := newTree(lessTimed)   // queues, ordered by the time of their next run in memory
+		order := newTree(lessTimed)   // queues, ordered by the creation time of their next sequence of in-memory payloads
 		next := make(map[uint64]*run) // by the queue's number
 		enter := func(q *queue, from uint64) {
 			if r := q.payloads.inMemory(from); r != nil {
@@ -62,8 +62,9 @@ func (i *Image) Placed() iter.Seq[Run] {
 	}
 }
 
-// Load fills run.Texts with the payloads of run. It reads them from their [Place], so that the caller can
-// move them to another Place. The error is an [*UnreadError].
+// Load fills run.Texts with the payloads of run, a sequence of one queue's payloads that move together. It
+// reads them from their current [Place], a store such as a file, so that the caller can move them to
+// another one. The error is an [*UnreadError].
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	q, _ := i.m.queues.Get(run.queue)
 	r := q.payloads.run(run.first)

@@ -84,7 +84,8 @@ type origins = table[[8]uint64, *originText]
 // they failed, and the reason.
 type originText struct{ queue, reason string }
 
-// origin returns a message's origin, or nil if it has none.
+// origin returns where and why a message failed before it was moved to this queue, or nil if the queue has
+// no such record for the message.
 func (q *queue) origin(number uint64) *Origin {
 	var r [8]uint64
 	text, ok := q.origins.get(rowKey{first: number}, &r)

@@ -6,6 +6,7 @@ const OverlappingEntries Version = 27
 
 // MaxOverlapMs is the maximum difference between the timestamps of log entries that are in flight
 // together. The clients of any of those entries may have to retry after an outage, and their retries must
-// still be recognized. After an outage, [OpResume] therefore restarts the deduplication windows and
-// [RepeatWindowSeconds] periods of all entries from the last MaxOverlapMs before the outage.
+// still be recognized. After an outage, [OpResume] therefore restarts two periods for every entry from the
+// last MaxOverlapMs before the outage: the deduplication window, and the time for which a retry of a
+// request such as an ack is recognized ([RepeatWindowSeconds]).
 const MaxOverlapMs = 250

@@ -9,7 +9,7 @@ import (
 // preceded by any [TraceContext] and [Envelope]. The state hash includes only these two numbers, so the
 // hash is the same whether the text is in memory or on disk.
 type stored struct {
-	bytes uint32 // the length of envelope and payload, combined with the flag bits traced and enveloped
+	bytes uint32 // the length of envelope and payload; also holds the flag bits [traced] and [enveloped]
 	sum   uint32 // the checksum of trace context, envelope and payload together
 }
 
@@ -20,8 +20,9 @@ const (
 	enveloped = 1 << 30
 )
 
-// storedAs returns the [stored] value for a message's stored text. The arguments bytes and sum are the
-// length and checksum of the whole text, including any trace context and envelope.
+// storedAs packs the length and checksum of a message's content into a [stored] value, with flags that say
+// whether a trace context and an [Envelope] precede the payload. The arguments bytes and sum cover all
+// three parts. The packed length leaves out the trace context.
 func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
@@ -62,8 +63,8 @@ const (
 // before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all runs but the last, keyed by the number of their first message
-	last  *run           // the newest run; always in memory, and the only run that can be empty
+	full  ascending[run] // all sequences of payloads except the last, keyed by the number of their first message
+	last  *run           // the newest sequence of payloads; always in memory, and the only one that can be empty
 	size  PayloadSizes
 }
 
@@ -82,7 +83,7 @@ type run struct {
 
 	texts []string // the contents of the messages; nil once they are on disk
 	place Place    // the file or other storage that holds the payloads; nil while they are in memory
-	at    int64    // the offset in place at which the run begins
+	at    int64    // the offset of the first payload in the storage that the field place refers to
 	ends  []uint32 // the offset at which each payload ends, relative to run.at
 }
 
@@ -158,7 +159,7 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not thin the oldest run, because its messages are usually about to be consumed.
+	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the oldest run of payloads, because its messages are usually about to be consumed.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
@@ -166,9 +167,8 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 }
 
 // thinned returns a copy of r, a sequence of consecutive payloads, without the slice elements of removed
-// messages. Otherwise one long-lived message would keep the elements of all of r's messages in memory.
-// [Machine.Reserve] would then underestimate the memory in use, because it does not count the elements of
-// removed messages.
+// messages. Otherwise one long-lived message would keep the elements of all of r's messages in memory. The
+// memory estimate of [Machine.Reserve] would then be too low, because it does not count those elements.
 func (r *run) thinned(exists func(number uint64) bool) *run {
 	c := *r
 	c.after, c.texts, c.ends = make([]uint16, 0, r.left), nil, nil
@@ -193,7 +193,7 @@ func (p *payloads) own(r *run) *run {
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // The copy of a run on disk can share r's slices, because only its counts change.
+	if r.place == nil { // Payloads on disk never change, only their counts do, so a copy can then share r's slices.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c
@@ -232,7 +232,8 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 	return "", &placed
 }
 
-// placed returns the location on disk of the i-th payload of r. The run must already be on disk.
+// placed returns the location on disk of the i-th payload of r, which holds the payloads of consecutive
+// messages. r must already have been written to disk.
 func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }

@@ -8,8 +8,9 @@ import (
 	"slices"
 )
 
-// Place stores payloads that were moved out of memory. It must stay readable for as long as anything
-// refers to it. The machine never reads from a Place. Its callers do that with [Result.Load].
+// Place is a store, such as a file, for payloads that were moved out of memory. It must stay readable for
+// as long as anything refers to it. The state machine never reads from a Place. Instead, the state
+// machine's callers read the payloads with [Result.Load].
 type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }
@@ -21,9 +22,9 @@ type RepairablePlace interface {
 	ReadFailed()
 }
 
-// Nowhere is the place of a payload for which a snapshot recorded only the length and checksum. A snapshot
-// for a peer can leave out payloads in this way, and the peer fetches them later. Every read of Nowhere
-// fails.
+// Nowhere is the [Place], or storage location, of a payload that a snapshot left out, recording only its
+// length and checksum. A snapshot for a peer can leave out payloads in this way, and the peer fetches them
+// later. Every read of Nowhere fails.
 var Nowhere Place = nowhere{}
 
 type nowhere struct{}
@@ -46,7 +47,7 @@ func (e *UnreadError) Error() string {
 // Unwrap returns the reason.
 func (e *UnreadError) Unwrap() error { return e.Err }
 
-// Placed is a payload that is in a [Place].
+// Placed describes where a payload is stored outside memory, such as at an offset in a file.
 type Placed struct {
 	In    Place
 	At    int64
@@ -242,7 +243,8 @@ func (r *Result) Withhold() (unread, behind []Token) {
 	return unread, behind
 }
 
-// firstRead is how much a [PlaceReader] reads when it starts at a new position.
+// firstRead is the minimum size in bytes of the read-ahead when a [PlaceReader] starts reading payloads at
+// a new position. The read-ahead grows as long as the reads are sequential.
 const firstRead = 32 << 10
 
 // PlaceReader reads payloads through a buffer from a [Place], such as a file, to which they were moved

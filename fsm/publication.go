@@ -8,7 +8,7 @@ package fsm
 // entry. The entry does not contain the publish id, which is assigned only when the entry is applied.
 type Publication struct {
 	Topic       string
-	ID          MessageID // the publish id: the topic's number and the number of the publish
+	ID          MessageID // identifies the publish: Queue is the topic's number, and Message is the publish's sequence number in that topic
 	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
 
 	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].
@@ -16,9 +16,9 @@ type Publication struct {
 	StableID StableID // ID plus a cluster-specific number, which makes it unique across clusters (see [StableID])
 }
 
-// copies records, for each message of a queue that was copied from a topic, the [Publication] that created
-// it. The columns of a row are the message's number, the two parts of the publish id, and the SNSEnvelope
-// flag. Each row also points to the topic's name.
+// copies is a table of the messages that a queue received from topics. Each row records the [Publication]
+// that created one message. Its four columns are the message's number, the two parts of the publish id,
+// and the SNSEnvelope flag. Each row also points to the topic's name.
 type copies = table[[4]uint64, *string]
 
 // copyOf holds the fields of a [Publication] that the machine stores.

@@ -13,7 +13,8 @@ const (
 // MessageState is the state of a message, as a reader sees it.
 type MessageState uint8
 
-// The states. A message whose delay is over is visible.
+// These are the values of [MessageState]. A message whose delay is over counts as visible, and a pending
+// message is one that is leased.
 const (
 	AnyState         MessageState = 0
 	StateDelayed     MessageState = 1
@@ -54,7 +55,7 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
-	AsOf                                           Point  `json:",omitzero"` // when these stats were taken; a job that is given this [Point] skips later messages and, if it selects one state, messages that changed later; not set in a sum over queues
+	AsOf                                           Point  `json:",omitzero"` // the moment of these stats in the queue's history, which a bulk job can use as its cutoff (see [Point]); not set in a sum over queues
 
 	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
 	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.
@@ -129,7 +130,7 @@ const (
 	QueryQueues   QueryKind = 2 // Names, Match, Limit, After -> Queues, More
 	QueryStats    QueryKind = 3 // Names, Match, Limit, After -> QueueCount, Sum, Queues, More
 	QueryMessages QueryKind = 4 // Queue, State, Limit, AfterMessage -> Messages, More
-	QueryInspect  QueryKind = 5 // Token (which must be a [Handle]) -> Messages[0], Payload
+	QueryInspect  QueryKind = 5 // Token (a [Handle], which names a message without leasing it) -> Messages[0], Payload
 
 	// Queries on documents take no Spool. A document is a stored configuration, such as that of a channel.
 	QueryDocument  QueryKind = 6 // Document, Name -> Revision, Documents[0] without Claims
@@ -141,7 +142,7 @@ const (
 
 	QueryJobs    QueryKind = 10 // Queue, Name ("" for all jobs) -> Jobs
 	QueryFind    QueryKind = 11 // Message -> Found
-	QueryFindKey QueryKind = 12 // Key, Limit (queues to look into), After -> Found, Next
+	QueryFindKey QueryKind = 12 // Key (a deduplication key), Limit (how many queues to search), After -> Found, Next
 
 	// QueryClaim looks up the deduplication key Key in the channel Name. It sets Claim if the key is known, and
 	// Documents to the channel's [KeyStoresDocument], if there is one.
@@ -246,15 +247,16 @@ type DocumentInfo struct {
 	Claims      ClaimStats // set only for a channel
 }
 
-// ClaimInfo describes the claim that a delivery holds on one of a channel's deduplication keys.
+// ClaimInfo describes one of a channel's deduplication keys: which delivery to the channel has claimed the
+// key (Owner), and whether the key is marked as processed (Settled).
 type ClaimInfo struct {
 	Owner      Owner
 	Settled    bool
 	LapsesInMs int64 // the time until the owner's hold on the key expires; 0 if it has expired or the key is marked as processed
 }
 
-// Light reports whether the query is cheap enough to run while the machine is locked. Other
-// queries must run on an [Image].
+// Light reports whether the query is cheap enough to run while the machine is locked. Other queries must
+// run on a point-in-time copy of the machine (an [Image]).
 func (q Query) Light() bool {
 	switch q.Kind {
 	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim, QueryTopic:

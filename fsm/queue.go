@@ -25,7 +25,7 @@ type queue struct {
 	leases      timeline // pending messages whose lease can expire, ordered by that expiry
 	late        timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
 	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // the message number at which [queue.firstKeptFromCreation] resumes its search
+	soonest     uint64   // no lower-numbered message in messages.others has a retention that starts at its creation; see [queue.firstKeptFromCreation]
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -46,10 +46,10 @@ type queue struct {
 	failures   timeline // the other failed messages that can be dead-lettered now, ordered by failure time
 	failedKept timeline // failed messages, ordered by the start of their retention
 
-	changes        uint64 // the sequence number of the latest change to a message; see [Point]
+	changes        uint64 // counts the queue's message changes, such as leases and nacks, so that a bulk job can skip messages that changed after a given [Point]
 	lastReceiveMs  int64
 	unnamedGrantMs int64 // when a message without a tenant was last leased; always 0 before log version [Tenants]
-	gaps           []Gap // the message numbers that restores skipped; the slice is replaced, never modified
+	gaps           []Gap // the ranges of message numbers that were skipped by restores from a backup; the slice is replaced, never modified
 
 	metadata       Metadata
 	metadataDigest uint64
@@ -199,8 +199,9 @@ func (q *queue) replace(number uint64, old, x message) message {
 	return q.replaceGranted(number, old, x, 0)
 }
 
-// replaceGranted is like [queue.replace]. If the change leases the message, grantedMs is the time at which
-// the lease begins.
+// replaceGranted stores the message x in place of old, updates the queue's indexes, and returns the
+// message as it was stored. If the change leases the message, grantedMs is the time at which the lease
+// begins. That time decides when the message's tenant is served next.
 func (q *queue) replaceGranted(number uint64, old, x message, grantedMs int64) message {
 	x = q.kept(old, x)
 	q.unindex(number, old)
@@ -226,7 +227,8 @@ func (q *queue) change(number uint64, old, x message) {
 	q.replace(number, old, x)
 }
 
-// countChange gives a sequence number to a change of a message, for comparison with a job's [Point].
+// countChange gives a sequence number to a change of a message. A job compares that number with its
+// [Point], a moment in the queue's history, to exclude the messages that changed later.
 func (q *queue) countChange(x *message) {
 	if q.rules >= DeliveryOptions {
 		q.changes++
@@ -319,8 +321,9 @@ func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
 
 // resume advances the machine's clock after an outage. The clients that sent the last entries before the
 // outage could not retry while it lasted, so the outage must not count toward their deduplication windows.
-// resume therefore treats the deduplication keys and [receipts] that those entries created as if they had
-// been created now.
+// resume therefore treats the deduplication keys that those entries created as if they had been created
+// now. It does the same for their [receipts], by which the machine recognizes a retry of a request such as
+// an ack or a receive.
 func (m *Machine) resume(c *Command) Result {
 	was := m.nowMs
 	if m.nowMs = max(was, c.AtMs); m.nowMs == was {
@@ -328,8 +331,9 @@ func (m *Machine) resume(c *Command) Result {
 	}
 	fromMs := was
 	if m.rules >= OverlappingEntries {
-		// Include all entries that may have been in flight together with the last one. Their deduplication keys had
-		// not expired, because every deduplication window is longer than MaxOverlapMs.
+		// Also restart the deduplication windows of entries up to MaxOverlapMs older than the last entry before
+		// the outage. They may have been in flight together with it, so their clients may retry too. Their keys
+		// had not expired when the outage began, because every window is longer than MaxOverlapMs.
 		fromMs -= MaxOverlapMs
 	}
 	m.receipts.claims.restamp(fromMs, m.nowMs)
@@ -354,8 +358,9 @@ func (q *queue) expireLease(number uint64, x message) message {
 	return q.replace(number, x, after)
 }
 
-// live applies any due expiry to a message, and returns the message as of nowMs. The second result reports
-// whether the message still exists, and the third whether an expiry was applied.
+// live returns a message as of nowMs, after it has expired the message or its lease if either is due. The
+// result ok reports whether the message still exists, and noticed reports whether this call expired the
+// message or its lease.
 func (q *queue) live(number uint64, nowMs int64) (x message, ok, noticed bool) {
 	x, ok = q.messages.get(number)
 	switch {

@@ -108,7 +108,8 @@ func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// breakClaimBound sets one field of a claim out of bounds.
+// breakClaimBound takes a command that claims one of a channel's deduplication keys, and sets one of its
+// fields to a value outside the valid range.
 func breakClaimBound(t *rapid.T, c *fsm.Command) {
 	switch {
 	case c.LapseMs != 0 && oneOf(t, "odd lapse", true, false):

@@ -148,8 +148,9 @@ func addJobOptions(t *rapid.T, c *fsm.Command) {
 	}
 }
 
-// deliveryCommand draws a command that sends, receives or settles messages. It seldom changes settings or
-// queues, so that long sequences of retries and moves can build up, also within groups.
+// deliveryCommand draws a random command that sends or receives messages, or acts on a received message
+// (an ack or nack, for example). It seldom changes settings or queues, so that long sequences of retries
+// and moves between queues can build up, also within message groups.
 func (a *author) deliveryCommand(t *rapid.T) fsm.Command {
 	c := fsm.Command{Spool: fsm.DefaultSpool, Queue: oneOf(t, "queue", "a", "a", "a", "b")}
 	if a.adapter && oneOf(t, "of an adapter", true, false) || seldom(t, "of an adapter", 20) {

@@ -35,7 +35,7 @@ type author struct {
 	seen    []fsm.Token // earlier tokens, mostly stale
 	uids    []string    // the uids of existing and deleted queues
 
-	settled  []fsm.Command // earlier acks and other settlements that succeeded, and that may be repeated
+	settled  []fsm.Command // earlier successful commands, such as acks, that had Repeatable set and may be issued again
 	points   []fsm.Point   // cutoffs from earlier reads; a job ignores messages that arrived after its cutoff (see [fsm.Point])
 	delivery bool          // concentrate on the features of log version [fsm.DeliveryOptions]
 	adapter  bool          // among those features, concentrate on the ones that protocol adapters such as SQS use
@@ -343,7 +343,8 @@ func (a *author) token(t *rapid.T, op fsm.Op) fsm.Token {
 	return token
 }
 
-// living draws a token for an existing message.
+// living draws a token for an existing message. If fitting is true, it considers only the messages whose
+// state allows op. If there is no candidate, it returns a fixed token.
 func (a *author) living(t *rapid.T, op fsm.Op, fitting bool) fsm.Token {
 	sort, state := fsm.Lease, fsm.StatePending
 	switch {

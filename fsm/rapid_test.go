@@ -23,14 +23,15 @@ import (
 // batch. The machine adds to the limit for each command in a batch, so noSweep must be far below zero.
 const noSweep = -1 << 30
 
-// subject is a machine under test. It keeps its sweep limit when it is restored.
+// subject is a state machine under test. Its limit on how much expired state each batch cleans up
+// (sweepLimit) still applies after the machine is restored.
 type subject struct {
 	name       string
 	m          *fsm.Machine
 	sweepLimit int  // 0 for the default
 	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, [moveOut] runs after each batch, and leaves one in this many groups of payloads in memory
+	lean       int  // if positive, [moveOut] moves payloads to files after each batch, but skips one in this many groups of payloads
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -92,7 +93,8 @@ func (s *subject) restored(t *rapid.T) *fsm.Machine {
 	return m
 }
 
-// savedImage is an image that is checked later, or concurrently with the machine's next steps.
+// savedImage is a read-only copy of a machine's state. The test compares it with the expected state either
+// later, or concurrently while the machine applies further commands.
 type savedImage struct {
 	of     *subject
 	differ func() string // describes how the saved copy of the state differs from the expected state
@@ -106,7 +108,7 @@ type trial struct {
 	index    uint64
 	main     *subject   // is sometimes restarted from a snapshot, and often has read-only copies of its state taken
 	twin     *subject   // like main, but is never restarted or copied with Image while it runs
-	subjects []*subject // all machines under test, including those that process due expiries at a different pace
+	subjects []*subject // all machines under test; some remove expired messages, leases and keys later than main, which must not change any result
 	images   []savedImage
 }
 

@@ -7,10 +7,13 @@ import (
 
 const repeatWindowMs = RepeatWindowSeconds * 1000
 
-// receipts remembers the repeatable settlements and the keyed receives of the last [RepeatWindowSeconds],
-// so that the machine recognizes their retries. The record of one such request is called a receipt, and is
-// identified by a fingerprint of the request. Receipts are stored outside the queues, because the last ack
-// deletes a draining queue and the receipt for that ack must survive.
+// receipts remembers the requests of the last [RepeatWindowSeconds] whose retries the machine must
+// recognize. These are receives with an idempotency key, and commands that ended a lease and had
+// [Command.Repeatable] set. The record of one such request is called a receipt, and is identified by a
+// fingerprint of the request.
+//
+// Receipts are stored outside the queues. A draining queue is deleted when its last message is acked, and
+// the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
 	sent    tree[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
@@ -41,8 +44,9 @@ func (r *receipts) image() receipts {
 	return receipts{r.claims.fork(true), r.sent.Copy(), r.content, r.unpaid}
 }
 
-// repay lowers the estimate of the memory that receipts (the records by which the machine recognizes
-// retried requests) have added. It is called when enough memory for one receipt has been freed.
+// repay subtracts one from r.unpaid, which estimates how much memory receipts have added, counted in
+// receipts. A receipt is a record by which the machine recognizes a retried request. repay is called when
+// an ack or a discard frees a message, and when a receipt expires.
 func (r *receipts) repay() { r.unpaid = max(r.unpaid-1, 0) }
 
 func (r *receipts) add(key Fingerprint, sent MessageID, atMs int64) {
@@ -75,7 +79,8 @@ func (r *receipts) nextDueMs() int64 {
 	return r.claims.oldestMs + repeatWindowMs
 }
 
-// sweep forgets at most limit expired receipts.
+// sweep forgets at most limit expired receipts. A receipt is the record of a request, kept so that a retry
+// of that request is recognized.
 func (r *receipts) sweep(nowMs int64, limit int) {
 	for ; limit > 0 && r.nextDueMs() <= nowMs; limit-- {
 		r.repay()
@@ -85,9 +90,9 @@ func (r *receipts) sweep(nowMs int64, limit int) {
 	}
 }
 
-// settleOnce applies a command that ends a lease, such as an ack, and has [Command.Repeatable] set. It
-// remembers a successful command in m.receipts, so that a retry returns CodeDuplicate and is not applied
-// again.
+// settleOnce applies a command that ends a lease, such as an ack, and that the client may retry
+// ([Command.Repeatable]). If the command succeeds, settleOnce remembers it in m.receipts, so that a retry
+// returns CodeDuplicate and is not applied again.
 func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 	key := c.receiptKey()
 	if m.receipts.has(key, m.nowMs) {

@@ -28,8 +28,8 @@ func lessKeyedLease(a, b keyedLease) bool {
 	case a.position != b.position:
 		return a.position < b.position
 	}
-	// Positions can be equal if a client reused an expired receive key before the machine removed that key's
-	// old, expired leases.
+	// Two leases can have the same key and position. That happens if a client reused a receive's expired
+	// idempotency key before the machine removed that key's old, expired leases.
 	return a.number < b.number
 }
 

@@ -59,23 +59,23 @@ type MessageRecord struct {
 	Traced          bool    // the payload begins with a [TraceContext], in binary
 	Payload         string  // at most [MaxTextBytes] long
 	Placed          *Placed // the payload's location, if it is not in memory
-	Origin          *Origin // nil unless the message was moved after failing
+	Origin          *Origin // where and why the message failed; nil unless it was then moved to another queue
 
 	// The following fields are set from log version [DeliveryOptions] on.
 	Enveloped         bool   // an [Envelope] follows the trace context
-	UnlimitedRetries  bool   // if pending, an expiry of the lease ignores LeaseMaxRetries
+	UnlimitedRetries  bool   // whether the message is retried when its current lease expires, regardless of LeaseMaxRetries
 	BackoffMs         uint32 // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in DueMs
 	Change            uint64 // the value of [QueueRecord.Changes] when this message last changed
 	FirstReceivedAtMs int64
 	Reason            string
 	Group             Fingerprint // zero if ungrouped
 	UnblockedAtMs     int64       // when an earlier message of this message's group was last removed, or 0
-	ReceiveKey        Fingerprint // if leased, the key that makes its receive safe to retry, or zero
-	Position          uint32      // its index among the messages that were leased under ReceiveKey
+	ReceiveKey        Fingerprint // if leased, the idempotency key of the receive that leased the message, or zero
+	Position          uint32      // the message's index among those that were leased under ReceiveKey
 
-	// Birth is the message's id and creation time from before any move to another queue. It is set from log
-	// version [PayloadIdentity] on, and only if it cannot be derived from the other fields. See
-	// [MessageRecord.BirthIn].
+	// Birth is the id and creation time that the message had when it was first sent, before any move to
+	// another queue. It is set only from log version [PayloadIdentity] on, and only if the other fields do not
+	// imply it. [MessageRecord.BirthIn] returns the id and time whether or not Birth is set.
 	Birth Birth
 	// KeptID is the id that SQS clients saw for the message before the cluster upgraded to log version
 	// [StableIDs] (see [EarlierID]). It is set only if the message was stored before that upgrade and was
@@ -104,13 +104,15 @@ type ReceiptRecord struct {
 }
 
 // ClaimRecord is one stored deduplication key. A snapshot lists a queue's ordinary keys first, and then
-// the keys whose Attempts field is not 0. Each list is in the order in which the keys were stored.
+// the keys of sends that carried an attempt number (see [Command.Attempt]), whose Attempts field is not 0.
+// Each list is in the order in which the keys were stored.
 type ClaimRecord struct {
 	Key         Fingerprint
 	Message     uint64
 	ClaimedAtMs int64
-	// Attempts is a bit set, and is 0 for an ordinary key. Bit n−1 is set if a send whose [Command.Attempt] is
-	// n was applied. Bit 16 is set once two different requests have used the key.
+	// Attempts is a bit set that tells retries from different sends with the same key. It is 0 if the key's
+	// send did not set [Command.Attempt]. Bit n−1 is set if a send with attempt number n was applied. Bit 16
+	// is set once two different requests have used the key.
 	Attempts uint32
 }
 

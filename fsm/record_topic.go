@@ -30,7 +30,7 @@ func (i *Image) Topics() iter.Seq[SavedTopic] {
 	}
 }
 
-// SavedTopic is a topic of an [Image].
+// SavedTopic is a topic in a read-only copy of the machine (an [Image]).
 type SavedTopic struct {
 	m *Machine
 	q *queue

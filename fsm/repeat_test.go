@@ -21,7 +21,7 @@ func TestAReceiveKeyReplaysItsLiveLeases(t *testing.T) {
 	r := newDeliveryRig(t, nil)
 	c := recvMany("q", 1)
 	c.ReceiveKey = fsm.FingerprintOf("r")
-	r.want(fsm.CodeEmpty, c) // An empty receive does not record its key.
+	r.want(fsm.CodeEmpty, c) // A receive that finds no message does not record its idempotency key, c.ReceiveKey.
 	r.ok(send("q", "a"))
 	r.ok(send("q", "b"))
 	got := r.wantBatch(c, "a b")

@@ -1,11 +1,11 @@
 package fsm
 
-// A message needs more memory once it is received, delayed or failed. The machine cannot reject those
-// changes for lack of memory, because that would stop the consumers that free memory. Each message is
-// therefore counted at its largest size from the start. TestReserveCoversEveryState measures the sizes
-// below.
+// These sizes are used to set aside memory for stored messages (see [Machine.Reserve]). A message needs
+// more memory once it is received, delayed or failed. The machine cannot reject those changes for lack of
+// memory, because that would stop the consumers that free memory. Each message is therefore counted at its
+// largest size from the start. TestReserveCoversEveryState measures the sizes below.
 const (
-	chargedBytes   = 64 // the largest size of a message's record and index entries
+	chargedBytes   = 64 // the most memory that a message's metadata and index entries can need
 	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
 	groupedBytes   = 24 // extra for a message in an ordered group, whose removal leaves unused capacity in [untouched]
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
@@ -41,26 +41,34 @@ func (q *queue) reserve() int64 {
 // request safely (see [receipts]).
 const (
 	spareReceipts = 50_000
-	// All queues share spareMessages. It limits moved messages, leases granted to receives with an idempotency
-	// key, and the groups and tenants that OpAckAndSend adds.
+	// spareMessages is an allowance for a node that is almost out of memory, and is divided equally among the
+	// queues. A queue's share limits each of these: the messages moved into it, the leases granted to receives
+	// with an idempotency key, and the groups and tenants that OpAckAndSend adds.
 	spareMessages = 10_000
-	jobMessages   = 500 // A queue may have one job, plus one for each jobMessages messages.
+	jobMessages   = 500 // While memory is short, a queue may have one bulk job, plus one per jobMessages messages.
 )
 
 // Ration returns how many messages a command may handle while a node is almost out of memory. If it
 // returns 0, the command must wait.
 //
-// The limit applies to commands that need memory beyond what is set aside for leases, retries, delays and
-// failures (see [Machine.Reserve]). Such commands get a small allowance, so that consumers can keep
-// working until memory is free. Plain receives and plain commands that end a lease, such as acks, are
-// never limited. For sends, see [Machine.Grows].
+// A node sets memory aside for each stored message, enough to lease, retry, delay or fail it (see
+// [Machine.Reserve]). Commands that need no more than that are never limited. Examples are an ack, and a
+// receive without an idempotency key.
+//
+// Some commands need further memory, for example to recognize a client's retry or to move a message to
+// another queue. They get a small allowance, so that consumers can keep working until memory is free. For
+// sends, see [Machine.Grows].
 func (m *Machine) Ration(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, m.receipts.unpaid < spareReceipts)
 }
 
-// RationExceptReceipts is like [Machine.Ration], but does not limit [receipts]. It is for nodes that are
-// short of memory only because they count [Machine.Reserve] as used. Receipts may use that reserved memory,
-// because they expire soon.
+// RationExceptReceipts returns how many messages a command may handle while a node is short of memory.
+// Unlike [Machine.Ration], it does not limit the records that let clients repeat their requests safely
+// ([receipts]).
+//
+// It is for a node that is short of memory only because it sets some aside for the stored messages to grow
+// (see [Machine.Reserve]). That memory is still unused, and the records may borrow it, because they expire
+// soon.
 func (m *Machine) RationExceptReceipts(nowMs int64, c *Command) uint32 {
 	return m.ration(nowMs, c, true)
 }
@@ -70,8 +78,9 @@ func (m *Machine) ration(nowMs int64, c *Command, receiptFits bool) uint32 {
 	if c.options()&optRepeatable != 0 && !c.removes() && !receiptFits && !m.receipts.has(c.receiptKey(), nowMs) {
 		return 0
 	}
-	// An ack-and-send to several queues needs no check here. [Machine.Grows] reports true for it, so a node
-	// that is short of memory already rejects it.
+	// An ack-and-send can publish to a topic and so reach several queues, of which q is only one. The others
+	// need no check here: [Machine.Grows] reports true for such a command, so a node that is short of memory
+	// already rejects it.
 	receivers, q := m.receivers(c, nowMs)
 	if receivers == 0 {
 		return MaxReceiveCount

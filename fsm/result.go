@@ -76,7 +76,7 @@ type Code uint8
 //     send.
 const (
 	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or settlement, or claims a key that a channel has already processed. For a send, ID is the original message.
+	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or command that ends a lease, or it asks for a key that a channel has already processed. For a send, ID is the original message.
 	CodeEmpty          Code = 2 // a receive found no visible message, or no bulk job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
@@ -100,16 +100,16 @@ const (
 	CodeInvalidCommand Code = 26 // a field is out of bounds; handlers normally reject this before they propose
 	CodeNotInitialised Code = 27 // no OpInit has been applied yet
 
-	CodeDocumentNotFound Code = 28 // the document (a stored configuration) does not exist; for a claim on a channel's deduplication key, the channel does not exist
+	CodeDocumentNotFound Code = 28 // the stored configuration does not exist, such as the channel that a command names
 	// CodeVersionConflict means that a document or metadata does not have the expected version.
 	// [Result.Version] is then the current version, or 0 if none exists. For a command on a mark (a stored
 	// read position), the code means that the mark is not at the expected position.
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the channel's deduplication key; RetryAfterMs is the time until that hold times out
-	// CodeClaimLost means that the delivery named as the command's owner does not hold the channel's
-	// deduplication key, or cannot release that key. For a command on a channel's stored read position, it
-	// means that another reader has taken over the source, such as a Kafka partition.
+	// CodeClaimLost means that the delivery that issued the command does not hold the channel's deduplication
+	// key, or cannot release that key. For a command on a channel's stored read position, it means that
+	// another reader has taken over the source, such as a Kafka partition.
 	CodeClaimLost   Code = 32
 	CodeChannelFull Code = 33 // the channel has reached its limit of keys; Max is set
 
@@ -184,7 +184,7 @@ type Result struct {
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin
-	Sent     []Sent // OpSendInOrder: the accepted items; Code belongs to the first refused item
+	Sent     []Sent // OpSendInOrder: the sends that were accepted; if one was refused, Code is the code of the first refusal
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner that has processed the key, or is processing it
 
 	// These fields are set from log version [Topics] on.

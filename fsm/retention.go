@@ -21,10 +21,12 @@ func (x message) firstVisible() int64 {
 	return x.createdAtMs
 }
 
-// kept returns x, the new state of a message, in the form in which it is stored. If x.firstVisibleMs is
-// not set, kept derives it from the previous state, was. Before log version [FailureCauses], failures had
-// no recorded time or cause, so kept clears the fields that hold them in a failed message: dueMs and
-// leaseMaxRetries.
+// kept converts x, the new state of a message, to the form in which it is stored. The parameter was is the
+// message's previous state.
+//
+// Before log version [FailureCauses], a failure's time and cause are not stored, so kept clears dueMs and
+// leaseMaxRetries, which hold them in a failed message. From log version [VisibleFirst] on, kept derives
+// x.firstVisibleMs from the previous state if it is not set.
 func (q *queue) kept(was, x message) message {
 	if x.state == StateFailed && q.rules < FailureCauses {
 		x.dueMs, x.leaseMaxRetries = 0, 0
@@ -130,8 +132,9 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-// keptIndexes returns the indexes that order messages by the start of their retention. Together
-// they cover every message whose retention starts after its creation.
+// keptIndexes returns the indexes that order messages by the time at which their retention period starts.
+// Together they cover every message whose retention starts later than its creation, because the message
+// was delayed or its retention was restarted.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
 
 // firstKeptFromCreation returns the lowest-numbered message whose retention starts at its creation. Every

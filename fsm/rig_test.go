@@ -99,7 +99,7 @@ func (r *rig) states(queue string) string {
 	return s
 }
 
-// fill adds an image's records to a builder.
+// fill adds the records of image, a read-only copy of a machine's state, to a builder.
 func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	t.Helper()
 	check := func(err error) {

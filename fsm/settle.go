@@ -1,7 +1,8 @@
 package fsm
 
-// settle applies a command that identifies one message by a lease token or a handle, such as an ack, a
-// nack, a release or a lease renewal.
+// settle applies a command that acts on one message, such as an ack, a nack, a release or a lease renewal.
+// The command identifies the message by the token of a lease, or by a [Handle], which is a token that
+// needs no lease.
 func (m *Machine) settle(sp *spool, c *Command) Result {
 	if c.Op == OpAckAndSend {
 		return m.ackAndSend(sp, c)
@@ -79,8 +80,8 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	case code == CodeOK && x.state != StatePending:
 		code = CodeStaleToken
 	case c.options()&optLate != 0 && q != nil && m.acceptsLate(c, &x):
-		// Renewing a lease that has already ended starts a new lease, unless the message is currently leased. The
-		// tenant needs a free slot for that new lease.
+		// Renewing a lease that has already ended starts a new lease, unless the message is currently leased. That
+		// new lease is allowed only if the message's tenant is below its lease limit.
 		if code = CodeStaleToken; c.Op == OpAck || x.state == StatePending || m.hasFreeSlot(sp, q, x.tenant) {
 			code = CodeOK
 		}
@@ -88,8 +89,8 @@ func (m *Machine) leased(sp *spool, c *Command) (*queue, message, Code) {
 	return q, x, code
 }
 
-// acceptsLate reports whether a command takes effect although its token is for an earlier lease of x. A
-// command asks for that with [Command.Late].
+// acceptsLate reports whether a command takes effect although its token is for an earlier lease of the
+// message x. A command sets [Command.Late] to ask that such a token be accepted.
 func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	switch {
 	case m.rules < VisibilityTimeouts:
@@ -104,8 +105,9 @@ func (m *Machine) acceptsLate(c *Command, x *message) bool {
 	return x.group == nil && (x.state == StateVisible || x.failure() == FailedByLease)
 }
 
-// refuseToken returns the result of a command whose token was not accepted. x is the message that
-// [Machine.named] returned for the token, or the zero value if there was no such message.
+// refuseToken returns the result of a command whose token was not accepted. x is the message that the
+// token refers to, or the zero value if there is no such message. From log version [DeliveryOptions] on,
+// the result tells the client whether that message is still stored.
 func (m *Machine) refuseToken(code Code, x *message) Result {
 	return Result{Code: code, Stored: x.state != AnyState && m.rules >= DeliveryOptions}
 }
@@ -117,7 +119,7 @@ func (m *Machine) named(sp *spool, c *Command) (*queue, message, Code) {
 		return nil, message{}, CodeInvalidToken
 	}
 	if q, ok := m.queues.Get(c.Token.Queue); ok && q.spool != sp.name {
-		if q.drained(m.nowMs) { // Treat the queue as deleted. Do not remove it here, because it belongs to another spool.
+		if q.drained(m.nowMs) { // The queue was to be deleted once empty, and now is empty, so treat it as deleted. Do not remove it here, because it belongs to another spool.
 			return nil, message{}, CodeStaleToken
 		}
 		return nil, message{}, CodeInvalidToken

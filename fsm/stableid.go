@@ -32,7 +32,8 @@ type IDSpace struct {
 	From   uint64 // messages with a lower number were sent before log version [StableIDs], and get no offset
 }
 
-// Of returns a message's [StableID]. The parameter id is the id that the message got when it was sent.
+// Of returns a message's [StableID], which stays the same when the message moves to another queue. The
+// caller must pass the id that the message got when it was sent, even if the message has moved since.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)
@@ -61,8 +62,9 @@ func (q *queue) stableID(number uint64, x *message) StableID {
 	return IDSpace{Offset: q.ids.Offset}.Of(q.birth(number, x).ID)
 }
 
-// keptIDs maps a message's number to its [EarlierID]. It holds only the messages that were stored before
-// the cluster upgraded to log version [StableIDs] and were moved afterwards.
+// keptIDs maps a message's number to the id that clients saw for the message before the cluster upgraded
+// to log version [StableIDs] (its [EarlierID]). It holds only the messages that were stored before that
+// upgrade and moved to another queue afterwards.
 type keptIDs = table[[4]uint64, struct{}]
 
 func (q *queue) keptID(number uint64) StableID {
@@ -92,8 +94,9 @@ func (q *queue) removeKeptID(number uint64) {
 	}
 }
 
-// findStable finds the message with a stable id. If the message is no longer in the queue that it was sent to,
-// the search visits every moved message of the spool.
+// findStable finds a message by its [StableID], an id that stays the same when the message moves to
+// another queue. If the message is no longer in the queue that it was sent to, findStable scans every
+// moved message of the spool.
 func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 	want, sent := StableID(query.Message), query.Message
 	if offset := m.idOffset; want.Queue > offset.Queue {
@@ -107,7 +110,8 @@ func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 		return ok
 	}
 	if q, ok := m.queues.Get(sent.Queue); ok && q.ids.Of(sent) == want {
-		// The message was sent to q. If it has left q, report it as gone, unless the search below finds it in
+		// The wanted message was originally sent to q. If it is no longer there, findMessage sets an answer that
+		// reports it as gone. The loop over all queues below replaces that answer if the message has moved to
 		// another queue.
 		m.findMessage(nowMs, &Query{Spool: query.Spool, Message: sent}, a)
 		if len(a.Found) > 0 && a.Found[0].State != AnyState {

@@ -20,15 +20,17 @@ type Stored struct {
 	Placed
 }
 
-// Extent describes consecutive payloads of one queue in a [Place].
+// Extent describes consecutive payloads of one queue that were moved out of memory to a [Place], such as a
+// file.
 type Extent struct {
 	First MessageID // the id of the extent's first message, which may have been removed since
 	Bytes int64     // the size of the payloads whose messages still exist
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields each [Extent] together with the [Place] that holds it. Its running time depends on the
-// number of extents, not on the number of messages.
+// Extents yields each [Extent] (consecutive payloads of one queue that are stored outside memory) together
+// with the [Place], such as a file, that holds it. The running time depends on the number of extents, not
+// on the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {

@@ -57,7 +57,9 @@ func newSubscription(r SubscriptionRecord) subscription {
 		text(r.Filter).flag(r.FilterOnPayload).flag(r.SNSEnvelope)}
 }
 
-// Created reports whether an OpSubscribe added a subscription instead of replacing one.
+// Created reports whether an OpSubscribe added a subscription instead of replacing one. A subscription's
+// number (r.ID.Message) is its first revision, so the number equals the current revision (r.Version) only
+// for a new subscription.
 func (r *Result) Created() bool { return r.Code == CodeOK && r.Version == r.ID.Message }
 
 // find returns the subscription of the named queue and its index. If there is no such subscription, it
@@ -70,8 +72,9 @@ func (t *topic) find(queue string) (s SubscriptionRecord, i int, found bool) {
 	return s, i, found
 }
 
-// expects reports whether the command's Version allows it to change a subscription with the given revision. A
-// revision of 0 means that there is no subscription.
+// expects reports whether the command may change a subscription that has the given revision. c.Version is
+// the revision that the command requires, where 0 matches any and [IfAbsent] requires that the
+// subscription does not exist. The revision argument is 0 if there is no subscription.
 func (c *Command) expects(revision uint64) bool {
 	return c.Version == 0 || c.Version == revision || c.Version == IfAbsent && revision == 0
 }
@@ -133,8 +136,8 @@ func (q *queue) unsubscribe(c *Command) Result {
 	return Result{}
 }
 
-// reviseFilters records that a filter has changed. The machine then rejects any [Route] that was computed
-// from the earlier filters.
+// reviseFilters records that a subscription's filter has changed. The machine then rejects any publish
+// whose choice of subscriptions (its [Route]) was computed from the earlier filters.
 func (t *topic) reviseFilters() {
 	t.filterRevision = 0
 	if t.hasFilters() {

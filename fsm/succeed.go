@@ -2,8 +2,9 @@ package fsm
 
 import "slices"
 
-// Gap is a range [From, To) of message numbers that a restore skipped. The previous cluster may have
-// issued some of these numbers, but this cluster does not know what became of those messages.
+// Gap is a range [From, To) of message numbers that a queue skipped when it was restored into a new
+// cluster. The previous cluster may have issued some of these numbers, but this cluster does not know what
+// became of those messages.
 type Gap struct{ From, To uint64 }
 
 // issued reports whether the queue is known to have had a message with this number. It reports false for
@@ -13,9 +14,10 @@ func (q *queue) issued(number uint64) bool {
 	return number > 0 && number < q.nextMessage && !slices.ContainsFunc(q.gaps, inGap)
 }
 
-// successionGap is the least number of queue and message numbers that a restored cluster skips; [gapOf]
-// returns a multiple of it. The old cluster cannot have issued nearly that many numbers after the backup
-// was taken.
+// successionGap is the minimum count of queue and message numbers that a restored cluster skips, so that
+// it reuses none that the old cluster issued after the backup was taken. The old cluster cannot have
+// issued nearly that many since then. [gapOf] returns the actual count, which is a multiple of
+// successionGap.
 const successionGap = 1_000_000_000
 
 // gapOf returns how many queue and message numbers a restored cluster skips, so that it reuses none that
@@ -26,12 +28,13 @@ func gapOf(clusterID string) uint64 {
 }
 
 // Succeed prepares the state of an old cluster for use by a new cluster, after a restore from a backup or
-// a recovery from quorum loss. The old cluster may have continued beyond this state. The ids and tokens
-// (leases and handles) that it issued must not get a different meaning in the new cluster.
+// a recovery from quorum loss. The old cluster may have continued beyond this state. The ids and message
+// tokens that the old cluster gave to clients must not get a different meaning in the new cluster.
 //
 // The new secret invalidates all tokens and changes the uids of queues and topics. All leases end, because
-// no consumer can settle them, but this does not count as a retry. The counters that number queues,
-// messages, publishes, subscriptions and document versions each skip ahead by a large gap.
+// no consumer can ack or nack with an invalid token, but this does not count as a retry. The counters that
+// number queues, messages, publishes, subscriptions and document versions each skip far ahead, to avoid
+// the numbers that the old cluster may have used since.
 func (m *Machine) Succeed(clusterID string, secret Secret) {
 	m.clusterID, m.secret = clusterID, secret
 	// Forget the records that recognize a repeated ack, nack, receive or similar request, because their leases

@@ -17,7 +17,8 @@ func TestSuccessionWithoutDocuments(t *testing.T) {
 	}
 }
 
-// A restored cluster keeps the messages and keys, but accepts no token that the old cluster issued.
+// A cluster that is restored from a backup keeps the messages and deduplication keys. It accepts no token
+// (a lease or a message handle) that the old cluster issued.
 func TestSuccession(t *testing.T) {
 	r := newRig(t)
 	r.create("q", func(s *fsm.Settings) { s.DedupWindowSeconds, s.LeaseTimeoutSeconds = 10, 0 })

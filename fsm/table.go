@@ -221,7 +221,8 @@ func (t *table[R, V]) set(r *R, ref V) {
 	t.bytes += into.bytes()
 }
 
-// repack is like [table.set], for a row that needs wider columns or a new leaf.
+// repack is like [table.set], for a row that does not fit into its leaf because the columns are too narrow
+// or the leaf is full. It encodes the leaf's rows again, and splits the leaf if necessary.
 func (t *table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
 	left := t.leaf(p, l)
 	var u unpacked[R, V]

@@ -15,7 +15,7 @@ type tenant struct {
 
 	// The following fields are zero unless the tenant has a waiting (visible or delayed) message.
 	candidate timed // the waiting message with the earliest visibility time
-	turnMs    int64 // the turn time, which orders tenants with equally many leases: the later of the candidate's visibility time and the time at which the tenant last got a lease
+	turnMs    int64 // orders tenants with equally many leases; the later of the candidate's visibility time and the time of the tenant's last lease
 }
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
@@ -49,7 +49,8 @@ func (s *tenants) fork(epoch uint64) tenants {
 
 func (s *tenants) len() int { return s.records.Len() }
 
-// get returns a tenant's record. For the unnamed tenant, it returns the zero value.
+// get returns a tenant's name and message counts, and its position in the delivery order. For the unnamed
+// tenant, which stands for all messages without a tenant, it returns the zero value.
 func (s *tenants) get(id tenantID) tenant {
 	var r [8]uint64
 	name, _ := s.records.get(rowKey{first: uint64(id)}, &r)
@@ -97,8 +98,8 @@ func (s *tenants) freeID() tenantID {
 	return s.lastID
 }
 
-// replace updates the record of a message's tenant when the message changes from old to x. If the change
-// grants a lease, grantedMs is the time of the grant.
+// replace updates the counts and indexes of a message's tenant when the message changes from old to x. If
+// the change grants a lease, grantedMs is the time of the grant.
 func (s *tenants) replace(number uint64, old, x *message, grantedMs int64) {
 	was := s.get(x.tenant)
 	t := was
@@ -117,17 +118,20 @@ func (s *tenants) remove(number uint64, x *message) {
 	s.content -= tenantDigest(number, t.name)
 }
 
-// postpone moves a tenant back in the delivery order after it got a lease at grantedMs. It raises turnMs,
-// the time that orders tenants with equally many leases, to at least grantedMs. A tenant without waiting
-// messages needs no update. When it next has a waiting message, turnMs is set to that message's visibility
-// time, which cannot be earlier than grantedMs.
+// postpone moves a tenant back in the order in which tenants are served, after the tenant got a lease at
+// grantedMs. Among tenants with equally many leases, the one with the earliest turnMs is served first, so
+// postpone raises turnMs to at least grantedMs.
+//
+// A tenant without waiting messages needs no update. When it next has a waiting message, turnMs is set to
+// that message's visibility time, which cannot be earlier than grantedMs.
 func (t *tenant) postpone(grantedMs int64) {
 	if t.waiting > 0 {
 		t.turnMs = max(t.turnMs, grantedMs)
 	}
 }
 
-// restoreTurn restores a tenant's turn time, turnMs, from a snapshot. See [tenants.saved].
+// restoreTurn restores a tenant's turnMs from a snapshot. That time decides the order in which tenants
+// with equally many leases are served. See [tenants.saved].
 func (s *tenants) restoreTurn(name string, turnMs int64) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)
@@ -186,8 +190,8 @@ func (s *tenants) leave(t *tenant, number uint64, x *message) {
 	}
 }
 
-// store replaces a tenant's old record, was, with t, and updates s.turns. It deletes the record if the
-// tenant has no messages.
+// store replaces a tenant's old record, was, with t. It also updates the tenant's position in s.turns, the
+// order in which tenants get the next lease. It deletes the record if the tenant has no messages.
 func (s *tenants) store(was, t *tenant) {
 	s.pending += t.pending - was.pending
 	if old, now := was.turn(), t.turn(); old != now {
@@ -215,8 +219,9 @@ func (s *tenants) visible(id tenantID, nowMs int64) int {
 	return s.waiting.rank(rowKey{first: uint64(id), second: uint64(nowMs) + 1}) - s.waiting.rank(rowKey{first: uint64(id)})
 }
 
-// bytes returns the memory size of the tables. It can grow when messages change state, even if no message
-// is added.
+// bytes returns the memory size of the tables that track the queue's tenants. The size can grow even if no
+// message is added, because a message gets a row in s.waiting whenever it becomes visible or delayed
+// again.
 func (s *tenants) bytes() int { return s.records.bytes + s.waiting.bytes + s.turns.bytes }
 
 func tenantDigest(number uint64, name string) uint64 {

@@ -85,7 +85,8 @@ func BenchmarkTenantAmongMany(b *testing.B) {
 	}
 }
 
-// BenchmarkLargestBacklogs runs the query that the console repeats, among a million tenants.
+// BenchmarkLargestBacklogs measures the query for the ten tenants with the largest backlogs, in a queue
+// with a million tenants. The console runs this query repeatedly.
 func BenchmarkLargestBacklogs(b *testing.B) {
 	l := newLoad(b)
 	l.fillTenants(1_000_000, 1_000_000)

@@ -8,8 +8,8 @@ import (
 	"errors"
 )
 
-// Fingerprint is what the machine remembers of a dedup key: the first 16 bytes
-// of its SHA-256.
+// Fingerprint is what the state machine remembers of a deduplication key: the first 16 bytes of the key's
+// SHA-256 hash.
 type Fingerprint [16]byte
 
 // FingerprintOf returns the fingerprint of a dedup string.
@@ -38,8 +38,8 @@ type Token struct {
 	Message uint64
 }
 
-// ErrInvalidToken reports that a string is not a token of this cluster, or is of the wrong
-// sort.
+// ErrInvalidToken reports that a string is not a token of this cluster, or is the wrong kind of token: a
+// lease where a message handle is expected, or the reverse.
 var ErrInvalidToken = errors.New("invalid token")
 
 const (
@@ -95,7 +95,8 @@ func (s Sealer) mac(body []byte) [sha256.Size]byte {
 	return s.keyedHash(0x5c, inner[:])
 }
 
-// keyedHash hashes one block of the padded secret, followed by the data.
+// keyedHash computes the inner or outer hash of HMAC-SHA256. It pads the secret with zeros to one block,
+// XORs each byte with pad, and hashes that block followed by data.
 func (s Sealer) keyedHash(pad byte, data []byte) [sha256.Size]byte {
 	var buf [2 * sha256.BlockSize]byte
 	block := buf[:sha256.BlockSize]

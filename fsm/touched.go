@@ -12,8 +12,8 @@ type touched struct {
 // or close to the same value in neighboring rows, so that the rows compress well.
 type messageRow [maxColumns]uint64
 
-// since encodes the time atMs as its distance from the message's creation time. It encodes the time 0 as
-// 0.
+// since encodes the time atMs as its signed distance from the message's creation time. The distance is
+// zigzag-encoded and then increased by one, so that the result 0 can stand for an atMs of 0.
 func since(createdAtMs, atMs int64) uint64 {
 	if atMs == 0 {
 		return 0

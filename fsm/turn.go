@@ -9,7 +9,7 @@ package fsm
 type turn struct {
 	load   uint64 // the number of the tenant's leases
 	atMs   int64  // when the tenant's next message became ready or the tenant last got a lease, whichever is later
-	number uint64 // the number of the tenant's next message, which is called its candidate
+	number uint64 // the number of the message that the tenant would be given next
 }
 
 func (t turn) key() rowKey { return rowKey{t.load, uint64(t.atMs), t.number} }
@@ -42,19 +42,20 @@ func (q *queue) load(id tenantID) uint64 {
 	return q.tenants.get(id).pending
 }
 
-// unnamedTurn returns the position in the line for the next lease (the [turn]) of the messages without a
-// tenant, which together count as one unnamed tenant. It reports false if that tenant has no message to
-// offer, or has reached the lease limit per tenant.
+// unnamedTurn treats the messages without a tenant as one unnamed tenant, and returns that tenant's
+// position in the order in which tenants get the next lease. It reports false if that tenant has no
+// message to offer, or has reached the lease limit per tenant.
 func (q *queue) unnamedTurn() (turn, bool) {
 	first, ok := q.firstUnnamed()
 	t := turn{q.load(0), max(first.atMs, q.unnamedGrantMs), first.number}
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns groups the tenants by their number of leases, and yields the first [turn] of each group,
-// starting with the fewest leases. It ignores messages without a tenant. It stops at the first group that
-// has reached the lease limit. The loop is short: with n leases in total, there are at most √(2n) + 1
-// groups.
+// namedTurns groups the tenants by their number of leases. For each group, it yields the [turn] (the
+// position in the line for a lease) of the tenant that is first in line. It starts with the fewest leases,
+// and stops at the first group that has reached the lease limit. It ignores messages without a tenant.
+//
+// The loop is short: with n leases in total, there are at most √(2n) + 1 groups.
 func (q *queue) namedTurns(yield func(turn) bool) {
 	for t, ok := q.tenants.firstTurn(0); ok && !q.limited(t.load) && yield(t); {
 		t, ok = q.tenants.firstTurn(t.load + 1)
@@ -106,7 +107,9 @@ func (q *queue) applyOverdue(nowMs int64, work *int) bool {
 	return false
 }
 
-// hasFreeSlot reports whether [Settings.TenantConcurrency] allows a tenant another lease.
+// hasFreeSlot reports whether [Settings.TenantConcurrency] allows a tenant another lease. It first applies
+// the queue's overdue expiries, which can change the tenant's number of leases. It reports false if it
+// reaches the limit on that work, because the number may then be out of date.
 func (m *Machine) hasFreeSlot(sp *spool, q *queue, id tenantID) bool {
 	if q.settings.TenantConcurrency == 0 {
 		return true
@@ -151,7 +154,7 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 
 // quietSinceMs finds the longest-waiting tenant that has a visible message but no lease, and returns the
 // time at which that tenant began to wait for its next lease. It returns 0 if there is no such tenant, or
-// if the queue has no named tenant.
+// if no message in the queue has a tenant.
 func (q *queue) quietSinceMs(nowMs int64) int64 {
 	if t, ok := q.nextTurn(nowMs); ok && t.load == 0 && q.tenants.len() > 0 {
 		return t.atMs

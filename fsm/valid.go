@@ -62,7 +62,8 @@ func (c *Command) validJob() bool {
 	return j.valid() && c.To != c.Queue && c.AsOf.AtMs >= 0
 }
 
-// takes reports whether an op works on a token of that sort.
+// takes reports whether op accepts the given sort of token. A [Lease] identifies one delivery of a
+// message, and a [Handle] identifies a message without leasing it.
 func (op Op) takes(sort TokenSort) bool {
 	switch op {
 	case OpDiscard:

@@ -26,7 +26,7 @@ const (
 	WideSettings    Version = 26 // leases and retention of up to a year, 65,535 retries
 	LaterDefaults   Version = 26 // new queue defaults for clusters that are bootstrapped at this version or later; see [AdoptRules]
 	VisibleFirst    Version = 26 // retention counts from when a message is first visible
-	MessageTimes    Version = 26 // a delivery says when its message was created
+	MessageTimes    Version = 26 // the result of a receive says when the message was created
 	ChannelSettings Version = 26 // Kafka TLS, SASL and multiple topics, deduplication keys from headers, secrets in channel steps, and webhook signatures
 	SparingSweeps   Version = 26 // if many expiries are overdue, a command applies only those that its result needs
 	Marks           Version = 26 // a channel's read position in a source, such as a Kafka partition, is stored in the log
@@ -67,8 +67,8 @@ const (
 	ReplayEpochs Version = 28
 
 	// KeyStores adds [KeyStoresDocument] and [QueryClaim], with which a channel still finds its deduplication
-	// keys after it has switched to another store. It also changes channels that forward an idempotency key
-	// header: no two channel_call steps of such a channel pass on the same key in that header.
+	// keys after it has switched to another store. It also changes how a channel forwards an idempotency key
+	// header to the channels that it calls: each of its channel_call steps passes on a different key.
 	KeyStores Version = 28
 
 	// StableIDs gives each message a [StableID].

@@ -41,7 +41,8 @@ func (m *Machine) targetGone(sp *spool, j *Job) bool {
 	return !ok || to.state == QueueDraining
 }
 
-// workPiece handles at most n messages and reports whether the job may have more.
+// workPiece applies the job's action to at most n messages, and reports whether more messages may remain
+// for the job.
 func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 	if j.PerSecond > 0 {
 		j.Credit, j.CreditAtMs = j.creditAt(m.nowMs), m.nowMs
@@ -125,10 +126,14 @@ func (j *Job) due(nowMs int64) bool {
 	return j.PerSecond == 0 || j.creditAt(nowMs) >= messageCredit*uint64(max(1, j.PerSecond/20))
 }
 
-// NextTasks returns the commands that the leader should propose at nowMs for one queue: an [OpDeadLetter],
-// an [OpWork], or both. The caller sets their Count. It also returns that queue's number. The caller
-// passes this number as the first argument of its next call, so that the queues take turns. Suspended
-// spools have no tasks.
+// NextTasks finds the next queue that has background work due at nowMs. It returns the commands that the
+// leader should propose for that queue, and the queue's number. The commands are an [OpDeadLetter], an
+// [OpWork] that advances a bulk job, or both. The caller sets each command's Count, the maximum number of
+// messages to handle.
+//
+// The search starts after the queue numbered after, and wraps around. The caller passes the returned
+// number to its next call, so that the queues take turns. NextTasks skips the queues of a spool (a
+// namespace of queues) while that spool is suspended.
 func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number uint64) {
 	number = m.nextWorking(after, func(q *queue) bool {
 		if q.hasDeadLetters() && m.acceptsMoves(q.spool, q.settings.DeadLetterQueue) {
@@ -142,7 +147,8 @@ func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number 
 	return tasks, number
 }
 
-// NextWork is like [Machine.NextTasks], for jobs only. It ignores their rate limits.
+// NextWork is like [Machine.NextTasks], but returns only an [OpWork] command, which advances a queue's
+// bulk job. It ignores the job's rate limit.
 func (m *Machine) NextWork(after uint64) (work Command, number uint64, ok bool) {
 	number = m.nextWorking(after, func(q *queue) bool {
 		if ok = q.jobs.running > 0; ok {

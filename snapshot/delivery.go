@@ -3,8 +3,8 @@ package snapshot
 import "github.com/spoolraft/spoolraft/fsm"
 
 // This file encodes the data that snapshot format version 4 added: new fields in queue and message
-// records, and [fsm.ReceiptRecord]. That record remembers a receive with a retry key, or a request that
-// ended a lease (such as an ack), so that the client can safely repeat the request.
+// records, and [fsm.ReceiptRecord]. A ReceiptRecord lets a client safely repeat a request. It remembers
+// either a receive that had an idempotency key, or a request that ended a lease, such as an ack.
 
 // maxGapBytes is the longest encoding of an [fsm.Gap], a range of message numbers that a restore skipped.
 const maxGapBytes = 20

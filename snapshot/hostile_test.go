@@ -72,8 +72,9 @@ var queue = fsm.QueueRecord{
 	Settings: fsm.Settings{DedupWindowSeconds: 60, RetentionSeconds: 60},
 }
 
-// channel is a record that is valid in an empty state machine. A document's version must not exceed the
-// revision counter in the snapshot's header, and that counter is at least 1 in the forged header.
+// channel is a snapshot record of a channel's configuration that is valid in an empty state machine. Its
+// Version must not exceed the revision counter in the snapshot's header. Version 1 is safe, because that
+// counter is at least 1 in the header that the tests forge.
 var channel = fsm.ChannelRecord{DocumentRecord: fsm.DocumentRecord{Name: "in", Version: 1, Document: "{}"}}
 
 // withQueue forges a queue with one defect.

@@ -91,14 +91,15 @@ func (d *decoder) placed() *fsm.Placed {
 	return p
 }
 
-// Refers reports whether a snapshot refers to other files. It returns false if the preamble
-// cannot be read.
+// Refers reports whether a snapshot refers to payloads that are stored in separate files. It returns false
+// if the snapshot's preamble cannot be read.
 func Refers(r io.Reader) bool {
 	in := &blockReader{r: bufio.NewReaderSize(r, preambleBytes)}
 	return errors.Is(in.preamble(), errRefers)
 }
 
-// Inline copies a snapshot, and replaces each reference with the payload itself.
+// Inline copies a snapshot from r to w. Where the snapshot refers to a payload in a payload file, Inline
+// writes the payload itself, so that the copy does not depend on those files.
 func Inline(w io.Writer, r io.Reader, places Places) error {
 	var from fsm.PlaceReader
 	return inline(w, r, places, from.Read)
@@ -111,7 +112,8 @@ func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
 
-// OutlineBytes returns the number of bytes that [Outline] writes.
+// OutlineBytes returns the size of the copy that [Outline] writes of a snapshot. That copy has only a
+// length and a checksum in place of each reference into a payload file.
 func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)
@@ -175,8 +177,9 @@ type rewriter struct {
 	message fsm.MessageRecord
 }
 
-// rewrite copies a snapshot from r to w. It looks up the original's payload files in "from", and gets the
-// names of the copy's payload files from "to". Either may be nil.
+// rewrite copies a snapshot from r to w. A snapshot can refer to payload files by name. The argument
+// "from" resolves the names in the original to files, and "to" provides the names to write into the copy.
+// Either may be nil.
 func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm.MessageRecord) error) error {
 	in, header, err := begin(r, from)
 	if err != nil {

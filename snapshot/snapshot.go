@@ -233,7 +233,7 @@ func (b *blockReader) header() (h fsm.HeaderRecord, err error) {
 	return h, nil
 }
 
-// counts decodes the payload of the last block.
+// counts decodes the payload of a snapshot's last block, which holds the number of records of each kind.
 func (b *blockReader) counts(payload []byte) (counts, error) {
 	d := decoder{b: payload, version: b.version}
 	n := d.counts()

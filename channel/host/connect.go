@@ -72,7 +72,8 @@ func (l *link) state() (*connection, error) {
 	return l.conn, l.err
 }
 
-// failure returns the latest error of the link, or nil if it works or has not been tried.
+// failure returns the latest error from connecting to the external store or from using it. It returns nil
+// if the connection works or has not been tried.
 func (l *link) failure() error {
 	conn, err := l.state()
 	if conn != nil {

@@ -41,7 +41,7 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.logStepFailure(x, err)
 			return body, err
-		} // x.conn, the connection to the channel's store of deduplication keys, has just been replaced and admits no more deliveries. Look the channel up again.
+		} // The connection to the channel's key store was just replaced and admits no more deliveries, so look the channel up again.
 	}
 }
 
@@ -81,8 +81,9 @@ func (h *Host) deliver(ctx context.Context, ch *channel.Channel, d *channel.Deli
 // stepLogInterval is the minimum time between log lines about a channel's failing steps.
 const stepLogInterval = time.Minute
 
-// logStepFailure logs why a step failed. Only the log has the full error. The client gets a shorter
-// message, because the full error names servers.
+// logStepFailure logs why a step of a channel's workflow failed, at most once per stepLogInterval for each
+// channel. Only the log has the full error. The client gets a shorter message, because the full error
+// names servers.
 func (h *Host) logStepFailure(x *hosted, err error) {
 	var step *channel.StepError
 	last, now := x.stepLoggedAt.Load(), time.Now().UnixNano()

@@ -87,15 +87,15 @@ func (e *Egress) check(ip netip.Addr) error {
 	return nil
 }
 
-// stepTransport carries the requests of http steps.
+// stepTransport carries the outgoing requests that the http steps of a channel's workflow make.
 type stepTransport struct {
 	*http.Transport
 	config *Config
 	warned sync.Map // the link-local addresses for which a warning has been logged
 }
 
-// stepClient returns the HTTP client for steps. It follows no redirects, because another URL's
-// response does not show that the step succeeded.
+// stepClient returns the client for the HTTP steps of channels' pipelines. It follows no redirects,
+// because another URL's response does not show that the step succeeded.
 func stepClient(config *Config) *http.Client {
 	t := &stepTransport{Transport: http.DefaultTransport.(*http.Transport).Clone(), config: config}
 	t.MaxIdleConnsPerHost = 64
@@ -113,8 +113,9 @@ func (t *stepTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return t.Transport.RoundTrip(r)
 }
 
-// markOf returns the value of [MarkHeader] for a cluster. It hashes the cluster's ID, because
-// without TLS that ID is enough to join the cluster.
+// markOf returns the value of [MarkHeader], the HTTP header by which a cluster recognizes requests from
+// its own channels. The value is a hash of the cluster's ID. The ID itself must not be revealed, because
+// without TLS it is enough to join the cluster.
 func markOf(clusterID string) string {
 	sum := sha256.Sum256([]byte("channels of " + clusterID))
 	return hex.EncodeToString(sum[:8])
@@ -149,8 +150,9 @@ func (t *stepTransport) check(address string) error {
 // created by the first release, which did not have these rules.
 func (c *Config) lenient() bool { return c.Open || c.Node.Upgraded() }
 
-// Check rejects a configuration that contains a literal secret. It is called before the
-// configuration is stored.
+// Check is called before a channel's configuration is stored. It rejects a configuration that contains a
+// secret itself, instead of a reference to an environment variable. It only logs a warning in development,
+// and in a cluster that was created by the first release, which did not have this rule.
 func (h *Host) Check(name string, config *channel.Config) error {
 	err := config.WrittenSecret()
 	if err == nil {

@@ -29,7 +29,7 @@ func (c *connection) checkEvictions(ctx context.Context) {
 	// store's current settings prevent evictions.
 	evicted := report.Possible
 	if before := c.evictions.Load(); before != nil {
-		now.noticed, evicted = before.noticed, report.Total != before.Total // any difference counts, because a restart of the store resets its total
+		now.noticed, evicted = before.noticed, report.Total != before.Total // a lower total counts as a change too, because a restart of the store resets its eviction count
 	}
 	if evicted && report.Total > 0 {
 		now.noticed = time.Now()

@@ -69,7 +69,8 @@ func (r *relay) serve(client net.Conn) {
 	}
 }
 
-// traffic delivers new keys from several clients, and records the result of each.
+// traffic sends deliveries to a channel from several concurrent clients, each delivery with a new
+// deduplication key. It records the result of each delivery.
 type traffic struct {
 	mu    sync.Mutex
 	keys  []string          // in the order in which their deliveries began
@@ -198,10 +199,12 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 	}
 }
 
-// repeatAll repeats every delivery, and checks which ones the channel processes a second time. That is
-// allowed only for a delivery whose key the failover may have lost. Such a delivery is not in replicated,
-// which holds those that finished before the replica last caught up. Its index is also below killed, the
-// number of deliveries that began before the primary died.
+// repeatAll repeats every delivery, and checks that the channel processes one a second time only if the
+// failover may have lost its key. A key may be lost only if both of these hold:
+//
+//   - The key is not in replicated, which holds the deliveries that finished before the replica last
+//     caught up.
+//   - The delivery's index is below killed, the number of deliveries that began before the primary died.
 func (tr *traffic) repeatAll(r *rig, replicated map[string]string, killed int) {
 	var rejected, twice int
 	for i, key := range tr.keys {

@@ -43,7 +43,8 @@ type Config struct {
 	Stores map[string]channel.OpenStore // the functions that open a key store (a store of deduplication keys), by backend; raft and memory are built in
 	Kafka  channel.StartKafka
 	Name   string // the node's name, which Kafka brokers see
-	// InMemory makes memory the default key store while the node is the cluster's only member.
+	// InMemory makes channels keep their deduplication keys in memory by default, while the node is the
+	// cluster's only member.
 	InMemory bool
 	Egress   Egress
 	// Open relaxes the security rules for development. A channel's steps may then contain literal secrets, and
@@ -63,7 +64,8 @@ type Host struct {
 	inMemory   *connection
 
 	table atomic.Pointer[table]
-	// Only the loading goroutine uses these maps. An invalid connector is stored as nil.
+	// Only the goroutine that loads the channels ([Host.run]) uses these maps. An invalid connector is stored
+	// as nil.
 	connectors    map[string]*channel.Connector
 	links         map[string]*link
 	previousLinks map[location]*link // links to the key stores that channels have switched away from, but still look up older keys in
@@ -116,12 +118,13 @@ func newOwner() (o fsm.Owner) {
 	return o
 }
 
-// run loads the channels, and does so again whenever something has changed.
+// run loads the channels, and loads them again whenever the stored configuration changes, a reload is
+// requested or a timer set by [Host.load] fires.
 func (h *Host) run() {
 	for {
-		// A history lists the key stores that hold a channel's deduplication keys. Read the histories before the
-		// configurations. If a history were newer than its configuration, the recorder could mistake the outdated
-		// configuration for a switch back to the old store.
+		// Each channel has a history: a list of the stores that may hold its deduplication keys. Read the
+		// histories before the channels' configurations. If a history were newer than its configuration,
+		// [recorder.update] could mistake the outdated configuration for a switch back to the old store.
 		histories, changed := h.config.Node.Documents(fsm.KeyStoresDocument)
 		channels, _ := h.config.Node.Documents(fsm.ChannelDocument)
 		connectors, _ := h.config.Node.Documents(fsm.ConnectorDocument)

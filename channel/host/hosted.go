@@ -22,7 +22,7 @@ type plan struct {
 	generation uint64 // how often the channel has switched to another store of deduplication keys; see [storeHistory]
 }
 
-// same reports whether two plans are equal, ignoring the detail of a problem.
+// same reports whether p and o are equal, apart from problem.detail, the error text for operators.
 func (p plan) same(o plan) bool {
 	p.problem.detail, o.problem.detail = "", ""
 	return p == o

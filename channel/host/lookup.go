@@ -21,15 +21,16 @@ const switchGrace = 500 * time.Millisecond
 
 var unclaimed = channel.Decision{Verdict: channel.Claimed}
 
-// previousStore is a store that a channel used before. The channel still checks it until its keys
-// have expired.
+// previousStore is a store in which a channel used to keep its deduplication keys. The channel still looks
+// up keys there until they have all expired.
 type previousStore struct {
 	until time.Time
 	link  *link // the connection to an external store; nil for the replicated store, which is the Raft state machine
 }
 
-// connectPrevious returns the stores in history.Previous that may still hold unexpired keys. For each
-// external store among them, it starts a link unless one exists, and adds the link to inUse.
+// connectPrevious returns the stores that a channel used earlier and that may still hold unexpired
+// deduplication keys. Each external store among them needs a [link], which manages the connection to it.
+// connectPrevious starts that link unless it exists, and adds it to inUse.
 func (h *Host) connectPrevious(history storeHistory, inUse map[location]*link) (stores []previousStore) {
 	for _, s := range history.Previous {
 		open := h.config.Stores[s.Backend]
@@ -70,8 +71,8 @@ func lookUpIn(ctx context.Context, s channel.Store, c channel.Claim) (channel.De
 	return readable.Lookup(ctx, c)
 }
 
-// probeLookup checks the health of a store that a channel used before. It only looks up a key, because
-// such a store need not accept writes.
+// probeLookup checks the health of a deduplication key store that a channel has switched away from. It
+// only looks up a key, because such a store need not accept writes.
 func probeLookup(ctx context.Context, s channel.Store) error {
 	if _, err := lookUpIn(ctx, s, channel.Claim{}); !errors.Is(err, channel.ErrKeysOfOthers) {
 		return err
@@ -79,8 +80,9 @@ func probeLookup(ctx context.Context, s channel.Store) error {
 	return nil
 }
 
-// otherStores returns the functions with which a channel looks up a key in other stores before it claims
-// the key in its current store.
+// otherStores returns the functions with which a channel looks for a deduplication key outside its current
+// store, before it reserves the key there. The key of a processed delivery may be in a store that the
+// channel used earlier, or in the cluster's replicated state, which serves as a fallback.
 func (h *Host) otherStores(x *hosted) (others channel.OtherStores) {
 	if x.config.Deduplication.Deny {
 		others.Cluster = func(ctx context.Context, c channel.Claim) (channel.Decision, error) {
@@ -134,14 +136,14 @@ func storeChanged() *channel.Refusal {
 }
 
 // lookUpPrevious looks up a deduplication key in the stores that the channel used before it switched to
-// its current one. It skips a failing store, unless [hosted.requires] reports that the channel needs that
-// store.
+// its current one. It skips a failing store, unless the channel must reject deliveries while that store
+// fails (see [hosted.requires]).
 func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (channel.Decision, error) {
 	for _, s := range x.previous {
 		d, err := unclaimed, error(nil)
 		switch {
 		case !time.Now().Before(s.until):
-		case s.link == nil && !x.config.Deduplication.Deny: // A nil link means the replicated store. If Deny is set, OtherStores.Cluster has already looked there.
+		case s.link == nil && !x.config.Deduplication.Deny: // A nil link means the cluster's replicated store. If Deny is set, the caller has already searched that store.
 			d, _ = h.lookUpInCluster(ctx, x, c)
 		case s.link == nil:
 		case x.requires(s):
@@ -166,8 +168,8 @@ func (x *hosted) requires(s previousStore) bool {
 	return x.config.Deduplication.Deny && s.link.connector.Load() != ""
 }
 
-// lookUp waits until the first attempt to connect has ended, and then looks up a key. It records the
-// result as the store's health.
+// lookUp waits until the first attempt to connect to the store has ended, and then looks up a
+// deduplication key there. It updates the connection's health according to whether the lookup failed.
 func (l *link) lookUp(ctx context.Context, c channel.Claim) (channel.Decision, error) {
 	select {
 	case <-l.tried:

@@ -35,13 +35,13 @@ func after(r *kgo.Record) position { return position{Offset: r.Offset + 1, Epoch
 // The metadata of a Kafka offset commit identifies who made the commit. It has one of these two forms.
 // Both are stored in Kafka and must not change.
 const (
-	// tagPrefix begins the form of commit metadata that names a cluster and a topic. It is followed by
-	// [ingress.clusterTag] and the topic's ID.
+	// tagPrefix begins the metadata of a Kafka offset commit that names a spoolraft cluster and a topic. It is
+	// followed by a hash of the cluster's ID ([ingress.clusterTag]) and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag names neither a cluster nor a topic. It exists for nodes that predate log version
-	// [fsm.ChannelOptions], which recognize only this form. Such a node would mistake a commit with any other
-	// metadata for an operator's reset, and move the read position in the Raft log (the [mark]) back to that
-	// commit.
+	// plainTag is the form of Kafka commit metadata that names neither a cluster nor a topic. Nodes that
+	// predate log version [fsm.ChannelOptions] recognize only this form. Such a node would mistake a commit
+	// with any other metadata for an operator's reset of the consumer group. It would then move the read
+	// position that is stored in the Raft log back to that commit's offset.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 
@@ -65,7 +65,7 @@ const (
 	noAuthor     author = iota // there is no commit, or it was made for an earlier topic of this name
 	thisCluster                // the commit has this cluster's tag
 	otherCluster               // the commit's metadata names another spoolraft cluster
-	someCluster                // the commit has plainTag, which does not say which spoolraft cluster made it
+	someCluster                // the commit's metadata is plainTag: a spoolraft cluster made it, but it does not say which
 	outsider                   // the commit is by an operator, another program, or an earlier release that stored no position in the Raft log
 )
 

@@ -43,10 +43,10 @@ func (i *ingress) noteLeftover(id partitionID, from, end int64) {
 	}
 }
 
-// countLeftovers checks the leftovers against the Kafka metadata m. A leftover is the range of offsets
-// that were unread when this node stopped reading a partition. If a leftover's topic was deleted, its
-// offsets count as deleted records. Any other leftover is dropped, but only once m is certainly newer than
-// the leftover, because older metadata could miss the deletion.
+// countLeftovers counts the unread records that were deleted together with their topic, according to the
+// Kafka metadata m. It checks each leftover, which is the range of offsets that were unread when this node
+// stopped reading a partition. If the topic still exists, countLeftovers forgets the range, but only once
+// m is certainly newer than the range. Older metadata could miss a deletion.
 func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()

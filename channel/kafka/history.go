@@ -37,9 +37,10 @@ func (i *ingress) restart(log *partitionLog, at position) position {
 	return nowhere
 }
 
-// anchor returns a position that lies inside the log and has a leader epoch. A position outside the log
-// becomes the position of the log's first record. The end of the log is checked only if checkEnd is set.
-// Every newly chosen read position passes through anchor before it is stored or used.
+// anchor turns at into a read position that lies inside the Kafka partition's log and has a leader epoch.
+// A position outside the log becomes the position of the log's first record. The end of the log is checked
+// only if checkEnd is set. Every newly chosen read position passes through anchor before it is stored or
+// used.
 func (i *ingress) anchor(ctx context.Context, log *partitionLog, at position, checkEnd bool) (position, error) {
 	if checkEnd {
 		end, err := log.offset(ctx, logEnd)

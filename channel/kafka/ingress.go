@@ -30,7 +30,7 @@ type ingress struct {
 	replaying sync.RWMutex // each running replay of dead letters holds the read lock
 
 	beginning turns           // a lock that guards the begun map
-	begun     map[string]bool // the topics whose start positions for "start": "newest" are known to be recorded
+	begun     map[string]bool // the topics whose start positions are known to be stored; used with the setting "start": "newest"
 
 	options []kgo.Opt   // the options that all clients share
 	client  *kgo.Client // sends admin requests and produces dead letters; it joins no group

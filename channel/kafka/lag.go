@@ -18,11 +18,12 @@ import (
 // checkEvery is the interval between checks of the brokers.
 const checkEvery = 10 * time.Second
 
-// lastCheck holds what one call of [ingress.check] must remember for the next call.
+// lastCheck holds what one check of the Kafka topics and their lag ([ingress.check]) must remember for the
+// next check.
 type lastCheck struct {
 	mu                  sync.Mutex // held during a check
 	brokers, partitions int        // the counts in Kafka's last response
-	unavailable         []string   // the topics that were missing or forbidden in that response
+	unavailable         []string   // the topics that were missing or forbidden in Kafka's last response
 	failed, reported    bool       // whether the last check failed, and whether that has been logged
 }
 
@@ -32,8 +33,9 @@ type lag struct {
 	unread   int   // partitions that have no reader or could not be measured
 }
 
-// check asks the brokers for the state of the topics and updates the status. If the brokers do not report
-// a partition's offsets, the lag becomes unknown and the partition counts as unread.
+// check asks the brokers for the state of the topics and updates the consumer's status. If the brokers do
+// not report a partition's offsets, the lag becomes unknown. That partition then counts in
+// [channel.KafkaStatus.UnreadPartitions], like one that no group member reads.
 func (i *ingress) check() {
 	last := &i.lastCheck
 	last.mu.Lock()

@@ -38,10 +38,11 @@ const (
 const (
 	// produceTimeout bounds one attempt to write a dead letter.
 	produceTimeout = 10 * time.Second
-	// maxLetterBytes is the Kafka client's size limit for dead letters. It is high, so that the broker's limit
-	// and not the client's decides whether a letter is too large.
+	// maxLetterBytes is the Kafka client's size limit for the records that it writes to a dead-letter topic.
+	// It is high, so that the broker's limit and not the client's decides whether a record is too large.
 	maxLetterBytes = 64 << 20
-	// letterOverhead is the allowance for the headers that a dead letter adds to its record.
+	// letterOverhead is the number of bytes allowed for the headers that are added to a Kafka record when it
+	// is dead-lettered.
 	letterOverhead = 64 << 10
 	// maxBytesSetting is the topic setting that limits the size of a batch of records.
 	maxBytesSetting = "max.message.bytes"
@@ -78,8 +79,8 @@ func (s *session) deadLetter(r *run, record *kgo.Record, why error) bool {
 	}
 }
 
-// send writes a dead letter to Kafka. If the letter is too large for its topic, send omits parts of the
-// record, and returns their names.
+// send writes a copy of a failed record to the given dead-letter topic in Kafka. If the copy is too large
+// for that topic, send omits parts of the record, and returns the names of those parts.
 func (i *ingress) send(ctx context.Context, topic string, record *kgo.Record, why error) (dropped string, err error) {
 	notMade := i.makeTopic(ctx, topic, record.Topic)
 	for _, dropped = range []string{dropNothing, dropBody, dropAll} {

@@ -60,8 +60,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	if p.mark, err = s.takeMark(ctx, s.cluster, s.config.Group, log, fsm.ChannelOptions); err != nil {
 		return err
 	}
-	// Fetch the commits only after takeMark has made this node the only writer of the partition's read
-	// position. Until then, another node could still store this partition's records and commit a later offset.
+	// Fetch the group's committed offsets from Kafka only after takeMark has made this node the only writer of
+	// the partition's stored read position. Until then, another node could still store this partition's
+	// records and commit a later offset.
 	commits, err := s.fetchCommits(ctx, s.config.Group)
 	if err != nil {
 		return err
@@ -83,8 +84,9 @@ func (s *session) tryLocate(ctx context.Context, p *partition) error {
 	}
 	s.advance(p, to)
 	s.noteLeftover(partitionID{p.at, log.topicID}, 0, 0)
-	// An offset that an operator commits to Kafka overrides the position in the Raft log. Replace that commit,
-	// or the next call would repeat the operator's reset.
+	// An operator can reset the read position by committing an offset to Kafka, which overrides the position
+	// in the Raft log. Overwrite any such commit with this node's own. Otherwise the next call of this
+	// function would apply the same reset again.
 	if err := s.commit(ctx, only); err != nil {
 		return err
 	}
@@ -126,8 +128,9 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 	return s.keepInHistory(ctx, log, marked)
 }
 
-// logOf returns a partition's log. It fails with [errRecreated] if the topic is not the one
-// that the session began to read.
+// logOf returns a client that queries a partition's leader about the partition's log. It fails with
+// [errRecreated] if the topic was recreated, or the Kafka cluster was replaced, since the session began to
+// read.
 func (s *session) logOf(ctx context.Context, at place) (*partitionLog, error) {
 	m, err := s.describe(ctx, at.topic)
 	if err != nil {

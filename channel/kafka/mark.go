@@ -92,9 +92,9 @@ func (i *ingress) takeMark(ctx context.Context, cluster, group string, log *part
 	return &mark{
 		offset: offset, origin: origin,
 		self: int64(binary.BigEndian.Uint32(i.clusterTag())>>1|1) << 32,
-		// Rules returns the cluster's log version as this node knows it, which can be out of date: this node may
-		// not have applied the upgrade to epochsSince yet. A Kafka leader epoch in the stored read position also
-		// proves the upgrade, because no node stores an epoch before the upgrade.
+		// Kafka leader epochs may be stored once the cluster has upgraded to the log version epochsSince. Rules
+		// returns the log version, but this node may not have applied the upgrade yet. An epoch that is already in
+		// the stored read position also proves the upgrade, because no node stores one before it.
 		epochs: i.in.Rules() >= epochsSince || origin.Next()&epochBits != 0,
 	}, nil
 }
@@ -123,8 +123,9 @@ func (m *mark) adopt(ctx context.Context) error {
 	return set(ctx, m.origin, m.self|m.origin.Next()&epochBits)
 }
 
-// enter stores the Kafka leader epoch of the next records with the partition's read position. Call it
-// before moving the stored offset past those records.
+// enter stores the Kafka leader epoch of the records that are about to be processed. The epoch is part of
+// the partition's read position in the Raft log. Call enter before moving the stored offset past those
+// records.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
 	if !m.epochs {
 		return nil

@@ -21,25 +21,27 @@ const (
 type partition struct {
 	at place
 
-	// The session's mutex guards these fields. Only the partition's current [run] changes p.position.
+	// The session's mutex guards these fields. Only the partition's current background task (its [run])
+	// changes the position field.
 	position   position // where reading continues; [nowhere] until the partition is located, that is, until its starting position is chosen
 	committed  position
-	run        *run // nil while the partition waits for records
+	run        *run // the background task that processes fetched records or chooses the position; nil while the partition waits for records
 	mustLocate bool // the position must be chosen again before the next fetch
 	seeking    bool // the Kafka client must still seek to the position field's offset
 
 	// The session's mutex also guards these fields.
 	end         int64 // the last stable offset that a broker reported
 	fetchFailed bool  // no records have arrived since a fetch failed
-	// rechecked is the last offset at which a decrease of the leader epoch made this node choose its read
-	// position again. It keeps the same record from causing that twice.
+	// rechecked is the offset of the last fetched record whose Kafka leader epoch was below that of the read
+	// position. Such a record shows that Kafka was rolled back, so this node chooses its read position again.
+	// Remembering the offset keeps the same record from triggering that twice.
 	rechecked int64
 
 	outOfRange atomic.Bool // the last fetch was outside the log
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
-	unlocated  atomic.Bool // the last attempt to choose the partition's position failed
+	unlocated  atomic.Bool // the last attempt to choose the offset from which to read the partition failed
 
-	// Only the partition's current background task (its [run]) uses these fields.
+	// Only the background task that is currently working on this partition (a [run]) uses these fields.
 	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs, or the spoolraft cluster is too old to store positions
 	reportedUpTo int64 // countDeleted has already reported the unread records that Kafka deleted below this offset
 }
@@ -57,8 +59,9 @@ type run struct {
 	done       chan struct{}
 }
 
-// begin pauses fetching for a partition and starts a [run] that processes the given records. If necessary,
-// the run then chooses the position at which reading continues. The caller holds the session's mutex.
+// begin pauses fetching for a partition and starts a background task (a [run]) that processes the given
+// records. If necessary, the task then chooses the position at which reading continues. The caller holds
+// the session's mutex.
 func (s *session) begin(p *partition, records []*kgo.Record) {
 	s.member.PauseFetchPartitions(named(p.at))
 	r := &run{partition: p, done: make(chan struct{})}

@@ -39,7 +39,8 @@ const (
 
 var errNoPartition = errors.New("the broker's response omits the partition")
 
-// offset returns the log's start or end.
+// offset asks Kafka for the start or end offset of the partition. The bound argument is logStart or
+// logEnd.
 func (l *partitionLog) offset(ctx context.Context, bound int64) (int64, error) {
 	p := kmsg.NewListOffsetsRequestTopicPartition()
 	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = l.at.partition, l.leaderEpoch, bound

@@ -21,9 +21,10 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// eachKind runs a test in four variants. If steps is false, the channel reads exactly once. If steps is
-// true, the channel has no exactly-once reading and gets its Kafka records one by one. Both modes run with
-// and without a backlog of Kafka records that wait to be stored (see [queue.hold]).
+// eachKind runs a test in four variants. If steps is false, the channel processes each Kafka record
+// exactly once. If steps is true, the test simulates a channel without that guarantee, which gets its
+// records one by one. Both modes run with and without a backlog of Kafka records that wait to be stored
+// (see [queue.hold]).
 func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	t.Parallel()
 	for _, steps := range []bool{false, true} {
@@ -36,8 +37,8 @@ func eachKind(t *testing.T, test func(t *testing.T, steps, backlog bool)) {
 	}
 }
 
-// fakeQueue returns a queue that reads a topic of a fake broker. Like Kafka 4.1, that broker applies
-// commits by topic name and not by topic ID.
+// fakeQueue returns a fake spoolraft cluster (a [queue]) that reads a topic of a fake Kafka broker. Like
+// Kafka 4.1, that broker applies offset commits by topic name and not by topic ID.
 func fakeQueue(t *testing.T, partitions int32, options ...kfake.Opt) (*queue, *kfake.Cluster) {
 	t.Helper()
 	broker := newFake(t, append(options, kfake.MaxVersions(kversion.V4_0_0()))...)
@@ -237,9 +238,9 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 	})
 }
 
-// A restored cluster ignores the offset committed in Kafka, because the old cluster committed it. To
-// detect that Kafka has truncated its log, the restored cluster must use the leader epoch that is saved
-// with its own position (the mark).
+// A cluster that was restored from a backup ignores the offset committed in Kafka, because the old cluster
+// committed it. The restored cluster must still detect that Kafka has truncated the partition. To do so,
+// it must use the Kafka leader epoch that is saved with its own stored read position (the mark).
 func TestARestoredMarkIsCheckedAgainstTheLogsHistory(t *testing.T) {
 	t.Parallel()
 	b := newLossyBroker(t)
@@ -299,7 +300,7 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	old.Stop(t.Context())
 	restored := q.backup()
 	q.produce(0, "b", "c")
-	q.commit(2) // Resetting the consumer group to the time of the backup can move its offset backwards.
+	q.commit(2) // Simulate an operator's reset before the restored cluster first reads. The cluster must ignore this offset, which would skip "b".
 	first := restored.consume()
 	restored.awaitStored("a b c")
 	first.Stop(t.Context())
@@ -325,7 +326,7 @@ func TestCommitsOfThePreviousReleaseWorkInBothDirections(t *testing.T) {
 	take := fsm.Command{Op: fsm.OpMoveMark, Name: "in", Source: fsm.FingerprintOf(fmt.Sprintf("%q %q %x 0", m.Cluster, q.config.Group, broker.TopicInfo(q.topic).TopicID))}
 	take.Generation, take.Offset = q.do(take).Version, 2
 	q.do(take)
-	q.commitWith(released, 1) // The committed offset is behind the cluster's stored position, as after a crash.
+	q.commitWith(released, 1) // The offset committed to Kafka (1) is behind the read position in the Raft log (2), as after a crash.
 	first := q.consume()
 	q.awaitCommitted(0, 3)
 	first.Stop(t.Context())

@@ -27,7 +27,7 @@ type queue struct {
 	calls int
 	flaky bool // every fifth DoAll applies only about half of its commands, and reports every outcome as unknown
 
-	steps    bool          // simulates a channel that is not exactly-once, which gets its records one by one
+	steps    bool          // if set, the consumer delivers records one by one, as it does to a channel that is not exactly-once
 	cluster  string        // the cluster's ID
 	commands []fsm.Command // every command that was applied
 	capacity int           // the number of messages after which deliveries block
@@ -130,7 +130,7 @@ func (q *queue) kill(i *ingress) {
 	i.Stop(over())
 }
 
-// stored returns the queue's records in order.
+// stored returns the payloads of the queue's messages in order, without the prefix "value of ".
 func (q *queue) stored() (all []string) {
 	q.mu.Lock()
 	image := q.m.Image()
@@ -153,8 +153,8 @@ func (q *queue) awaitStored(want string) {
 	}
 }
 
-// The records have no keys. Nodes and the broker die during the test, and responses from the
-// cluster are lost.
+// Each Kafka record must be stored exactly once and in its partition's order, even without deduplication
+// keys. Nodes and the broker die during the test, and responses from the cluster are lost.
 func TestEachRecordIsStoredOnceAndInItsOrder(t *testing.T) {
 	t.Parallel()
 	b := kafkatest.Start(t)

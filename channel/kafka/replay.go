@@ -36,7 +36,7 @@ type replay struct {
 	metadata metadata
 	ends     map[place]int64 // the end offset of each partition when the replay began; nil until they are listed
 	left     int64           // how many dead letters remained to be replayed at the last count
-	advanced bool            // whether left has decreased, through this replay or a concurrent one
+	advanced bool            // whether this replay or a concurrent one has reduced the number of remaining dead letters
 	result   channel.Replayed
 
 	mu      sync.Mutex // guards the fields below, because the Kafka client calls [replay.assigned] in its own goroutine

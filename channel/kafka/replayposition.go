@@ -85,18 +85,18 @@ func (r *replay) commit(ctx context.Context, at place, to position) error {
 	return commitAs(ctx, r.member, map[string]map[int32]position{at.topic: {at.partition: to}}, map[string]string{at.topic: plainTag})
 }
 
-// saveReplayed copies the replay group's committed offsets from Kafka to the marks (the positions that the
-// cluster stores), before Kafka expires those offsets. An offset can be ahead of its mark if an earlier
-// release ran the replay, or if the channel was deleted and recreated. saveReplayed reports false if the
-// caller must try again.
+// saveReplayed copies the committed offsets of the consumer group that replays dead-lettered records into
+// the read positions that this cluster stores, before Kafka expires those offsets. An offset can be ahead
+// of the stored position if an earlier release ran the replay, or if the channel was deleted and
+// recreated. saveReplayed reports false if the caller must try again.
 func (i *ingress) saveReplayed(ctx context.Context) bool {
 	group := i.config.Group + replaySuffix
 	commits, err := i.fetchCommits(ctx, group)
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Try again later if a replay of dead-lettered records is running. The call of takeMark below makes this
-	// function the only writer of the replay's stored read position. The running replay could then no longer
+	// Try again later if a replay of dead-lettered records is running. The call of takeMark below takes over
+	// the replay's stored read position, which allows only one writer. A running replay could then no longer
 	// advance that position, and would stop.
 	if !i.replaying.TryLock() {
 		return false

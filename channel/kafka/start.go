@@ -19,7 +19,7 @@ import (
 func (i *ingress) beginNewest() bool {
 	for wait := i.newBackoff(); ; {
 		err := i.beginTopics(i.working, i.config.Topics...)
-		if err == nil || forbidden(err) { // a forbidden topic's start is recorded later, by [session.tryLocate]
+		if err == nil || forbidden(err) { // for a topic that the Kafka user may not read yet, [session.tryLocate] records the start position later
 			return true
 		}
 		// Do not log ErrReplaced, which means that another node has taken over recording a position. That is
@@ -50,9 +50,10 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	if err != nil {
 		return err
 	}
-	// List the end offsets before fetching the group's commits. The offsets are used only if the fetch finds
-	// no commits for the topic, and this order ensures that there were none at the time of the listing either.
-	// The offsets then date from before any node began to read. They exclude the records of open transactions.
+	// The end offsets become a topic's start position only if the consumer group has no commits for that
+	// topic. List the offsets before fetching the commits. If the fetch finds no commits, there were none
+	// during the listing either, so the offsets date from before any node began to read. ListCommittedOffsets
+	// returns end offsets that exclude the records of open transactions.
 	ends := m.list(ctx, i.admin.ListCommittedOffsets)
 	commits, err := i.fetchCommits(ctx, i.config.Group)
 	if err != nil {
@@ -71,10 +72,10 @@ func (i *ingress) beginTopics(ctx context.Context, topics ...string) (refused er
 	return refused
 }
 
-// unknownBrokers is what earlier releases store in place of an [ingress.brokersTag], which is a hash of
-// the configured broker addresses. Either value tells [ingress.beginTopic] that a topic's start positions
-// are already recorded. Those releases only test for a value above 0, so they also understand a
-// brokersTag.
+// unknownBrokers is a marker that earlier releases store once they have recorded a topic's start
+// positions. This release instead stores a hash of the configured broker addresses ([ingress.brokersTag]),
+// and [ingress.beginTopic] accepts both. The earlier releases only test for a value above 0, so they
+// accept the hash too.
 const unknownBrokers = 1
 
 // brokersTag returns the hash with which [ingress.beginTopic] detects that the broker addresses have
@@ -88,8 +89,9 @@ func (i *ingress) brokersTag() int64 {
 // no positions if it has already handled the topic for the same Kafka cluster id, or for the same broker
 // addresses.
 //
-// If the same brokers now report a different cluster id, Kafka has been rebuilt and all of its records are
-// new. The new partitions then get no start position, so the channel reads them from the beginning.
+// If the addresses are the same but the cluster id differs, Kafka has been rebuilt and all of its records
+// are new. Because beginTopic then stores no positions, the channel reads the new partitions from the
+// beginning.
 func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) error {
 	starts, unlisted := i.startsOf(topic, ends, commits)
 	atBrokers, err := i.take(ctx, fmt.Sprintf("begun %q %q", i.config.Group, topic.Topic))
@@ -104,7 +106,7 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 		return err
 	}
 	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
-		if unlisted != nil { // an end offset is missing, and without a start position that partition's old records would be read too
+		if unlisted != nil { // A partition's end offset could not be listed. Without it as a start position, that partition's old records would be read too.
 			return unlisted
 		}
 		for _, start := range starts.Sorted() {
@@ -119,9 +121,10 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 	return set(ctx, atBrokers, i.brokersTag())
 }
 
-// startsOf returns the start position of a topic's partitions. A partition with a commit by another
-// spoolraft cluster starts at that commit. If the group has no commits for the topic at all, each
-// partition starts at its end.
+// startsOf returns the offsets at which a channel with "start": "newest" begins to read a topic's
+// partitions. If another spoolraft cluster has committed an offset for a partition, the partition starts
+// at that offset. If the consumer group has no commits for the topic at all, each partition starts at its
+// end. All other partitions are left out of the result.
 func (i *ingress) startsOf(topic kadm.TopicDetail, ends listing, commits kadm.OffsetResponses) (kadm.Offsets, error) {
 	if topic.Err != nil && !missing(topic.Err) { // A topic that does not exist yet is no error, because it has no old records to skip.
 		return nil, fmt.Errorf("%s: %w", topic.Topic, topic.Err)
@@ -156,9 +159,9 @@ func (i *ingress) storeStart(ctx context.Context, cluster string, id kadm.TopicI
 	return set(ctx, offset, start.At)
 }
 
-// takeStart makes this node the only writer (see [ingress.take]) of the two replicated counters that store
-// a partition's start: its offset, and its Kafka leader epoch plus one. The epoch result is nil unless
-// both counters could be taken.
+// takeStart makes this node the only writer of the two replicated counters that store where reading of a
+// partition starts (see [ingress.take]). One counter holds the offset, and the other holds the Kafka
+// leader epoch plus one. The epoch result is nil unless this node became the writer of both.
 func (i *ingress) takeStart(ctx context.Context, cluster string, id kadm.TopicID, at place) (offset, epoch *channel.Reading, err error) {
 	source := fmt.Sprintf("start of %q %s", at.topic, sourceOf(cluster, i.config.Group, id, at.partition))
 	if offset, err = i.take(ctx, source); offset != nil {

@@ -65,7 +65,8 @@ func (i *ingress) warn(err error, what string, args ...any) {
 	i.count(func(s *channel.KafkaStatus) { s.LastError, s.LastErrorAt = what+": "+err.Error(), time.Now() })
 }
 
-// watch keeps the status current until the ingress stops.
+// watch periodically asks the brokers for the state of the topics and updates the ingress's status, until
+// the ingress stops. It also calls [ingress.saveReplayed] in each round until that call succeeds.
 func (i *ingress) watch() {
 	ticker := time.NewTicker(checkEvery)
 	defer ticker.Stop()

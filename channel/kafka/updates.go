@@ -53,8 +53,9 @@ func (u *updates) due(now time.Time) bool {
 	return true
 }
 
-// noteUpdate checks a processed or skipped record, and reports it if it is probably a lost
-// update.
+// noteUpdate detects a Kafka record that was skipped as a duplicate although it was probably an update: it
+// has the same record key as a processed record, but a different value. It counts such records and logs an
+// occasional warning. repeat is true if the record was skipped, and false if it was processed.
 func (s *session) noteUpdate(record *kgo.Record, repeat bool) {
 	if _, own := s.keyOf(record); !own || !s.updates.differs(record, repeat) {
 		return

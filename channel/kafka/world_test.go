@@ -153,8 +153,8 @@ func (w *world) committed(partition int32) int64 {
 	return max(0, at.At)
 }
 
-// uncommitted makes the ingress commit its read positions to Kafka now, and fails the test if the
-// partition's committed offset is then beyond offset.
+// uncommitted makes the Kafka consumer i commit its read positions now. It fails the test if the
+// partition's committed offset is then beyond the given offset, whose record has not been fully processed.
 func (w *world) uncommitted(i *ingress, partition int32, offset int64) {
 	w.Helper()
 	if err := i.session.Load().commit(context.Background(), everyPartition); err != nil {

@@ -50,7 +50,7 @@ type Service interface {
 	// overrides the announcements of any other process with the member's id, even newer announcements. Such a
 	// process has either exited, or is running on a copy of the member's data directory.
 	Confirm(p Peer)
-	// Forget drops the record of a node that has left the cluster permanently.
+	// Forget drops what the service knows about a node that has left the cluster permanently.
 	Forget(nodeID, instanceID string)
 	// Address returns a node's last known address.
 	Address(nodeID, instanceID string) (address string, ok bool)

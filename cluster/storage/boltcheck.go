@@ -24,7 +24,7 @@ const (
 	boltLeaf         = 2
 
 	boltIsBucket    = 1  // a flag of a leaf's element
-	boltBucketBytes = 16 // root page 8, sequence 8; an inline page follows if the root is 0
+	boltBucketBytes = 16 // a bucket's header: root page number (8 bytes) and sequence (8); an inline page follows if the root is 0
 )
 
 // walkBolt reads a Bolt file and calls visit for each value. It is safe to use on a damaged file. Bolt

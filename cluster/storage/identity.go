@@ -34,12 +34,12 @@ type Identity struct {
 	Founders     []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict       bool        `json:"strict,omitempty"`    // false if the first release created the directory; see [MadeLenient]
+	Strict       bool        `json:"strict,omitempty"`    // false if spoolraft's first release created the directory, in which case more settings are accepted; see [MadeLenient]
 	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
 	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
-	Starts       []int64     `json:"starts,omitempty"`    // the numbers of recent starts, oldest first
+	Starts       []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
-	Retired      Retirement  `json:"retired,omitempty"`   // why the node must not run, if it was not removed
+	Retired      Retirement  `json:"retired,omitempty"`   // why the node stopped to protect the cluster's data and must not run again; a removal sets Removed instead
 	Successor    string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
@@ -100,13 +100,14 @@ func (i *Identity) Ended(dir string) error {
 	return nil
 }
 
-// Reinstate undoes the retirement of a stopped node's data directory. It returns the node's ID and the
-// retirement. If the node was not retired, the retirement is empty and nothing is changed.
+// Reinstate lets a stopped node run again after it has retired, that is, marked its data directory as
+// unsafe to use. It returns the node's ID and the reason for the retirement. If the node was not retired,
+// the reason is empty and nothing is changed.
 //
-// Reinstate also clears the directory's history of starts. If a node was started on a copy of the
-// directory, peers remember that start. They would reject this node if they found that start missing from
-// its history. Peers still reject the node if its log lacks entries that it had applied, or if another
-// process is running as the same member.
+// Reinstate also clears the directory's list of the node's recent starts. If a node was started on a copy
+// of the directory, peers remember that start. They would reject this node if they found that start
+// missing from its list. Peers still reject the node if its log lacks entries that it had applied, or if
+// another process is running as the same member.
 func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	path := filepath.Join(dir, IdentityFile)
 	if _, err := os.Stat(path); err != nil {
@@ -139,7 +140,7 @@ const startsKept = 32
 // copy.
 func (i *Identity) start(dir string, now time.Time) error {
 	before := i.Starts
-	if len(before) == 0 && i.Started > 0 { // The first release stored only one start.
+	if len(before) == 0 && i.Started > 0 { // The first release stored only the latest start (Started), and no list of starts.
 		before = []int64{i.Started}
 	}
 	i.Unstarted = false

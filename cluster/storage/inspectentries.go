@@ -146,8 +146,8 @@ type state struct {
 	err     error                    // the error from relieve, which ends the replay
 }
 
-// begin sets s to a state from which the log can be replayed, preferably that of the newest readable
-// snapshot before the index from.
+// begin sets s to a state from which the log can be replayed. It prefers the newest readable snapshot
+// whose index is less than the "from" argument.
 func (s *state) begin(i *Inspection, from uint64) {
 	first, _ := i.Bounds()
 	before, after := []raft.SnapshotMeta{}, []raft.SnapshotMeta{}

@@ -50,15 +50,17 @@ type flush struct {
 	files   []types.WritableFile
 }
 
-// begin starts a write whose fsyncs are deferred. The argument is the index of the write's first entry.
-// Only one write may be unsynced at a time, because recovery tolerates only a torn final write.
+// begin starts a write to the log whose fsyncs are deferred until [lateFlush.Run]. The argument is the
+// index of the write's first entry. Only one write may be unsynced at a time, because crash recovery can
+// handle a torn write only if it is the last one in the log.
 func (l *lateFlush) begin(first uint64) *flush {
 	f := &flush{first: first, done: make(chan struct{}), writing: true}
 	l.current.Store(f)
 	return f
 }
 
-// Run performs the deferred fsyncs after the write has returned.
+// Run performs the fsyncs that one write to the Raft log has deferred. Call it after that write has
+// returned.
 func (l *lateFlush) Run(f *flush) error {
 	f.mu.Lock()
 	f.writing = false

@@ -44,13 +44,13 @@ type checkedLog struct {
 	wal                            *stagingWAL                       // nil if the store is Bolt
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
 	abandoned                      atomic.Uint64                     // the log files that hold entries up to this index may be damaged; 0 if none is
-	standIn                        atomic.Pointer[raft.Log]          // replaces a damaged last entry until Raft has started; see GetLog
+	standIn                        atomic.Pointer[raft.Log]          // a placeholder that GetLog returns once instead of a damaged last entry, so that Raft can start
 	cut                            atomic.Bool                       // the log's tail was truncated, and no entry has been written since
 	writeFailure                   atomic.Pointer[error]             // the error of the last write, if the disk was full
 	base                           atomic.Pointer[raft.SnapshotMeta] // the newest snapshot
 	applied                        func() uint64                     // returns the highest index ever applied; nil outside a running node
 	needed                         func(first, last uint64) bool     // see [Hooks.NeedsEntries]
-	deletionsBegun, deletionsEnded atomic.Uint64                     // count the calls of the store's DeleteRange; see [checkedLog.readEntry]
+	deletionsBegun, deletionsEnded atomic.Uint64                     // count the calls of DeleteRange, so that [checkedLog.readEntry] can retry a read that failed during one
 
 	Bytes   atomic.Int64 // the total size of the entries after the snapshot that was loaded at startup; later snapshots do not reduce it
 	Entries atomic.Int64
@@ -65,8 +65,8 @@ func (s *checkedLog) IsMonotonic() bool { return true }
 // StoreLog implements raft.LogStore.
 func (s *checkedLog) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore. The checksum takes the place of the entry's
-// extensions, which are therefore never stored.
+// StoreLogs implements raft.LogStore. It stores a checksum of each entry in the entry's Extensions field.
+// The original content of that field is therefore never stored.
 func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	// A follower rejects the entries if its disk is nearly full. Directly after a truncation it attempts the
 	// write anyway, because Raft cannot recover from a failed write at that point without a restart (see
@@ -136,8 +136,9 @@ func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
 	return s.Snapshot().Index < last && last <= applied
 }
 
-// Abandoned returns the index of the last entry in the log files that may be damaged, or 0 if there are no
-// such files. The entries up to that index should be removed once a snapshot covers them.
+// Abandoned returns the last index in the abandoned log files, or 0 if there are none. The log abandons
+// its files when it finds one of them damaged or missing. The entries up to the returned index should be
+// removed once a snapshot covers them.
 func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
 // refused records that the disk had no space for the entries, and returns err for Raft. If the entries
@@ -238,7 +239,8 @@ const logOverheadBytes = 64
 
 // GetLog implements raft.LogStore. The only error that it returns is raft.ErrLogNotFound, because Raft
 // would panic on any other error. A damaged entry that the snapshot covers counts as missing, so a leader
-// sends its snapshot instead.
+// sends its snapshot instead. On any other error, GetLog calls [diskFault.hold], which stops the node and
+// never returns.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 	// Raft starts only if it can read the last entry. It needs just the index and the term, so a
 	// placeholder can replace a damaged entry for that one read.

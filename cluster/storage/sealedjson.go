@@ -14,7 +14,8 @@ import (
 // Releases that predate the checksum ignore this member, and drop it when they rewrite the document.
 const sumMember = `"sum":`
 
-// SealJSON adds the checksum to a non-empty JSON object.
+// SealJSON appends a "sum" member to a non-empty JSON object. The member holds a checksum of everything
+// before it.
 func SealJSON(object []byte) []byte {
 	object = bytes.TrimSpace(bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}")))
 	object = append(object[:len(object):len(object)], ',')

@@ -16,7 +16,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// endedList is a WAL metadata store that simulates a crash when the first segment is full.
+// endedList is a WAL metadata store that simulates a crash when the first segment is full: it fails to
+// save any segment list that includes a second segment.
 type endedList struct{ metadb.BoltMetaDB }
 
 func (l *endedList) CommitState(s types.PersistentState) error {

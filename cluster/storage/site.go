@@ -68,7 +68,8 @@ func (e notEmptyError) Error() string {
 // abandon removes the temporary directory.
 func (s site) abandon() { os.RemoveAll(s.building) }
 
-// settle moves the built data into the data directory. If it fails, it leaves none of the data there.
+// settle moves a new data directory's content from the temporary directory in which it was built to s.dir.
+// If settle fails, it leaves none of that content in s.dir.
 func (s site) settle() error {
 	if filepath.Dir(s.building) == s.dir {
 		return s.moveUp()

@@ -94,7 +94,8 @@ func (s *SnapshotSink) Cancel() error {
 	return errors.Join(s.SnapshotSink.Cancel(), s.removeUnfinished())
 }
 
-// removeUnfinished removes what Raft's sink leaves behind if it fails on a full disk.
+// removeUnfinished removes the temporary directory that Raft's snapshot sink leaves behind if it fails on
+// a full disk.
 func (s *SnapshotSink) removeUnfinished() error {
 	return os.RemoveAll(filepath.Join(s.store.Dir, s.ID()+".tmp"))
 }

@@ -21,9 +21,10 @@ type StoredSnapshot struct {
 	store *snapshotStore
 }
 
-// refers reports whether a snapshot refers to payload files. It also reports true if the file cannot be
-// opened. The caller then wraps the snapshot in a [StoredSnapshot], which opens the file again for sending
-// and reports any error. Otherwise the snapshot could be sent without its payloads.
+// refers reports whether the snapshot at path refers to payload files. It also reports true if the
+// snapshot cannot be opened, because a wrong false could get the snapshot sent without its payloads. After
+// true, the caller wraps the snapshot in a [StoredSnapshot], which opens it again for sending and reports
+// any error.
 func refers(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -61,7 +62,7 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	case err != nil:
 		return nil, 0, err
 	case header.Rules < fsm.PayloadRepair:
-		s.store.renew() // Take a new snapshot, so that a later attempt can leave out the payloads.
+		s.store.renew() // This snapshot is too old to be sent without its payloads. Request a new one, so that a later transfer can leave them out.
 		return s.Whole()
 	}
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)

@@ -193,7 +193,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 	return woken
 }
 
-// renumber records a queue's current number, which is 0 if the queue does not exist.
+// renumber records a queue's current numeric id, which is 0 if the queue does not exist.
 func (w *List) renumber(q *waitQueue, number uint64) {
 	if q.number == number {
 		return
@@ -204,8 +204,9 @@ func (w *List) renumber(q *waitQueue, number uint64) {
 	}
 }
 
-// maxCheckInterval is the longest time between two checks of a queue that has a wakeAt time. It bounds how
-// late waiters are woken if the clock jumps forward.
+// maxCheckInterval is the longest time between two checks of a queue in which a message will become
+// receivable at a known time (wakeAt), such as the end of a delay. It bounds how late long polls are woken
+// if the clock jumps forward.
 const maxCheckInterval = 250 * time.Millisecond
 
 // schedule records when q must be checked again if no command triggers a check earlier. If q has no
@@ -270,9 +271,10 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 		c := &b.Commands[i]
 		switch c.Op {
 		case fsm.OpReceive, fsm.OpReceiveMany:
-			// A receive with NoFailedState (as from SQS) can make failed messages visible, either in its own queue
-			// or in the dead-letter queue. If it did, gained is the number of the queue that holds them. Other
-			// receives need no check here, because [List.End] checks the queue after a woken waiter's receive.
+			// A receive with NoFailedState comes from a protocol without failed messages, such as SQS. It can make
+			// failed messages visible, either in its own queue or in the dead-letter queue. If it did, gained is the
+			// number of the queue that holds them. Other receives need no check here, because [List.End] checks the
+			// queue after a woken long poll has tried to receive.
 			if gained := results[i].ID.Queue; c.NoFailedState && gained != 0 {
 				touch(w.queues[queueKey{c.Spool, c.Queue}])
 				touch(w.numbers[gained])
@@ -304,7 +306,8 @@ func (w *List) Applied(b *fsm.Batch, results []fsm.Result) {
 	wakeAll(woken)
 }
 
-// Run performs the scheduled checks until stop is closed.
+// Run checks each queue with waiting receives at its scheduled time, and wakes the receives that the check
+// selects. It returns when stop is closed.
 func (w *List) Run(stop <-chan struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

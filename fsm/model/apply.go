@@ -112,11 +112,14 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 	return fsm.Result{}
 }
 
-// resume advances log time after an outage. The clients of the last batch before the outage may have
-// missed their responses, and the model must still recognize their retries. resume therefore sets the
-// timestamps of that batch's deduplication keys, receive keys and receipts (remembered settlements) to the
-// new time, so that the jump does not expire them. From log version 27 on, it does so for all log entries
-// of the last 250 ms before the outage, because they may have been in flight together.
+// resume advances the model's clock after an outage. The clients of the last batch before the outage may
+// have missed their responses, and the model must still recognize their retries. It does so by
+// deduplication keys, the idempotency keys of receives, and records of repeatable commands such as acks
+// (m.receipts). resume sets the timestamps of those that the batch created to the new time, so that the
+// jump does not expire them.
+//
+// From log version 27 on, resume does this for all log entries of the last 250 ms before the outage,
+// because they may have been in flight together.
 func (m *Model) resume(c *fsm.Command) fsm.Result {
 	if m.rules < 26 || c.AtMs < 0 {
 		return refuse(fsm.CodeInvalidCommand)
@@ -514,7 +517,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 // inTime reports whether a late ack or renewal, one whose lease has already ended, still takes effect.
 func (m *Model) inTime(c *fsm.Command, q *queue, msg *message) bool {
 	leased := msg.state == fsm.StatePending
-	// Before log version 28, only the most recent lease is accepted, and only if no new lease has started.
+	// Before log version 28, the command takes effect only if its token is for the message's most recent
+	// lease, and the message is not leased now.
 	if m.rules < 28 {
 		return msg.moves == c.Token.Moves+1 && !leased
 	}
@@ -540,8 +544,9 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 // revive returns a failed message to its queue, at its old position in its group. From log version 28 on,
 // if the message's retention restarts, the retention of the later messages in its group restarts too.
 //
-// The argument j is the job that recovers the message, or nil. If j will also recover a later message of
-// the group, the restarts stop after that message. The messages behind it are handled when j revives it.
+// The argument j is the bulk job that recovers the message, or nil. If j will also recover a later message
+// of the group, revive restarts retention only up to and including that later message. The rest of the
+// group is handled when j revives the later message.
 func (m *Model) revive(q *queue, msg *message, delaySeconds uint32, restartRetention bool, j *fsm.Job) {
 	m.changed(q, msg)
 	msg.retries, msg.reason = 0, ""

@@ -30,9 +30,10 @@ func (m *Model) attempt(c *fsm.Command) fsm.Result {
 		known.attempts = append(slices.Clip(known.attempts), c.Attempt)
 		return fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: known.message}}
 	}
-	// A repeated attempt number shows that two different requests use this key, so from now on no send with
-	// the key counts as a duplicate. Record that even if this send is refused. Otherwise its retry, which has
-	// a new number, would look like a duplicate of the other request.
+	// Each retry of a request has a new attempt number, so a repeated number shows that two different requests
+	// use this deduplication key. From now on, no send with the key counts as a duplicate. Record the
+	// collision even if this send is refused. Otherwise a retry of this send would look like a duplicate of
+	// the other request.
 	known.collided = true
 	r := m.send(&unkeyed)
 	r.Collision = r.Code == fsm.CodeOK

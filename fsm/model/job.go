@@ -158,7 +158,8 @@ func (m *Model) work(c *fsm.Command) fsm.Result {
 	return fsm.Result{ID: fsm.MessageID{Queue: to.number}}
 }
 
-// piece applies a job to its next messages, at most count of them. It reports whether the job is finished.
+// piece applies the bulk action j to the next messages that j selects in q, at most count of them. It
+// reports whether the job is finished.
 func (m *Model) piece(j *fsm.Job, q, to *queue, count int) (all bool) {
 	for _, msg := range slices.Clone(q.messages) {
 		if msg.number <= j.Through || msg.number > j.AsOf.Last.Message {

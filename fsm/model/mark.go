@@ -24,8 +24,9 @@ func (d *document) markOf(source fsm.Fingerprint) *mark {
 	return &d.marks[i]
 }
 
-// Mark returns the generation number of a source's current reader, and the source's next offset. The
-// generation is 0 if the source has had no reader.
+// Mark returns a channel's stored read position in an external source, such as a Kafka partition. The
+// result generation identifies the source's current reader, and is 0 if the source has had no reader. The
+// result next is the next offset to read.
 func (m *Model) Mark(channel string, source fsm.Fingerprint) (generation, next uint64) {
 	if d := m.documentNamed(fsm.ChannelDocument, channel); d != nil {
 		x := d.markOf(source)

@@ -230,7 +230,7 @@ func (m *Model) queueNamed(name string) *queue {
 	return nil
 }
 
-// named finds the message of a token. It returns CodeOK only if the message has not changed
+// named finds the message that a token identifies. It returns CodeOK only if the message has not changed
 // state since the token was issued.
 func (m *Model) named(t fsm.Token) (*queue, *message, fsm.Code) {
 	for _, s := range m.spools {

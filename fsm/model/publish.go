@@ -57,7 +57,8 @@ func (m *Model) destination(c *fsm.Command) (*queue, fsm.Code) {
 	return nil, fsm.CodeTopicNotFound
 }
 
-// copies returns how many messages a send would store. Its destination must exist.
+// copies returns how many messages the send c would store: one for a queue, or one for each active
+// subscription of a topic that the send does not exclude. The queue or topic must exist.
 func (m *Model) copies(c *fsm.Command) (n uint64) {
 	if c.Topic == "" {
 		return 1

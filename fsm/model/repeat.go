@@ -51,9 +51,10 @@ func (m *Model) forgetRepeats() {
 	}
 }
 
-// request returns the fields of a settlement that a repeat must match. It leaves out the trace context and
-// the route (the result of a topic's filters), because they can differ between attempts. It also leaves
-// out the failure reason, because a leader that is short of memory omits it.
+// request returns the fields that a retry must match to count as a repeat of c, a command that ends a
+// lease. It leaves out the trace context and the route (the result of a topic's filters), because they can
+// differ between attempts. It also leaves out the failure reason, because a leader that is short of memory
+// omits it.
 func request(c *fsm.Command) fsm.Command {
 	r := *c
 	r.Trace, r.Route, r.Reason = fsm.TraceContext{}, nil, ""

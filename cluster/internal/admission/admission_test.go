@@ -127,8 +127,9 @@ func TestADeposedLeaderDoesNotTrustItsState(t *testing.T) {
 }
 
 // The copies that a publish stores in subscribed queues count against the size limit of the leader's
-// command queue. The copies of this batch exceed that limit, so the batch takes several rounds. When the
-// batch is repeated, its messages are duplicates and make no copies, so it takes one round.
+// command queue. The copies of this batch exceed that limit, so the dispatcher must offer the batch for
+// admission several times (rounds). When the batch is repeated, its messages are duplicates and make no
+// copies, so one round is enough.
 func TestOnlyNewPublishesAreChargedForTheirCopies(t *testing.T) {
 	l := newLeader(t)
 	l.do(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})

@@ -53,7 +53,8 @@ func (d *Disk) Low() bool { return d.low.Load() }
 // FreeBytes returns the free space at the last check.
 func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
 
-// ReservedBytes returns the size of the disk reserve at the last check.
+// ReservedBytes returns the size of the disk reserve at the last check. The reserve is the free space that
+// a node keeps for what it must write, such as a snapshot, before it can delete old files.
 func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
 
 // LogBytes returns the size of the Raft log at the last check.
@@ -75,15 +76,17 @@ func (d *Disk) Expect(snapshotBytes, stepBytes int64) {
 // NextSnapshotBytes returns the size of the next snapshot, as it was last passed to Expect.
 func (d *Disk) NextSnapshotBytes() int64 { return d.snapshot.Load() }
 
-// The disk reserve is the free space that a node keeps for what it must write before it can free any
-// space. It is at least keptBytes, or 1/keptPart of the disk if that is smaller.
+// A node must write a snapshot or compact its payload files before it can delete old files, so it keeps
+// some disk space free for those writes. This reserve is at least keptBytes, or 1/keptPart of the disk if
+// that is smaller.
 const (
 	keptBytes = 1 << 30
 	keptPart  = 4
 )
 
-// kept returns the size of the disk reserve for a disk of the given size. The reserve covers log entries,
-// one step of the compaction of payload files, and a snapshot.
+// kept returns the disk reserve for a disk of the given size. The reserve is the free space that a node
+// keeps for what it must write before it can delete old files: log entries, one step of the compaction of
+// payload files, and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
 }
@@ -105,11 +108,13 @@ func (d *Disk) Tight() bool { return d.Spare() < 0 || d.freeBytes.Load() < d.siz
 // MinFreeBytes. Otherwise a disk with only MinFreeBytes left could never be compacted.
 const minStepBytes = 16 << 20
 
-// CompactionStep returns the limits for a compaction step that begins now.
+// CompactionStep returns the limits for a compaction step that begins now. A step copies the live payloads
+// out of partly unused files.
 //
-// The step shares the disk reserve with the next snapshot and the log. After setting aside the snapshot's
-// space and MinFreeBytes, the step may write half of what is still free in the reserve. The other half is
-// left for the log. On a nearly full disk, the step may also use part of MinFreeBytes (see minStepBytes).
+// The step shares the disk reserve (the space kept free for what the node must write before it can free
+// any) with the next snapshot and the log. After setting aside the snapshot's space and MinFreeBytes, the
+// step may write half of what is still free in the reserve. The other half is left for the log. On a
+// nearly full disk, the step may also use part of MinFreeBytes (see minStepBytes).
 //
 // The fuller the disk, the more live data a file may hold and still be compacted: 50%, 75% or 95%.
 func (d *Disk) CompactionStep() backlog.Step {
@@ -140,8 +145,8 @@ func (d *Disk) Check() {
 	if d.low.Load() {
 		d.low.Store(free < kept+kept/10) // The margin prevents flapping as log files are created and deleted.
 	} else {
-		// Compaction briefly keeps two copies of some payloads. Count the borrowed space as free, so that it does
-		// not make the disk low.
+		// Compaction briefly keeps two copies of some payloads. Count the space of the extra copies (Borrowed) as
+		// free, so that compaction itself does not cause the disk to be reported as low on space.
 		d.low.Store(free+uint64(d.cfg.Borrowed()) < kept)
 	}
 	full := free < d.cfg.MinFreeBytes

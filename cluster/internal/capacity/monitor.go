@@ -96,7 +96,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 
 // Update decides whether the cluster has the memory and disk space to store more.
 func (c *Monitor) Update() {
-	c.reserve() // Recompute the memory that is set aside for stored messages, because a snapshot may have replaced the state.
+	c.reserve() // Recompute the memory set aside for future leases and retries of stored messages, because a snapshot may have replaced the state.
 	now := c.fullNode()
 	was := c.full.Swap(now)
 	c.critical.Store(c.isCritical(0))
@@ -166,8 +166,9 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	return full
 }
 
-// OnApplied counts the estimated memory that an applied batch has added against this node's memory limit.
-// It also updates how much memory is set aside for the stored messages to grow.
+// OnApplied estimates the memory that an applied batch has added, and counts it against this node's memory
+// limit. It also updates the memory that is set aside because stored messages grow when they are leased,
+// delayed or failed.
 func (c *Monitor) OnApplied(b *fsm.Batch, results []fsm.Result) {
 	c.cfg.Memory.Add(footprint(b, results))
 	c.reserve()

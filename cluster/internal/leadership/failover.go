@@ -19,8 +19,9 @@ const (
 	// failoverPoll is how often a follower without a working link to its leader checks whether to start an
 	// election.
 	failoverPoll = 10 * time.Millisecond
-	// canvassTime is how long a follower waits for the other voters to report their [position]. It thus also
-	// limits the age of the positions on which the follower bases an election.
+	// canvassTime is how long a follower that has lost the leader waits for the other voters to report their
+	// term, their last log index and whether they have lost the leader too. It thus also limits the age of the
+	// reports on which the follower bases an election.
 	canvassTime = 200 * time.Millisecond
 	// rivalTime is how long a follower delays its own election for each rival, so that the rival can start
 	// first. A rival is a voter that would be a better candidate; see [tally].
@@ -55,8 +56,8 @@ type Failover struct {
 // NewFailover returns a failover that does nothing until it runs.
 func NewFailover(cfg FailoverConfig) *Failover { return &Failover{cfg: cfg} }
 
-// position is a voter's term, log length and view of the leader. The voter reports it to a follower that
-// has lost the leader.
+// position is what a voter reports to a follower that has lost contact with the leader. The follower uses
+// these reports to decide whether it could win an election.
 type position struct {
 	term, lastIndex uint64
 	lost            bool // whether the voter has lost the leader too, and is able to vote
@@ -103,7 +104,8 @@ func (f *Failover) hasExited(leader member.ID) bool {
 	return f.cfg.Mesh.Contact(leader).Failure != nil && !f.cfg.IsCalledBy(leader)
 }
 
-// Run watches the leader until stop is closed.
+// Run starts an election whenever a quorum of the voters has lost the leader and would elect this node. It
+// gives better candidates time to start first. It returns when stop is closed.
 func (f *Failover) Run(stop <-chan struct{}) {
 	// supported is when this node began to wait for other possible candidates to start an election. It is reset
 	// to zero whenever no quorum would elect this node.
@@ -142,8 +144,10 @@ func (f *Failover) pause(stop <-chan struct{}) bool {
 	return true
 }
 
-// canvass asks the other voters for their positions and returns the result of [tally]. It asks only if
-// this node is a voter and has lost its leader.
+// canvass asks the other voters, except the leader, for their term, their last log index and whether they
+// have lost the leader too. It reports whether a quorum would vote for this node, and how many voters
+// should get to start an election first; see [tally]. It asks only if this node is a voter and has lost
+// its leader.
 func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	own, leader, voters := f.position(), f.cfg.Raft.RemoteLeader(), f.cfg.Raft.PeerVoters()
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(f.cfg.Raft.Self()), Address: raft.ServerAddress(f.cfg.Raft.Self())}

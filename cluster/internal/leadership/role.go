@@ -63,7 +63,8 @@ type tenure struct {
 	lost chan struct{}
 }
 
-// DiskStalled reports whether the disk watchdog has taken this node out of Raft.
+// DiskStalled reports whether the disk watchdog considers this node's disk stalled. The node's Raft
+// traffic is suspended for as long as that lasts.
 func (l *Role) DiskStalled() bool { return l.diskStalled.Load() }
 
 // Run starts and stops serving as the leader, in response to Raft's leadership notifications and to the

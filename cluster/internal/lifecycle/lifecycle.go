@@ -96,7 +96,8 @@ type Requests struct {
 	drained chan struct{}
 }
 
-// Enter admits a request, unless the gate is closed. An admitted request must call Exit.
+// Enter admits a request and reports true, unless g has been closed to new requests. An admitted request
+// must call Exit.
 func (g *Requests) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -130,7 +131,7 @@ func (g *Requests) Close() {
 	}
 }
 
-// Closing returns a channel that is closed once the gate stops admitting requests.
+// Closing returns a channel that is closed once g stops admitting requests.
 func (g *Requests) Closing() <-chan struct{} { return g.closing }
 
 // Drained returns a channel that is closed when the gate is closed and its last request has ended.

@@ -43,7 +43,7 @@ type basis uint8
 
 const (
 	byNothing     basis = iota // this node knows of no time at which a quorum of clocks agreed, so log time is not trusted
-	byElapsedTime              // log time continues from the last agreement
+	byElapsedTime              // log time is the time on which a quorum of clocks last agreed, plus the time elapsed since
 	byQuorum                   // a quorum of clocks agrees
 	byOwnClock                 // there is no other voter
 )
@@ -96,7 +96,8 @@ func (c *Clock) Trusted() bool {
 	}
 }
 
-// TrustedMs returns log time to report to peers, or 0 if it is not trusted.
+// TrustedMs returns log time, the cluster-wide clock, for reporting to peers. It returns 0 while this
+// node's value of that clock may be wrong; see [Clock.Trusted].
 func (c *Clock) TrustedMs() int64 {
 	if !c.Trusted() {
 		return 0
@@ -110,9 +111,9 @@ func (c *Clock) Dispute() *Dispute { return c.last.Load().dispute }
 // ErrClocksUnknown means that fewer than a quorum of voters have reported their time.
 var ErrClocksUnknown = errors.New("the clocks of a quorum are not known yet")
 
-// compare updates log time from the clock readings of the reachable voters. The argument own is this
-// node's wall clock at the moment of those readings. compare returns how far the quorum's clocks are
-// from this node's.
+// compare updates log time, the time that stamps log entries, from the clock readings of the reachable
+// voters. The argument own is this node's wall clock at the moment of those readings. compare returns how
+// far the time on which a quorum of the clocks agrees is from own.
 func (c *Clock) compare(own time.Time, readings []clockReading, quorum int) (time.Duration, error) {
 	if len(readings) < quorum {
 		return 0, ErrClocksUnknown

@@ -28,7 +28,7 @@ func TestAgreement(t *testing.T) {
 		{s(0, 4), 2, 5, 4, true},
 		{s(0, 10, 20), 2, 0, 0, false},
 		{s(0, 1, 60, 61), 3, 0, 0, false},     // The clocks agree only in pairs, and a quorum needs three.
-		{s(0, 4, 8, 12, 16), 2, 13, 12, true}, // The pair closest to the previous offset wins.
+		{s(0, 4, 8, 12, 16), 2, 13, 12, true}, // Several pairs of clocks agree. The offset closest to the previously agreed one wins.
 		{s(0, 1, 2, 3600, 7200), 3, 0, 1, true},
 	} {
 		got, ok := agreement(x.offsets, x.quorum, limit, time.Duration(x.before)*time.Second)

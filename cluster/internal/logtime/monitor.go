@@ -22,7 +22,7 @@ type Config struct {
 	Clock  *Clock
 	Raft   *raftview.View
 	Mesh   *mesh.Mesh
-	Offset prometheus.Gauge // receives the quorum's offset from this node's clock
+	Offset prometheus.Gauge // set to the difference between the time that a quorum agrees on and this node's clock
 	Log    *slog.Logger
 
 	PingInterval time.Duration

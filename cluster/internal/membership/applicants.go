@@ -38,7 +38,8 @@ func (a *applicants) current() []member.ID {
 	return slices.Sorted(maps.Keys(a.waiting))
 }
 
-// clear forgets all applicants. They will repeat their requests at the next leader.
+// clear forgets the nodes that are waiting to join the cluster. They will repeat their requests at the
+// next leader.
 func (a *applicants) clear() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

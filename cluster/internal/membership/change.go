@@ -69,7 +69,7 @@ func nextChange(servers []memberView) Change {
 				ready = false // The old member with the same name may still be running.
 			case !old.voter:
 				return Change{ChangeRemove, old.id}
-			case s.joining: // Node s replaces the voter with the same name, which stays until s has caught up.
+			case s.joining: // Add s first. The old voter with the same name stays until s has caught up.
 			case !quorumWithout(servers, old.id):
 				ready = false
 			default:

@@ -25,8 +25,9 @@ type Checker struct {
 	mesh   *Mesh
 	copies *copyDetector
 
-	// bypassedAt is this node's highest applied index at the time when it first saw a stale copy take part in a
-	// quorum that has a leader. It is 0 if that has never happened.
+	// bypassedAt is the highest index that this node had applied when it first saw a member with an outdated
+	// copy of its data directory take part in a working quorum. Such a quorum may lack entries that this node
+	// has applied. bypassedAt is 0 if this node has never seen such a quorum.
 	bypassedAt atomic.Uint64
 }
 
@@ -53,18 +54,19 @@ const (
 // stale-copy check).
 type CopyStatus struct {
 	Starts    []int64            `json:",omitempty"` // The start numbers that this data directory records, oldest first. Each identifies one recent run of the node; see [storage.Identity].
-	Started   int64              `json:",omitempty"` // The number of this start. It is the last element of Starts, unless the disk was too full to record it.
+	Started   int64              `json:",omitempty"` // Identifies the node's current run. It is the last element of Starts, unless the disk was too full to record it.
 	Base      uint64             `json:",omitempty"` // The last log index when the process started.
 	Standing  stalecopy.Standing `json:",omitempty"`
 	HasLeader bool               `json:",omitempty"`
 
-	Probe     bool  `json:",omitempty"` // In a ping: the sender asks only for the receiver's status, and not for a verdict on itself.
-	Lapse     Lapse `json:",omitempty"` // In a pong: why the sender of the ping is rejected.
+	Probe     bool  `json:",omitempty"` // In a ping: the sender wants only the receiver's status, and does not ask to be accepted as a member.
+	Lapse     Lapse `json:",omitempty"` // In a pong: why the receiver of the ping does not accept its sender as a member.
 	Undecided bool  `json:",omitempty"` // In a pong: there is no verdict yet (stalecopy.Wait). Earlier releases treat this as acceptance.
 }
 
-// Status returns this node's part of a ping or pong. If this node knows a leader, Status also marks this
-// node as [stalecopy.Established].
+// Status returns the part of this node's ping or pong by which peers detect an outdated or cloned data
+// directory. If this node knows a leader, Status also records that fact by marking the node as
+// [stalecopy.Established].
 func (c *Checker) Status() CopyStatus {
 	hasLeader := c.cfg.Raft.LeaderID() != ""
 	if hasLeader {
@@ -76,7 +78,9 @@ func (c *Checker) Status() CopyStatus {
 	}
 }
 
-// SetVerdict records in a pong whether this node accepts the process that sent the ping.
+// SetVerdict records in a pong whether this node accepts the process that sent the ping as a cluster
+// member. This node may instead consider that process an outdated copy or a clone of the member, or may
+// not have decided yet.
 func (s *CopyStatus) SetVerdict(v stalecopy.Verdict) {
 	switch v {
 	case stalecopy.Stale:
@@ -120,10 +124,10 @@ func (v *Status) report(id member.ID) stalecopy.Report {
 	return r
 }
 
-// IsAccepted reports whether the status v comes from the process (one run of a node) that this node
-// already allows to act as the member id. If so, checking v for an outdated or cloned data directory does
-// not block. That check blocks only when a different process claims the same id, because it then probes
-// the accepted process.
+// IsAccepted reports whether the status v comes from the process that this node already allows to act as
+// the member id. If so, checking v for an outdated or cloned data directory does not block. That check
+// blocks only when a second process claims to be the same member, because this node then probes the first
+// one.
 func (c *Checker) IsAccepted(id member.ID, v *Status) bool {
 	start, _, ok := c.copies.Accepted(id)
 	return ok && start == v.start()
@@ -151,9 +155,12 @@ func (c *Checker) CheckCaller(id member.ID, v *Status) stalecopy.Verdict {
 	return verdict
 }
 
-// checkCallee decides whether to accept the process at an address, which has responded to this node's
-// ping. It returns an error if the process is not accepted. The response also says whether that process
-// accepts this node. If the process rejects this node, checkCallee may retire this node, which stops it.
+// checkCallee decides whether to accept the process that responded to this node's ping as the member id.
+// It returns an error if that process may be running on a stale or cloned copy of the member's data
+// directory.
+//
+// The response also holds that process's verdict on this node. If the verdict is a rejection, checkCallee
+// may stop (retire) this node to protect the cluster's data.
 func (c *Checker) checkCallee(id member.ID, address string, v *Status, probe stalecopy.Probe) error {
 	defer c.dropDisplaced(id)()
 	reply := v.verdict()
@@ -209,9 +216,10 @@ func (c *Checker) checkAnnounced(id member.ID, address string) {
 	}
 }
 
-// dropDisplaced notes which process this node currently allows to act as the member id, and returns a
-// function to call after the next check for stale or cloned data directories. If that check has chosen a
-// different process for the member, the function closes the connections to the previous process.
+// dropDisplaced returns a function that disconnects a process which has lost its right to act as the
+// member id. Call dropDisplaced before a check for stale or cloned data directories, and call the returned
+// function after it. If the check has chosen a different process for the member, the function closes the
+// connections to the previous process.
 func (c *Checker) dropDisplaced(id member.ID) func() {
 	before, _, known := c.copies.Accepted(id)
 	return func() {
@@ -256,13 +264,13 @@ func (c *Checker) AcceptsRaft(id member.ID, started int64) bool {
 	return c.awaitRaftGate(id, func(config stalecopy.Configuration) bool { return c.copies.MayUseRaft(id, started, config, time.Now()) })
 }
 
-// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state. If not, it also
-// retires this node, which stops it.
+// AcceptsSnapshot reports whether a leader's snapshot may replace this node's state. If not, it also marks
+// this node's data directory as retired and stops the node.
 //
-// A quorum that includes a stale copy may have lost entries that this node has applied. Appending the
-// leader's entries would reveal the loss as a conflict with this node's log, but installing a snapshot
-// would hide it. After this node has detected such a quorum, it therefore rejects snapshots until it has
-// applied one more entry without such a conflict.
+// If a member runs on an old copy of its data directory, a quorum that includes it may have lost entries
+// that this node has applied. Appending the leader's entries would reveal the loss as a conflict with this
+// node's log, but installing a snapshot would hide it. After this node has detected such a quorum, it
+// therefore rejects snapshots until it has applied one more entry without such a conflict.
 func (c *Checker) AcceptsSnapshot() bool {
 	if at := c.bypassedAt.Load(); at == 0 || c.EverApplied() > at {
 		return true
@@ -271,10 +279,10 @@ func (c *Checker) AcceptsSnapshot() bool {
 	return false
 }
 
-// CheckLeader retires this node, which stops it, if the leader's log lacks entries that this node had
-// applied. That can happen after a stale copy has joined a quorum. Raft detects no conflict if this node
-// has already compacted those entries. Without this check, the node would therefore appear healthy
-// although it stores no new entries.
+// CheckLeader stops this node if the leader's log lacks entries that this node had applied. That can
+// happen after a member that runs on an outdated copy of its data directory has taken part in a quorum.
+// Raft detects no conflict if this node has already compacted those entries. Without this check, the node
+// would therefore appear healthy although it stores no new entries.
 func (c *Checker) CheckLeader(id member.ID, v *Status) {
 	if id == c.cfg.Raft.LeaderID() && v.HasLeader && v.Last < c.bypassedAt.Load() {
 		c.cfg.Identity.Retire(storage.RetiredAhead, id)
@@ -324,9 +332,9 @@ func (c *Checker) awaitRaftGate(id member.ID, open func(stalecopy.Configuration)
 	}
 }
 
-// OnLeaderKnown records that this node has taken part in the cluster since it restarted, because it now
-// knows a leader (see [stalecopy.Standing]). It pings the other members at once, so that they record this
-// too.
+// OnLeaderKnown is called when this node knows a leader. For the detection of stale copies of a data
+// directory, it records that this node has taken part in the cluster since it restarted (see
+// [stalecopy.Standing]). It pings the other members at once, so that they record this too.
 func (c *Checker) OnLeaderKnown() {
 	if c.copies.Establish() {
 		c.mesh.PingAll()
@@ -373,7 +381,8 @@ func (c *Checker) MemoryLimit(id member.ID) int64 {
 // a clone.
 func (c *Checker) Flagged(id member.ID) bool { return c.copies.flagged(id) }
 
-// Forget drops a member that was removed from the cluster.
+// Forget drops what the checker knows about a member's processes. Call it when the member has been removed
+// from the cluster.
 func (c *Checker) Forget(id member.ID) { c.copies.forget(id) }
 
 // EverApplied returns the highest index that this node has applied, in this process or an earlier one.

@@ -30,7 +30,7 @@ type Status struct {
 	Knows     fsm.Version    `json:"LastOp,omitempty"` // the latest log version that the sender supports
 	Noted     fsm.Version    `json:",omitempty"`       // the log version that the sender's data directory records
 	Adopted   fsm.Version    `json:",omitempty"`       // the log version that the cluster has switched to, according to the sender's state
-	LastFrame peer.FrameType `json:",omitempty"`       // the highest frame type that the sender supports
+	LastFrame peer.FrameType `json:",omitempty"`       // the highest type of peer request or response that the sender supports
 	LogTimeMs int64          `json:",omitempty"`       // the time with which the sender would stamp log entries, or 0 if it does not trust that time
 	Version   string         `json:",omitempty"`
 	API       string         `json:",omitempty"` // API and Gossip are the sender's listen addresses. An empty host stands for the host of its peer address.

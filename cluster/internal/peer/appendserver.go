@@ -53,18 +53,20 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request. Some of
-// them may be commit notices: requests without entries, whose commit index is ahead of the leader's own.
-// The leader sends one if an entry will have a quorum as soon as this follower has stored it (see
-// notices.go).
+// mergedAppend holds consecutive AppendEntries requests that Raft receives as a single request.
+//
+// Some of the requests may be commit notices. A commit notice has no entries, and its commit index is
+// ahead of the leader's own. It lets this follower apply an entry one round trip sooner. The leader sends
+// one if the entry will be on a quorum as soon as this follower has stored it (see notices.go).
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
-	requests uint64 // the number of merged requests, not counting commit notices
+	requests uint64 // the number of merged requests, not counting the empty ones that announce a commit early (commit notices)
 	bytes    int
 	arrived  time.Time // when the last request arrived
 
-	// notice is a commit notice that preceded the entries. Raft gets it separately and first, so that the
-	// commit does not wait for the entries' fsync.
+	// notice is a request without entries that preceded the merged entries, and that tells this follower that
+	// earlier entries are committed. Raft gets it separately and first, so that the commit does not wait for
+	// the fsync of the merged entries.
 	notice *raft.AppendEntriesRequest
 }
 
@@ -90,13 +92,14 @@ func (m *mergedAppend) extend(next *mergedAppend) bool {
 	return true
 }
 
-// serveAppends serves an append stream until it ends. It keeps reading while Raft stores a
-// request, and merges what arrives meanwhile, so a slow disk needs fewer fsyncs.
+// serveAppends serves a connection that carries only a leader's AppendEntries requests, until the
+// connection ends. It keeps reading while Raft stores one request, and merges the requests that arrive
+// meanwhile, so that a slow disk needs fewer fsyncs.
 func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	waiting, ended := make(chan *mergedAppend, 1), make(chan struct{})
 	defer func() {
 		close(waiting)
-		<-ended // Wait, so that [Transport.IsCalledBy] counts this connection until Raft has handled its requests.
+		<-ended // Wait until Raft has handled this connection's requests. Until then, [Transport.IsCalledBy] must report the peer as connected.
 	}()
 	go func() {
 		defer close(ended)
@@ -153,7 +156,8 @@ func (i *inbox) deliverAppends(waiting <-chan *mergedAppend, w *bufio.Writer) {
 	}
 }
 
-// deliver returns Raft's response to a request, or nil after an error or when the node stops.
+// deliver passes an AppendEntries request to Raft and waits for the response. It returns nil after an
+// error or when the node stops.
 func (i *inbox) deliver(a *raft.AppendEntriesRequest, responses chan raft.RPCResponse) *raft.AppendEntriesResponse {
 	if !i.handOverAppend(a, responses) {
 		return nil

@@ -32,7 +32,9 @@ const (
 	maxStreamEntries  = 1024 // the maximum number of entries in one request
 )
 
-// writeAppend encodes a request. Any error is reported by w.Flush.
+// writeAppend encodes an AppendEntries request. If notice is true, it marks the request as a commit
+// notice: an empty request that lets the follower treat entries as committed once it has stored them. Any
+// error is reported by w.Flush.
 func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest, notice bool) {
 	writeNumbers(w, bit(notice), uint64(a.ProtocolVersion))
 	writeString(w, a.ID)

@@ -34,7 +34,8 @@ type frameWriter struct {
 	out []byte // the unwritten part of buf
 }
 
-// writer identifies the function that is currently writing.
+// writer identifies which method of a [frameWriter], if any, is currently writing to the connection and
+// may therefore use the write buffers.
 type writer int
 
 const (

@@ -62,17 +62,20 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices.
+// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices. A commit
+// notice is an empty AppendEntries request that lets the follower treat an entry as committed as soon as
+// it has stored that entry.
 type noticesTo struct {
 	pipeline *pipeline // the follower's latest pipeline
-	latest   uint64    // the last index sent on that pipeline
-	earlier  uint64    // the last index sent on earlier pipelines
+	latest   uint64    // the highest index that this pipeline told the follower to treat as committed once stored
+	earlier  uint64    // the highest commit index announced to the follower on earlier pipelines
 }
 
 type notice struct{ term, index uint64 }
 
-// add records that p's follower is about to be sent a commit notice for the entries up to index. Call it
-// before sending the notice.
+// add records that p's follower is about to be sent a commit notice, which lets the follower apply the
+// entries up to index before the leader's own commit index has reached them. Reads at the leader wait for
+// the recorded entries, so call add before sending the notice.
 func (n *notices) add(p *pipeline, term, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -91,11 +94,11 @@ func (n *notices) add(p *pipeline, term, index uint64) {
 }
 
 // retract forgets the commit notices that were sent after a rejected request on the same pipeline, because
-// the follower discards them.
+// the follower discards them. A commit notice lets a follower apply an entry before the leader does.
 //
-// A read at the leader waits until the leader has applied every entry that a remembered notice covers. If
-// a follower rejects entries, for example because its disk is full, reads would otherwise wait for entries
-// that the follower cannot have applied.
+// A read at the leader therefore waits until the leader has applied every entry that a remembered notice
+// covers. Without retract, a follower that rejects entries, for example because its disk is full, would
+// make reads wait for entries that it cannot have applied.
 func (n *notices) retract(p *pipeline, rejected *raft.AppendEntriesRequest) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -15,7 +15,8 @@ func newNoticeStream(t *testing.T, voters, nonVoters []string) *testStream {
 	return newNoticeStreamIn(t, 3, voters, nonVoters)
 }
 
-// newNoticeStreamIn is like newNoticeStream, but also sets the current term of a/1.
+// newNoticeStreamIn returns a replication stream from member a/1 to member b/1, in a cluster with the
+// given voters and non-voters. The sender, a/1, starts in the given term.
 func newNoticeStreamIn(t *testing.T, term uint64, voters, nonVoters []string) *testStream {
 	var members raft.Configuration
 	for suffrage, ids := range map[raft.ServerSuffrage][]string{raft.Voter: voters, raft.Nonvoter: nonVoters} {
@@ -115,10 +116,13 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 	}
 }
 
-// TestADeposedLeaderSendsNoNotice sends a request of term 3 while this node is already in term 4. The
-// node's configuration may now be that of a later leader, with fewer voters. This node and the follower
-// could form a quorum of that configuration without having been one in term 3. The node must therefore
-// send no commit notice, the message that lets a follower apply an entry a round trip early.
+// TestADeposedLeaderSendsNoNotice checks that a former leader sends no commit notice. Such a notice tells
+// a follower that an entry is committed as soon as the follower has stored it, which is true only if the
+// leader and that follower form a quorum.
+//
+// The test sends a request of term 3 while this node is already in term 4. The node's configuration may
+// now be that of a later leader, with fewer voters. This node and the follower could form a quorum of that
+// configuration without having been one in term 3.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
 	s.mustSend(t, awaitedAfter(7))
@@ -146,7 +150,7 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s.respond(true)
 	s.mustSend(t, awaitedAfter(7))
 	s.respond(false)
-	s.t.notices.add(s.pipeline, 3, 9) // Another notice may race with the rejection. It must not count either.
+	s.t.notices.add(s.pipeline, 3, 9) // A notice that lets the follower commit entry 9 early races with the follower's rejection. Noticed must ignore it.
 	if got := s.t.Noticed(3); got != 7 {
 		t.Errorf("the follower may have applied up to %d, want 7", got)
 	}
@@ -192,8 +196,8 @@ func TestAFollowerKeepsReadingAfterARejection(t *testing.T) {
 	if r, err := newStreamReader(leader, 16).response(); err != nil || r.success {
 		t.Fatalf("got %+v, %v", r, err)
 	}
-	// The gaps between the log indexes keep the follower from merging these requests, so its buffer fills up
-	// unless it discards them.
+	// The follower cannot merge these requests, because their log indexes are not consecutive. Its buffer
+	// therefore fills up unless it discards the requests.
 	for prev := uint64(10); prev < 100; prev += 10 {
 		if _, err := leader.Write(encoded(appendAfter(prev, 1))); err != nil {
 			t.Fatal(err)

@@ -214,9 +214,9 @@ func (p *pipeline) Close() error {
 	return p.conn.Close()
 }
 
-// endConsumer queues a rejection, which stops the Raft goroutine that reads [pipeline.Consumer]. That
-// goroutine has usually ended already. But after a disk failure, Raft's sending goroutine exits without
-// stopping the reading goroutine, and Raft could then never shut down.
+// endConsumer stops the Raft goroutine that reads responses from [pipeline.Consumer], by queueing an
+// unsuccessful response. That goroutine has usually ended already. But after a disk failure, the Raft
+// goroutine that sends the requests exits without stopping it, and Raft could then never shut down.
 func (p *pipeline) endConsumer() {
 	for {
 		select {

@@ -40,7 +40,8 @@ type Preamble struct {
 // Admission is the acceptor's one-byte response to a preamble.
 type Admission uint8
 
-// These are the responses to a preamble.
+// These are the responses to a [Preamble], the header with which a dialing node identifies itself and the
+// node that it wants to reach.
 const (
 	Admitted     Admission = 0
 	WrongNode    Admission = 1 // another node has this address now
@@ -82,7 +83,8 @@ func (p Preamble) Bytes() []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(p.Started))
 }
 
-// ReadPreamble decodes a preamble. It reads nothing beyond it.
+// ReadPreamble decodes the [Preamble], the header that opens every connection between nodes. It reads no
+// bytes beyond that header.
 func ReadPreamble(r io.Reader) (p Preamble, err error) {
 	var head [len(preambleMagic) + 2]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -31,7 +31,7 @@ type streamLayer struct {
 	open      map[*raftConn]struct{}
 }
 
-// raftConn is a connection of the stream layer.
+// raftConn is a connection to a peer that carries Raft's RPCs. It belongs to a [streamLayer].
 type raftConn struct {
 	net.Conn
 	layer    *streamLayer
@@ -122,8 +122,9 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 		select {
 		case in := <-s.acceptor.raft:
 			conn, err := s.track(in.conn, in.from, true)
-			// Check again that the sending process is still accepted as this member. Another process may have replaced
-			// it before this connection was tracked, in which case [Transport.Disconnect] missed the connection.
+			// Check again that the peer process that opened this connection may still act as the member in.from.
+			// Another process may have taken over as that member before the connection was tracked, in which case
+			// [Transport.Disconnect] missed the connection.
 			if err != nil || s.acceptor.AcceptsRaft(in.from, in.started) {
 				return conn, err
 			}

@@ -62,7 +62,8 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	if o.got[5].Result.Code != fsm.CodeDedupInFlight {
 		t.Errorf("while it is proposed: %+v", o.got[5])
 	}
-	// The node loses and regains leadership before the outcome is known.
+	// The node loses and regains leadership while the first send of the key is still in flight. That send must
+	// then no longer block a new send of the key.
 	b.SetOpen(false)
 	b.SetOpen(true)
 	b.Submit(o.item(6, keyed("q", "k", "")))
@@ -84,9 +85,10 @@ func TestBatcherKeysInFlight(t *testing.T) {
 	}
 }
 
-// A client retries a send whose key is still in flight at the leader. The batcher normally rejects such a
-// retry. Here a follower may have applied the first attempt and responded before the leader, so the
-// batcher cannot tell whether that attempt is really pending, and queues the retry.
+// A client retries a send whose deduplication key is still in flight at the leader. The batcher normally
+// rejects such a retry. Here a follower may already have applied the first attempt and answered the
+// client, before the leader has the result. The batcher cannot tell whether that attempt is really
+// pending, so it queues the retry.
 //
 // If the first attempt is pending and then fails, it is the retry that stores the message. The retry must
 // therefore stay ahead of the later commands that were submitted with it.
@@ -123,10 +125,10 @@ func TestAWithdrawnSendFreesItsKey(t *testing.T) {
 	}
 }
 
-// A bundle is one command that combines several sends. Here the batcher rejects a bundle because its key
-// "busy" is in flight. Its other key, "free", belongs to a withdrawn send and must stay free. The sends of
-// a rejected bundle are submitted again one by one, and the send with that key would otherwise be rejected
-// too.
+// A bundle is one command that combines several sends. Here the batcher rejects a bundle because one of
+// its deduplication keys, "busy", is in flight. The other key, "free", was last used by a send that was
+// canceled while queued, and the rejection must leave that key available. Otherwise, when the bundle's
+// sends are resubmitted one by one, the send with "free" would be rejected too.
 func TestARejectedBundleLeavesAWithdrawnKeyFree(t *testing.T) {
 	b, o := testBatcher(), new(outcomes)
 	withdrawn := o.item(0, keyed("q", "free", ""))

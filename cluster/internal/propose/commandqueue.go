@@ -52,7 +52,8 @@ func (q *commandQueue) drain() []*Item {
 	return items
 }
 
-// batch is the commands of one log entry or frame.
+// batch holds commands that are sent together: in one log entry, or in one network message (a frame) that
+// a follower forwards to the leader.
 type batch struct {
 	items    []*Item
 	bytes    int

@@ -70,8 +70,8 @@ type round struct {
 	c          *Confirmer
 	leadership *raftview.Leadership
 	waiting    []func(bool)
-	// noticed is the last index that a follower may already have applied. This node must apply it before the
-	// check succeeds; see [Noticed].
+	// noticed is the last index that a follower may have applied, and reported to a client, before the leader.
+	// This node must apply that index before the leadership check succeeds; see [Noticed].
 	noticed uint64
 
 	mu    sync.Mutex
@@ -128,7 +128,8 @@ func (r *round) vote(yes bool) {
 	}
 }
 
-// finish decides the round. Only the first call has an effect.
+// finish ends a round of asking the voters whether this node is still the leader. The argument leads says
+// whether a quorum confirmed that. Only the first call has an effect.
 func (r *round) finish(leads bool) {
 	r.mu.Lock()
 	over := r.over

@@ -26,7 +26,7 @@ type DispatcherConfig struct {
 	Explain func(error) error
 }
 
-// Dispatcher takes the commands of this node's own callers, and waits for their outcomes.
+// Dispatcher submits the commands that originate on this node, and waits for their outcomes.
 type Dispatcher struct {
 	cfg   DispatcherConfig
 	calls atomic.Uint64 // counts the calls of DoAll, to give each its [callID]

@@ -13,10 +13,10 @@ const (
 	// maxForwards limits the number of frames that a follower has sent to the leader and that have no response
 	// yet. A frame is one request that carries one or more forwarded commands.
 	maxForwards = 64
-	// maxForwardedBytes limits the total size of the frames without a response. Once the limit is reached, the
-	// follower sends only small commands. The frames that it sends then do not count toward the limit.
-	// Otherwise a steady load of small commands could keep the total at the limit, and a large command would
-	// wait forever.
+	// maxForwardedBytes limits the total size of the requests that a follower has forwarded to the leader and
+	// that have no response yet. Once the limit is reached, the follower forwards only small commands, and
+	// does not add them to the total. If it did, a steady stream of small commands could keep the total at the
+	// limit, and a large command would wait forever.
 	maxForwardedBytes = 4 << 20
 	// A follower spreads its commands in flight over about minShares frames, plus one more frame for each
 	// shareTime in the round-trip time. If there are few callers, each command therefore gets its own frame
@@ -33,7 +33,7 @@ type Forwarder struct {
 	sent        func(commands int)
 	mu          sync.Mutex
 	queue       commandQueue
-	out         int // the number of unsettled frames, in which some command has no outcome yet
+	out         int // the number of frames sent to the leader in which some command has no outcome yet
 	outBytes    int // the total size of those frames, except the ones sent while it was at or above maxForwardedBytes
 	outCommands int
 	roundTrip   time.Duration // the round-trip time to the leader
@@ -116,15 +116,16 @@ func (f *Forwarder) pump() {
 	f.pumping = false
 }
 
-// due reports whether enough commands are queued to send a frame. If not, the next command or
-// response triggers another check.
+// due reports whether the forwarder should send the queued commands to the leader now, as one frame. That
+// requires enough queued commands, and fewer than maxForwards frames in flight. If due reports false, the
+// next command or response triggers another check.
 func (f *Forwarder) due() bool {
 	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= MaxBatchBytes)
 }
 
-// OnLeaderChanged stops counting the frames in flight toward the forwarder's limits. If the old leader
-// hangs, those frames stay in flight until its link times out. They must not delay the commands for
-// the new leader.
+// OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old
+// leader hangs, the frames (network messages of forwarded commands) that were sent to it stay in flight
+// until its link times out. Those frames must not delay the commands for the new leader.
 func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++
@@ -154,9 +155,11 @@ func (f *Forwarder) send(l *peer.Link, fr *sentFrame) {
 }
 
 // OnApplied delivers the results of forwarded commands as soon as this follower has applied their log
-// entry, without waiting for the leader's response. The caller passes the entry's Extensions field as
-// tickets. In that field, the leader has recorded which results belong to which frame (see [ticket]).
-// OnApplied skips the commands whose results the leader has already sent.
+// entry, without waiting for the leader's response. It skips the commands whose results the leader has
+// already sent.
+//
+// The tickets parameter is the entry's Extensions field. In that field, the leader has recorded which of
+// the entry's commands came from which forwarded request (see [ticket]).
 func (f *Forwarder) OnApplied(tickets []byte, results []fsm.Result) {
 	eachTicket(tickets, func(t ticket) {
 		f.mu.Lock()

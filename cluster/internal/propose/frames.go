@@ -46,7 +46,9 @@ func encodedBytes(items []*Item) int {
 	return size
 }
 
-// callRun describes a sequence of consecutive commands that belong to one call of [Dispatcher.DoAll].
+// callRun describes consecutive commands of a forwarded frame that belong to one call of
+// [Dispatcher.DoAll]. It holds the number of commands and the number that identifies the call. The leader
+// needs to know the call, because commands of the same call may share a deduplication key.
 type callRun struct{ commands, call uint64 }
 
 // decodeProposal decodes commands into b. Their payloads may point into data.
@@ -134,7 +136,7 @@ func splitResults(outs []fsm.Outcome, yield func(first int, part []fsm.Outcome, 
 	}
 }
 
-// resultBytes estimates the size of a result in a frame.
+// resultBytes estimates the encoded size of a command's result in a frame, a message between two nodes.
 func resultBytes(r *fsm.Result) int {
 	size := 64 + len(r.Payload)
 	for i := range r.Deliveries {

@@ -24,7 +24,7 @@ type Item struct {
 
 const (
 	itemQueued int32 = iota
-	itemTaken        // The command may be in a log from now on.
+	itemTaken        // The command has left the queue, so it may be in a Raft log from now on.
 	itemWithdrawn
 )
 
@@ -66,8 +66,9 @@ func (i *Item) settle(r fsm.Result, err error) {
 	i.to.settle(i.slot, r, err)
 }
 
-// bytes returns how much the item counts toward the size limit of a log entry or a frame. It includes the
-// bytes from [Item.Charge], so that the limit also bounds the work of applying one entry.
+// bytes returns how much the item counts toward the size limit of a log entry or of a frame sent to the
+// leader. It includes the extra copies that a publish to a topic stores (see [Item.Charge]), so that the
+// limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
 // small reports whether the item may be proposed ahead of larger items that were queued before it (see
@@ -111,9 +112,9 @@ func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}
 }
 
-// truncatedSend receives the outcome of an [fsm.OpSendInOrder] of which only the first sends were
-// proposed, because a node is full. It passes the outcome on, and adds a refusal of the remaining sends if
-// the proposed ones succeeded.
+// truncatedSend receives the outcome of an [fsm.OpSendInOrder] that was cut down to its first sends,
+// because a node is short of memory or disk space. It passes the outcome on. If the proposed sends
+// succeeded, it adds a refusal of the remaining sends.
 type truncatedSend struct {
 	item  *Item
 	whole *fsm.Command

@@ -42,7 +42,8 @@ func appendBundledKeys(keys []flightKey, c *fsm.Command) []flightKey {
 	return keys
 }
 
-// destination is the hash of a queue or a topic.
+// destination is a hash of the spool and name of the queue or topic that a command sends to. It is
+// combined with a deduplication key to form a [flightKey].
 type destination uint64
 
 func destinationOf(c *fsm.Command) destination {
@@ -61,14 +62,15 @@ type keySet struct {
 	keys map[flightKey]flight
 }
 
-// flight records that a key is in flight. Several items can hold the key at once, for example the items
-// that one DoAll call submitted together (see [callID]).
+// flight records that a deduplication key is in use by commands that have no outcome yet. Several commands
+// can hold the key at once, for example those that one DoAll call submitted together (see [callID]).
 type flight struct {
 	first *Item // the item that put the key in flight
 	items int
 }
 
-// heldKeys are the keys that an item has entered in a [keySet].
+// heldKeys are the keys that one command in progress has added to a [keySet], such as its deduplication
+// keys. They let the leader recognize a retry of that command.
 type heldKeys struct {
 	set    *keySet
 	keys   []flightKey
@@ -77,11 +79,12 @@ type heldKeys struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's keys as in flight, and reports whether it did. It fails if an item from another
-// call has one of the keys in flight, unless the "always" argument is true.
+// enter records the item's deduplication keys as in flight, and reports whether it did. It fails if an
+// item that was submitted by another call has one of the keys in flight.
 //
-// It also never fails for an ordered send or a repeatable ack-and-send. The response to such a command
-// must say which of its messages are already stored, and only the state machine knows that.
+// enter never fails if the "always" argument is true. It also never fails for an ordered send or a
+// repeatable ack-and-send, because the response to such a command must say which of its messages are
+// already stored, and only the state machine knows that.
 func (s *keySet) enter(i *Item, always bool) bool {
 	keys := appendKeys(i.held.single[:0], i.cmd)
 	if len(keys) == 0 {
@@ -90,7 +93,7 @@ func (s *keySet) enter(i *Item, always bool) bool {
 	always = always || i.cmd.Op == fsm.OpSendInOrder || i.cmd.Repeatable
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var inherited []flightKey // keys that cancelled ("withdrawn") items hold; i takes them over only if enter succeeds
+	var inherited []flightKey // keys held by cancelled commands; i takes them over only if enter succeeds
 	for n, k := range keys {
 		f, taken := s.keys[k]
 		switch {
@@ -127,7 +130,8 @@ func (s *keySet) remove(keys []flightKey) {
 	}
 }
 
-// has reports whether a key of the command is in flight.
+// has reports whether c shares a key with a command that has been submitted but has no outcome yet. The
+// keys are those by which a retry is recognized, such as deduplication keys (see [appendKeys]).
 func (s *keySet) has(c *fsm.Command) bool {
 	keys := appendKeys(nil, c)
 	s.mu.Lock()

@@ -15,12 +15,13 @@ type Noticed struct {
 	last    func() uint64
 	timeout time.Duration
 
-	ended atomic.Uint64 // the last index that the leader has applied, as reported to [Noticed.OnEnded]
+	ended atomic.Uint64 // the index of the last log entry that the leader has applied; set by [Noticed.OnEnded]
 	moved lifecycle.Broadcast
 }
 
-// NewNoticed returns a [Noticed] whose waits end after the timeout. The function last returns the index of
-// the last entry that a follower may have applied before the leader, or 0.
+// NewNoticed returns a [Noticed], which lets the leader wait until it has applied the entries that a
+// follower may have applied first. Each wait lasts at most for the timeout. The function last returns the
+// index of the last such entry, or 0.
 func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }
@@ -32,7 +33,8 @@ func (e *Noticed) OnEnded(index uint64) {
 	e.moved.Fire()
 }
 
-// Pending returns the index of the last entry that a follower may have applied before the leader. It
+// Pending returns the index of the last entry that a follower may have applied before the leader. That can
+// happen because the leader lets a follower commit an entry one round trip early (see [Noticed]). Pending
 // returns 0 if there is no such entry, or if the leader has since applied it too.
 func (e *Noticed) Pending() uint64 {
 	if index := e.last(); index > e.ended.Load() {
@@ -41,9 +43,9 @@ func (e *Noticed) Pending() uint64 {
 	return 0
 }
 
-// after calls then once the leader has applied the entry at index, as reported by [Noticed.OnEnded], or
-// once the timeout has passed. The callback's argument is false after a timeout. The call to after never
-// blocks.
+// after calls the given function once the leader has applied the entry at index, as reported by
+// [Noticed.OnEnded], or once the timeout has passed. The function's argument is false after a timeout. The
+// after method itself never blocks.
 func (e *Noticed) after(index uint64, then func(ended bool)) {
 	if e.ended.Load() >= index {
 		then(true)

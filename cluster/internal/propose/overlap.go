@@ -144,8 +144,9 @@ func (b *Batcher) worthAnEntry() bool {
 
 // onEntryEnded is called when an entry with the given number of commands has been applied or has failed.
 // If the network is fast and no other entry is in flight, it delays the next entry for up to holdTime,
-// until about the same number of commands is queued. The callers of the completed entry can then share an
-// entry again. There is no delay after an entry with a single command, so a lone caller never waits.
+// until about the same number of commands is queued. That gives the callers who just got their results
+// time to submit their next commands, which can then share one entry. There is no delay after an entry
+// with a single command, so a lone caller never waits.
 func (b *Batcher) onEntryEnded(commands int) {
 	b.networkDelay = b.cfg.RoundTrip()
 	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {

@@ -25,13 +25,14 @@ type ReceiverConfig struct {
 // Receiver is the leader's end of one follower's [Forwarder].
 type Receiver struct {
 	cfg  ReceiverConfig
-	open atomic.Int64 // the number of frames that have no response yet
+	open atomic.Int64 // the number of frames of forwarded commands that have no response yet
 }
 
 // NewReceiver returns the receiver for one incoming link.
 func NewReceiver(cfg ReceiverConfig) *Receiver { return &Receiver{cfg: cfg} }
 
-// Idle reports whether every frame has had its response.
+// Idle reports whether the leader has responded to every frame of commands that the follower has
+// forwarded.
 func (r *Receiver) Idle() bool { return r.open.Load() == 0 }
 
 // forwarded collects the outcomes of the commands that a follower forwarded in one frame. It implements

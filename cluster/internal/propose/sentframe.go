@@ -7,11 +7,11 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// sentFrame holds the commands that a follower has forwarded in one frame. Each command is settled (given
-// its result) once, either by the leader's response or by the follower's own state machine, whichever has
-// the result first.
+// sentFrame holds the commands that a follower has forwarded to the leader in one request (a frame). Each
+// command gets its result once, either from the leader's response or from the follower's own state
+// machine, whichever has the result first.
 //
-// onResponse and onApplied return true only from the call that settles the last command.
+// onResponse and onApplied return true only from the call that gives the last command its result.
 type sentFrame struct {
 	batch          // An item is set to nil once it has its result.
 	id      uint64 // guarded by the forwarder's lock

@@ -19,6 +19,6 @@ func (b *Batcher) Load() Load {
 	return Load{Queued: len(b.queue.items), Entries: len(b.inFlight), Keys: len(b.keys.keys), Proposing: b.proposing}
 }
 
-// Awaited reports whether a request has started to wait for the leader to catch up with its followers (see
-// [Noticed]) since the last call of [Noticed.OnEnded].
+// Awaited reports whether, since the last call of [Noticed.OnEnded], a request has started to wait for the
+// leader to apply an entry that a follower may already have applied.
 func (e *Noticed) Awaited() bool { return e.moved.Awaited() }

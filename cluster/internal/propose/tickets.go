@@ -10,7 +10,7 @@ import (
 // their results from its own state machine. Tickets travel in the entry's extensions and are not stored.
 type ticket struct {
 	request  uint64 // the id of the frame in which the follower forwarded the commands
-	slot     int    // the first command's position in the frame
+	slot     int    // the position of the first of these commands in the forwarded frame
 	position int    // the first command's position in the entry
 	count    int
 }
@@ -26,8 +26,9 @@ func followerMaySettle(c *fsm.Command) bool {
 	return false
 }
 
-// ticketsOf returns a [ticket] for each run of forwarded commands in a log entry whose results the follower
-// may take from its own state machine.
+// ticketsOf returns the tickets for the log entry that holds items. A [ticket] tells a follower where a
+// consecutive range of its forwarded commands is in the entry, so that the follower can take their results
+// from its own state machine. Only commands that have the same result on every node get a ticket.
 func ticketsOf(items []*Item) (tickets []ticket) {
 	for position, i := range items {
 		from, ok := i.to.(*forwarded)
@@ -63,8 +64,10 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket. That is safe,
-// because the leader's response also carries the results of the ticket's commands.
+// eachTicket decodes the tickets in b and calls f for each. A ticket tells a follower where the commands
+// that it forwarded are in a log entry, so that it can take their results from its own state machine.
+// eachTicket ignores a truncated ticket. That is safe, because the leader's response also carries those
+// results.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

@@ -110,7 +110,8 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 	return stale
 }
 
-// onceEach caches the filters that a [source] returned, so that each topic is looked up only once.
+// onceEach caches the subscription filters of each topic while a batch of commands is routed, so that each
+// topic is looked up only once.
 type onceEach []lookup
 
 type lookup struct {

@@ -61,9 +61,9 @@ func (i *Identity) Retired() error {
 	return nil
 }
 
-// OnRemoved retires the node after the leader has confirmed that the node is no longer a member. It does
-// nothing if the node is still joining, because such a node has never been a member and keeps asking to
-// join.
+// OnRemoved halts the node and marks its data directory so that the node cannot start on it again. It is
+// called after the leader has confirmed that the node is no longer a member. It does nothing if the node
+// is still joining, because such a node has never been a member and keeps asking to join.
 func (i *Identity) OnRemoved(by member.ID) {
 	if !i.Joining() {
 		i.leave(storage.ErrRemoved, by, func(id *storage.Identity) { id.Removed = true })

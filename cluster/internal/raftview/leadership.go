@@ -9,7 +9,8 @@ type Leadership struct {
 	Since time.Time // when the node was elected
 }
 
-// BeginLeadership makes this node the serving leader. The caller must not change l afterwards.
+// BeginLeadership records that this node is the leader and is ready to serve requests, because it has
+// applied an entry of its own term. The caller must not change l afterwards.
 func (v *View) BeginLeadership(l *Leadership) { v.leadership.Store(l) }
 
 // EndLeadership ends l, and reports whether l was still this node's current leadership.

@@ -43,14 +43,15 @@ func (r *Repairer) surveyWithout(absent member.ID) quorumSurvey {
 }
 
 // outlinesOldVoter reports whether the leader may send an outline to a voter whose release predates log
-// version [fsm.PayloadIdentity]. An outline is a snapshot without the payloads that are in files. Sending
+// version [fsm.PayloadIdentity]. An outline is a snapshot that omits the payloads stored in files. Sending
 // one is risky, because such a voter then discards the copies of payloads in its log, and the outline does
 // not replace them.
 //
-// The leader takes that risk only if nothing can be committed without the voter. It then follows the rule
-// of the voter's own release, which sends an outline in two cases:
+// The leader takes that risk only if nothing can be committed without that voter. In addition, one of the
+// two conditions under which the voter's own release sends an outline must hold:
 //   - Even without that voter, a quorum has all payloads.
-//   - The leader lacks payloads, so it cannot send the whole state, and it can reach all other voters.
+//   - The leader lacks some payloads, so it cannot send a complete snapshot, and it can reach all other
+//     voters to ask for them.
 func (s quorumSurvey) outlinesOldVoter() bool {
 	return s.working < s.quorum && (s.complete >= s.quorum || s.leaderPartial && s.allReachable)
 }
@@ -67,7 +68,9 @@ func (r *Repairer) isOldVoter(id member.ID) bool {
 	return (l == nil || l.Process().LogVersion < fsm.PayloadIdentity) && slices.Contains(r.cfg.Raft.PeerVoters(), id)
 }
 
-// MayOutline reports whether a member may be sent a snapshot without its payloads.
+// MayOutline reports whether the leader may send a member an outline, which is a snapshot without the
+// payloads that are in files. The answer can be false only for a voter whose release may predate log
+// version [fsm.PayloadIdentity]; see [quorumSurvey.outlinesOldVoter].
 func (r *Repairer) MayOutline(to member.ID) bool {
 	return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()
 }
@@ -97,8 +100,9 @@ func (r *Repairer) findStranded() *mesh.StrandedVoter {
 	return nil
 }
 
-// watchStranded records and logs a voter that the leader cannot bring up to date. A follower takes
-// that information from the leader's status.
+// watchStranded records whether there is a voter that needs a snapshot which the leader cannot send,
+// because the leader lacks some payloads. It logs a warning when such a voter appears. A follower learns
+// of the voter from the status that the leader reports.
 func (r *Repairer) watchStranded() {
 	now := r.findStranded()
 	if leader, ok := r.cfg.Mesh.View(r.cfg.Raft.RemoteLeader()); ok {

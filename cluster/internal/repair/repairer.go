@@ -44,8 +44,9 @@ type Config struct {
 	Ready    func() error // returns nil once the node has caught up with the log and can serve requests
 }
 
-// Repairer keeps this node's payload files complete. It scrubs them, fetches what is missing or
-// damaged, and reports the payloads that no node can supply. It also scrubs the snapshot and the log.
+// Repairer keeps this node's payload files complete. It checks them for damage, fetches missing or damaged
+// payloads from other nodes, and reports the payloads that no node can supply. It also checks the snapshot
+// and the log for damage.
 type Repairer struct {
 	cfg     Config
 	fetcher *fetcher
@@ -70,8 +71,8 @@ func New(cfg Config) *Repairer {
 // Counters returns the totals of scrubbing and repair, for the metrics.
 func (r *Repairer) Counters() *backlog.Counters { return &r.counters }
 
-// Run scrubs and repairs until stop is closed. A leader that lacks payloads transfers leadership
-// if it can.
+// Run checks the node's files for damage, and repairs missing or damaged payloads, until stop is closed.
+// If this node is the leader and lacks payloads, it transfers leadership if it can.
 func (r *Repairer) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	image := func() *fsm.Image { return r.cfg.Replica.Shared().Image() }
@@ -91,9 +92,9 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 	})
 	var reported backlog.Health
 	lifecycle.Every(r.cfg.Interval, stop, func() {
-		// Start scrubbing only after the log has been applied. Until then, the state may still contain messages
-		// that later entries remove, and whose payloads were therefore never fetched. The scrubber would find
-		// those payloads missing.
+		// Start scrubbing (the background check of stored files) only after the log has been applied. Until then,
+		// the state machine may still hold messages that later entries remove. This node never fetched the
+		// payloads of those messages, so the check would report them as missing.
 		if r.cfg.ScrubRate > 0 && r.cfg.Ready() == nil {
 			scrub()
 		}

@@ -84,7 +84,8 @@ func (r *Repairer) completeReceive(result *fsm.Result) {
 // the receive at once finds the next messages in the queue.
 func Skipped(r *fsm.Result) bool { return r.Code == fsm.CodeEmpty && r.RetryAfterMs > 0 }
 
-// ErrUnread is the error of a query whose payload no reachable node can supply.
+// ErrUnread is returned by a query that needs a message's payload if no reachable node can supply that
+// payload.
 var ErrUnread error = fsm.NotAppliedError("no reachable node has a good copy of the message's payload")
 
 // completeAnswer asks other nodes for the payload that a query could not read locally. It returns

@@ -2,9 +2,10 @@ package replica
 
 import "github.com/spoolraft/spoolraft/fsm"
 
-// MinRewriteBytes is the threshold below which [PayloadMark.RewrittenSince] reports 0. That method
-// estimates how many payload bytes a snapshot would only write again, instead of freeing their disk space.
-// Below this threshold, postponing the snapshot to avoid those writes is not worthwhile.
+// MinRewriteBytes is the smallest amount of payload data for which a snapshot is postponed. Payloads that
+// are in the log and still in memory do not count toward the log growth that triggers a snapshot, because
+// the snapshot would only write them again. Avoiding those writes is not worthwhile for a smaller amount,
+// so [PayloadMark.RewrittenSince] then reports 0.
 const MinRewriteBytes = 32 << 20
 
 // PayloadMark records a node's payload counters at one moment.
@@ -19,9 +20,9 @@ func (r *Replica) PayloadMark() PayloadMark {
 	return PayloadMark{int64(r.Shared().PayloadSizes().InMemory), r.payloadBytes.Load()}
 }
 
-// RewrittenSince estimates how many of the bytes that were appended to the log between two readings of the
-// payload counters, earlier and m, are payloads that are still in memory. It returns 0 if the estimate is
-// below MinRewriteBytes.
+// RewrittenSince estimates how many payload bytes were appended to the log between earlier and m, and are
+// still in memory. Both earlier and m are readings of the payload counters. It returns 0 if the estimate
+// is below MinRewriteBytes.
 //
 // These bytes do not count toward the log growth that triggers a snapshot, because a snapshot would gain
 // nothing. It would write the payloads again instead of freeing their space, and a restart reads them as
@@ -36,7 +37,7 @@ func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 func payloadBytes(b *fsm.Batch) (bytes int64) {
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Op == fsm.OpSendMany {
-			bytes += int64(c.DataBytes()) // This includes the deduplication keys, which a snapshot would write again too.
+			bytes += int64(c.DataBytes()) // This also counts the deduplication keys because, like the payloads, they would be written again by a snapshot.
 		} else {
 			bytes += int64(len(c.Payload))
 		}

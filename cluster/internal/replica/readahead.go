@@ -14,12 +14,13 @@ import (
 // starts on a long log or catches up.
 const (
 	largeEntryBytes   = 64 << 10
-	largeEntriesRead  = 32              // how far Raft may read ahead of the state machine
-	largeEntryTimeout = 5 * time.Second // the longest delay of a read; entries without commands do not advance the applied index, so a read could otherwise wait forever
+	largeEntriesRead  = 32              // how many entries Raft may read ahead of the state machine before the read of a large entry is delayed
+	largeEntryTimeout = 5 * time.Second // largeEntryTimeout is the longest that a read waits for the state machine to catch up. Without this limit a read could wait forever, because entries without commands do not advance the applied index.
 )
 
-// readAhead is the log store that Raft reads. It delays the read of a large entry until the state
-// machine's applied index is close to that entry.
+// readAhead is the log store that Raft reads. It delays the read of a large committed entry until the
+// state machine's applied index is close to that entry. Otherwise Raft could read enough entries ahead to
+// exhaust the node's memory.
 type readAhead struct {
 	*storage.Cache
 	committed, applied func() uint64

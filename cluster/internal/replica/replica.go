@@ -62,7 +62,7 @@ type Replica struct {
 	batch   fsm.Batch    // a buffer for the decoded commands
 	results []fsm.Result // a buffer for their results
 	entries sharedEntries
-	late    bool // whether the latest batch may have committed late; becomes [Applied.AfterLate] of the next batch
+	late    bool // whether this node applied the latest batch as the new leader after it was proposed in an earlier term; see [Applied.AfterLate]
 }
 
 // New returns a replica with an empty state.
@@ -79,7 +79,7 @@ type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether the previous batch may have committed late: it was proposed in an earlier term, and this node applied it as the new leader
+	AfterLate   bool         // whether this node, as the new leader, applied the previous batch from an earlier term; that batch may have committed long after it was proposed
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because

@@ -10,7 +10,7 @@ import (
 
 const (
 	minSharedEntryBytes = 16 << 10
-	sharedPart          = 8 // Shared entries may use 1/sharedPart of the process's memory.
+	sharedPart          = 8 // Log entries that stored messages point into may use 1/sharedPart of the process's memory.
 	maxSharedBytes      = 4 << 30
 )
 
@@ -22,8 +22,9 @@ type sharedEntries struct {
 	bytes atomic.Int64 // the size of the shared entries that are not garbage collected yet
 }
 
-// decode decodes entry into b. The entry must not share its allocation with other data, because decode
-// counts the entry's bytes until that allocation is garbage collected.
+// decode decodes entry into b. If the entry is large and s has room for it, the payloads in b point into
+// the entry instead of being copied. The entry's bytes then count against s.limit until its allocation is
+// garbage collected, so that allocation must hold no other data.
 func (s *sharedEntries) decode(b *fsm.Batch, entry []byte) error {
 	size := int64(cap(entry))
 	if size < minSharedEntryBytes || s.bytes.Load()+size > s.limit {

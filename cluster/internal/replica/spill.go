@@ -90,8 +90,9 @@ func OpenPayloads(dataDir string, memory *budget.Memory) (*backlog.Store, error)
 	return backlog.Open(filepath.Join(dataDir, storage.BacklogDir), payloadsShare(memory.Limit()))
 }
 
-// payloadsShare returns how many bytes of payloads a node with the given memory limit keeps in memory. It
-// first subtracts overheadBytes from the limit. Otherwise a node with little memory would reach its limit
+// payloadsShare returns how many bytes of payloads a node with the given memory limit keeps in memory. The
+// result is a fraction of what remains of the limit after overheadBytes, which every busy node needs for
+// the Go runtime and buffers. Without that deduction, a node with little memory would reach its limit
 // while it writes a snapshot, and report itself as full.
 func payloadsShare(limit int64) int64 {
 	return max(limit-overheadBytes, min(limit, overheadBytes)) / PayloadsPart

@@ -22,8 +22,9 @@ type receivingStore struct {
 	log     StoredLog
 }
 
-// ReceiveInto returns the snapshot store for Raft to use. The replica looks in log for payloads
-// that the leader's snapshot omits.
+// ReceiveInto wraps a snapshot store so that the replica can process the snapshots that arrive from the
+// leader. Raft must use the returned store. If such a snapshot omits payloads, the replica looks for them
+// in log, this node's Raft log.
 func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog) raft.SnapshotStore {
 	return receivingStore{snapshots, r, log}
 }

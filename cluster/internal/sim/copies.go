@@ -136,7 +136,8 @@ func (l *ledger) giveUp(machine string, names, others, loggers []string) bool {
 	return true
 }
 
-// unacked returns those of the named messages that may still be stored.
+// unacked filters a list of message names. It keeps the messages that the ledger knows and that have not
+// been acked, because the cluster may still store those.
 func (l *ledger) unacked(names []string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -182,7 +182,7 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 		written <- err
 	}()
 	// Stop waiting if the node crashes. A real client would lose its connection then, but a simulated crash
-	// does not stop the goroutine above, which keeps looking for payloads.
+	// does not stop the goroutine above, which keeps trying to obtain the payloads for the backup.
 	for done := false; !done; {
 		select {
 		case err = <-written:

@@ -28,7 +28,8 @@ type disk struct {
 	unsynced []*write
 }
 
-// write records the bytes that an unsynced write has overwritten.
+// write describes a file write that is not fsynced yet. It keeps the overwritten bytes, so that a
+// simulated power loss can undo the write.
 type write struct {
 	file     string
 	offset   int64

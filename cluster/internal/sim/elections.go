@@ -12,7 +12,7 @@ import (
 type tenure struct {
 	leader   *process
 	term     uint64
-	suspects []*machine // the followers that were involved in every fault
+	suspects []*machine // the followers that were involved in every fault since this period began
 }
 
 // beginTenure starts to require that the current leader stays in office. It does so only with three or
@@ -25,9 +25,9 @@ func (r *run) beginTenure() {
 	}
 }
 
-// blame records a fault of one machine, or of the link between two machines. If no single follower has
-// been involved in all faults, an election is justified, so blame stops requiring that the leader stays in
-// office.
+// blame records a fault of one machine, or of the link between two machines. The simulator requires the
+// leader to stay in office as long as all faults involve one and the same follower. Once that is no longer
+// so, an election is justified, and blame drops the requirement.
 func (r *run) blame(involved ...*machine) {
 	r.calm = false
 	if t := r.tenure; t != nil {

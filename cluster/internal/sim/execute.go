@@ -31,8 +31,9 @@ const mountVariable = "SPOOLRAFT_SIMULATE_MOUNTS"
 // hangTime is how long one simulated second may take in real time.
 const hangTime = time.Minute
 
-// Execute runs a schedule in a copy of this program, whose main function must call [Serve] first.
-// An error means that there is no verdict.
+// Execute runs the simulation that s describes in a child process. The child is a copy of this program,
+// whose main function must call [Serve] first. An error means that the simulation produced no result,
+// neither a pass nor a failure.
 func Execute(ctx context.Context, s Schedule) (r Report, err error) {
 	program, err := os.Executable()
 	if err != nil {

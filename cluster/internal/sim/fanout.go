@@ -17,7 +17,7 @@ type fanoutLedger struct {
 	violate func(broken rule, format string, args ...any)
 
 	mu           sync.Mutex
-	clock        int // orders the requests and responses of all these clients
+	clock        int // a counter that orders the requests and responses of the clients that publish or change subscriptions
 	publications []*publication
 	histories    map[string]*history // the histories of the subscriptions that change, by queue
 }
@@ -32,8 +32,8 @@ const (
 	nothing    interest = "nothing"
 )
 
-// span is the time from the first attempt of a command to the response that proved that the command was
-// applied.
+// span is the interval from the first attempt of a command to the response that proved that the command
+// was applied. Its bounds are values of the logical clock in [fanoutLedger].
 type span struct{ begun, ended int }
 
 const notYet = math.MaxInt
@@ -110,9 +110,9 @@ func (l *fanoutLedger) changing(h *history, to interest) {
 	h.changes = append(h.changes, change{to, span{l.tick(), notYet}})
 }
 
-// changed records the outcome of an attempt to make the latest change in h, and reports whether that
-// change is now known to be applied. Only one client changes subscriptions, so a version conflict shows
-// that one of its earlier attempts has been applied.
+// changed records the outcome of an attempt to make the latest change in h, the history of one
+// subscription. It reports whether that change is now known to be applied. Only one client changes
+// subscriptions, so a version conflict shows that an earlier attempt by that client has been applied.
 func (l *fanoutLedger) changed(h *history, out fsm.Outcome) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

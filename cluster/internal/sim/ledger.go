@@ -100,9 +100,9 @@ func (l *ledger) known() counts {
 	return l.seen
 }
 
-// sent records the outcome of an attempt to send m. The argument before holds how many messages were known
-// to be added and acked when the attempt began. If m has a deduplication key, sent reports whether the
-// client must retry the send to learn whether m is stored.
+// sent records the outcome of an attempt to send m. The argument before holds the numbers of messages that
+// were known to have been stored and to have been acked when the attempt began. If m has a deduplication
+// key, sent reports whether the client must retry the send to learn whether m is stored.
 func (l *ledger) sent(m *message, before counts, out fsm.Outcome) (retry bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,7 +26,7 @@ const (
 	ruleSlots    rule = "slots"    // No tenant has more leases than its limit.
 	ruleWakes    rule = "wakes"    // A long poll is served as soon as its tenant falls below the lease limit.
 	ruleBackup   rule = "backup"   // A backup has every message that was acknowledged before it.
-	ruleTime     rule = "time"     // Log time stays near the true time.
+	ruleTime     rule = "time"     // The timestamps of log entries stay near the true time.
 	ruleStates   rule = "states"   // Nodes have the same state at the same index.
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
 	ruleHealth   rule = "health"   // The leader does not count a stuck follower as healthy.
@@ -35,7 +35,7 @@ const (
 	ruleFailover rule = "failover" // Sends succeed again soon after the leader has failed.
 	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and never fails permanently.
 	ruleCrash    rule = "crash"    // No node panics.
-	ruleHang     rule = "hang"     // Virtual time passes, and every step ends.
+	ruleHang     rule = "hang"     // Simulated time keeps advancing, and every step of the schedule ends.
 	ruleSchedule rule = "schedule" // Every step of the schedule can be carried out.
 )
 
@@ -73,12 +73,12 @@ type run struct {
 	failure   atomic.Pointer[violation]
 	failed    chan struct{}
 
-	// Only the current step of the schedule uses these fields.
+	// Only the step that is being executed from the simulation's script (the [Schedule]) uses these fields.
 	clients *clients
 	blocked *blockedPoll
 	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
-	calm    bool     // There has been no fault since the last check.
+	calm    bool     // No fault has been injected since the schedule last checked the cluster.
 	tenure  *tenure  // the leader and term that must stay unchanged; nil if a fault since the last check justifies an election
 	checks  int
 	dirs    int

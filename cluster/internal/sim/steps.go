@@ -157,7 +157,8 @@ func (r *run) isolate(s Step) {
 	}
 }
 
-// between applies a fault to each direction from the step's first target to its second.
+// between returns a function that executes a step of a simulation. That function applies the one-way
+// network fault f from each machine of the step's first target to each machine of its second target.
 func between(f func(n *network, from, to string)) func(*run, Step) {
 	return func(r *run, s Step) {
 		for _, from := range r.resolve(s.Targets[0]) {

@@ -46,8 +46,9 @@ type slots struct {
 
 type slot struct{ fromMs, untilMs int64 }
 
-// take records a lease. It then finds the latest grant time among the tenant's recorded leases, and
-// returns how many of those leases were live at that time.
+// take records a lease and returns how many leases the tenant held at once, so that the caller can check
+// the tenant's limit. It counts the recorded leases that were live when the newest of them was granted,
+// and forgets the others.
 func (s *slots) take(tenant string, taken *slot) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,8 +100,9 @@ type blockedPoll struct {
 	served atomic.Bool
 }
 
-// checkTenants is the last stage of a recovery check. It unblocks the long poll that the previous check
-// started, and starts a new blocked poll.
+// checkTenants checks that an ack wakes a long poll that waits because a tenant is at its lease limit. It
+// acks the lease that the previous call left, and then blocks a new poll for the next call. It is the last
+// stage of a recovery check.
 func (r *run) checkTenants() bool {
 	return r.TenantWorkers == 0 || (r.blocked == nil || r.freePoll()) && r.eventually(r.blockPoll) && r.eventually(r.converged)
 }

@@ -35,8 +35,8 @@ const (
 const (
 	snapshotCheckInterval = time.Second
 	snapshotRetry         = 10 * time.Second
-	// snapshotRests spaces out the snapshots that would free little space on a nearly full disk. If the
-	// previous snapshot took the time d, the pause before such a snapshot is snapshotRetry + snapshotRests*d.
+	// snapshotRests spaces out the snapshots that would free little space on a nearly full disk. The pause
+	// before such a snapshot is snapshotRetry, plus snapshotRests times the duration of the previous snapshot.
 	snapshotRests = 10
 	// surveyPauseFactor spaces out the surveys that measure the unused space in the payload files. The pause
 	// after a survey is surveyPauseFactor times the survey's duration.
@@ -88,7 +88,7 @@ type lastSnapshot struct {
 	index    uint64
 }
 
-// Growth is the change since the last snapshot.
+// Growth describes how much space a new snapshot would free, and at what amount a snapshot is due.
 type Growth struct {
 	Bytes int64 // the bytes that a snapshot would free
 	Limit int64 // a snapshot is due when Bytes reaches this
@@ -119,12 +119,14 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
 }
 
-// drainDetector notices when payloads leave memory faster than the log grows. Postponing the snapshot then
-// pays off, because the combined size of the log and the next snapshot keeps shrinking.
+// drainDetector notices when payloads leave memory faster than the log grows. A snapshot contains the
+// payloads that are in memory, so postponing it then pays off: the combined size of the log and the next
+// snapshot keeps shrinking.
 type drainDetector struct{ inMemory, logBytes int64 } // the bytes of payloads in memory and the log's size, at the previous check
 
-// check reports whether the payloads in memory have shrunk by more than the log has grown since the
-// previous call.
+// check reports whether, since the previous call, the payloads in memory have shrunk by more bytes than
+// the Raft log has grown. If so, postponing a snapshot pays off, because the combined size of the log and
+// the next snapshot is shrinking.
 func (d *drainDetector) check(inMemory, logBytes int64) bool {
 	draining := d.inMemory-inMemory > logBytes-d.logBytes
 	*d = drainDetector{inMemory, logBytes}
@@ -135,7 +137,7 @@ func (d *drainDetector) check(inMemory, logBytes int64) bool {
 // would free anything.
 func (s *Scheduler) Run(stop <-chan struct{}) {
 	s.noteSnapshot(0, s.cfg.Replica.PayloadMark())
-	again := time.Now() // the earliest time for the next snapshot that frees only a little
+	again := time.Now() // the earliest time for another snapshot that would free only a little disk space
 	free := 0           // consecutive checks at which a snapshot was due and no peer was writing a snapshot
 	var idle idleDetector
 	var drain drainDetector
@@ -202,10 +204,10 @@ func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	grown, placed := s.cfg.Store.Log.Bytes.Load()-s.last.log, s.placed()
-	// Reserve space for the next snapshot and for one compaction step, which copies the live payloads out of
-	// mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive.
-	// Reserve enough for a step to copy half as many bytes as the last snapshot has. Larger snapshots then
-	// come with larger steps, which keeps their cost proportional to the bytes copied.
+	// Reserve disk space for the next snapshot and for one compaction step, which copies the live payloads out
+	// of mostly unused files. Every step is followed by a snapshot, so many small steps would be expensive.
+	// Therefore allow for a step of half the last snapshot's size, or half the size of the payloads on disk if
+	// that is less. The cost of the snapshots then stays proportional to the bytes copied.
 	s.cfg.Disk.Expect(s.last.size+grown, min(s.last.size, placed)/2)
 	if begun := time.Now(); begun.After(s.nextSurvey) {
 		s.waste = s.cfg.Compactor.Survey(s.cfg.Replica.Shared(), s.cfg.Disk.CompactionStep())
@@ -298,8 +300,9 @@ func (s *Scheduler) copySparse(step backlog.Step) {
 	}
 }
 
-// noteSnapshot records the newest snapshot. logBytes is the total of bytes that had been appended to the
-// log when that snapshot began, and payloads describes the payloads at that time.
+// noteSnapshot records the newest snapshot as the baseline for measuring later growth. Both arguments date
+// from when that snapshot began: logBytes counts the bytes appended to the log so far, and payloads counts
+// the payload bytes in memory and those applied so far.
 func (s *Scheduler) noteSnapshot(logBytes int64, payloads replica.PayloadMark) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -333,7 +336,7 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 // at least the given number of entries. The result never exceeds [MaxTrailing].
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
-	if s.awaited() { // A member is waiting for a snapshot. Raft sends none while it still has the whole log, so remove at least the first entry.
+	if s.awaited() { // A member is waiting for a snapshot. Raft sends none while this node has the whole log, so remove at least the first entry.
 		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
 	}
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)
@@ -393,7 +396,8 @@ func snapshotTurn(free, rank int, grown, limit int64) bool {
 	return free > 2*rank || grown >= limit+limit/2
 }
 
-// rank is this node's position among the members.
+// rank returns the number of members whose id is lower than this node's. The members take their snapshots
+// in this order.
 func (s *Scheduler) rank() (rank int) {
 	for _, id := range s.cfg.Raft.Peers() {
 		if id < s.cfg.Raft.Self() {

@@ -15,9 +15,9 @@ import (
 type condition struct {
 	name     string
 	running  bool   // The member's original process never stopped.
-	original phase  // If the original process stopped, this says whether it is started again.
+	original phase  // The phase in which the original process begins, if it had stopped. The value down means that it is not restarted.
 	lagging  bool   // The member kept its directory, but was down while the cluster acknowledged its latest log entries.
-	copyAt   uint64 // If not 0, a copy of the directory that was taken at this index is started too.
+	copyAt   uint64 // If not 0, a process is also started on a copy of the member's data directory that was taken at this log index.
 	inPlace  bool   // The copy replaces the original at its address.
 }
 
@@ -35,10 +35,11 @@ var conditions = []condition{
 
 var maxStarts = flag.Int("starts", 0, "enumerate every scenario that starts at most this many processes, instead of the quick selection")
 
-// selected reports whether the test explores a scenario, which starts the given number of processes. If
-// maxStarts is set, it selects the scenarios that start at most that many. Otherwise it skips most
-// scenarios that start a member on both its original directory and a copy, because those have far more
-// states.
+// selected reports whether the test explores the scenario in which the three members begin in the
+// conditions cs. The parameter starts is the number of processes that the scenario starts. If maxStarts is
+// set, the test explores the scenarios that start at most that many. Otherwise it skips most scenarios
+// that start a member on both its original data directory and a copy of it, because those scenarios have
+// far more states.
 func selected(cs [3]condition, starts int) bool {
 	if *maxStarts > 0 {
 		return starts <= *maxStarts
@@ -148,9 +149,11 @@ func (e *explorer) visit(w world) (orders float64) {
 
 // safe fails the test if a state violates an invariant. It returns false, without failing the test, in the
 // two cases that the design documents as limits:
-//   - Members that lack acknowledged entries form a quorum. No process with those entries can prevent it:
-//     each one is down, or started after a stale process and also competes with a copy of itself.
-//   - Copies formed a quorum of their own while the originals were down.
+//   - Members that lack acknowledged entries form a quorum, and no process with those entries can prevent
+//     it. Each such process is either down or at a double disadvantage: it started after a process with a
+//     stale data directory, and another process is running as the same member.
+//   - Processes on copied data directories formed a quorum of their own while the original processes were
+//     down.
 func (e *explorer) safe(w world) bool {
 	for i := range w.procs {
 		p := &w.procs[i]
@@ -233,8 +236,8 @@ func (e *explorer) checkEnd(w world) {
 			case p.phase == down:
 				w = w.boot(i)
 			case attempt == 2:
-				// Restart the original once more, to check that nothing that its peers recorded about a copy harms a later
-				// restart.
+				// Restart the member on its original data directory once more. What its peers recorded about a process on
+				// a copy of that directory must not harm this later restart.
 				w = w.halt(i, down).boot(i)
 			}
 		}

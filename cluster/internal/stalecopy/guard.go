@@ -33,15 +33,18 @@ type Guard struct {
 type peer struct {
 	chosen  bool    // Whether this node has accepted some process as this member.
 	start   int64   // The number that identifies the process accepted as this member. It grows with every restart; see [Report].
-	address string  // The peer address of that process, if known.
-	reply   Verdict // That process's latest answer to whether it accepts this node; 0 if unknown.
-	told    int64   // The start number of the process that this node most recently told that it is a stale copy.
+	address string  // The address at which other nodes reach the process accepted as this member, if known.
+	reply   Verdict // The accepted process's latest answer to whether it accepts this node; 0 if unknown.
+	told    int64   // Identifies the peer process that this node most recently told that its data directory is stale.
 	vouched bool    // Some process of this member has accepted this node.
 }
 
-// New returns a node's guard, initialized with the records that the node has saved. A node that restarted
-// on existing data is [Provisional] until it knows a leader. A provisional node asks every reachable voter
-// for its verdict before it uses Raft, and grace is how long it waits for the unreachable ones.
+// New returns a node's guard, which detects processes that run on a stale or cloned copy of a member's
+// data directory. The records are what the node has saved about each member.
+//
+// A node that restarted on existing data is [Provisional] until it knows a leader. Before it uses Raft, a
+// provisional node asks every reachable voter whether that voter accepts it. The argument grace is how
+// long it waits for the unreachable voters.
 func New(records map[member.ID]Record, restarted bool, grace time.Duration, now time.Time) *Guard {
 	g := &Guard{
 		grace: grace, records: make(map[member.ID]Record), peers: make(map[member.ID]peer),
@@ -66,9 +69,9 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	verdict := g.judge(r, 0, probe)
 	switch verdict {
 	case Accept:
-		// Prefer the address already stored for this process to the address that came with the request. This node
-		// may have confirmed the stored address by dialing it, even while g.judge had released the lock to call
-		// probe.
+		// Prefer the address already stored for this process to the address that came with the request, because
+		// this node may have confirmed the stored address by dialing it. Read the stored address only now, because
+		// g.judge releases the lock while it calls probe, and such a dial may have finished meanwhile.
 		if g.accepts(r.Member, r.Start) {
 			address = cmp.Or(g.peers[r.Member].address, address)
 		}
@@ -81,9 +84,12 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 	return verdict
 }
 
-// Response decides whether a process that this node dialed may act as the member that its report r names.
-// reply is that process's verdict on this node, which Response records. If retire is true, this node must
-// stop. Response calls probe only if this node does not already accept the process as that member.
+// Response handles the response of a process that this node dialed. It decides whether that process may
+// act as the member named in r, the process's report about itself. It also records reply, which says
+// whether that process accepts this node. If retire is true, this node must stop.
+//
+// Response calls probe, which asks an address for a report, only if this node does not already accept the
+// process as that member.
 func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time, probe Probe) (verdict Verdict, retire bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -92,8 +98,9 @@ func (g *Guard) Response(r Report, address string, reply Verdict, now time.Time,
 	}
 	g.choose(r, address)
 	p := g.peers[r.Member]
-	// Extend the wait for unreachable voters, because they may be starting at the same moment. Each member
-	// extends it only once. Otherwise a member that keeps restarting would extend it forever.
+	// A restarted node waits until graceEnd for unreachable voters to accept it. Extend that wait when a
+	// member accepts this node, because the other voters may be starting at the same moment. Each member
+	// extends the wait only once. Otherwise a member that keeps restarting would extend it forever.
 	if reply == Accept && !p.vouched {
 		p.vouched, g.graceEnd = true, now.Add(g.grace)
 	}
@@ -122,18 +129,18 @@ func (g *Guard) judge(r Report, reply Verdict, probe Probe) Verdict {
 	case slices.ContainsFunc(rivals, better):
 		return Wait
 	case reply.Objects() && g.standing == Established:
-		// The reporting process rejects this node, although this node is established: it has known a leader, or it
-		// started without data. The process must therefore belong to a second cluster, started from copied
-		// directories, in which another process acts as this node.
+		// The process that sent r objects to this node, although this node is established: it has known a leader,
+		// or it started without data. The sender must therefore belong to a second cluster that was started from
+		// copied data directories. In that cluster, another process has this node's identity.
 		return Wait
 	}
 	return Accept
 }
 
-// findRivals looks for other processes that run as the same member as the sender of r. It probes the
-// address of the process that this node currently accepts as that member, and the address in the member's
-// saved [Record]. It returns the reports of the other processes that respond. It releases g.mu during the
-// probes.
+// findRivals looks for other processes that run as the same member as the sender of r. It probes up to two
+// addresses: that of the process which this node currently treats as the member, and the one saved in the
+// member's [Record]. It returns the reports of the other processes that respond. It releases g.mu during
+// the probes.
 func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	for {
 		p := g.peers[r.Member]
@@ -155,19 +162,25 @@ func (g *Guard) findRivals(r Report, probe Probe) (rivals []Report) {
 	}
 }
 
-// caughtUp reports whether this node should stop rejecting a process that it had judged stale. The other
-// members may have admitted the process while this node was down. The process is then part of a working
-// quorum, and by rejecting it this node would only exclude itself from the cluster.
+// caughtUp reports whether this node should stop rejecting a process that it had found to run on an
+// outdated copy of a member's data directory. The other members may have admitted the process while this
+// node was down. The process is then part of a working quorum, and by rejecting it this node would only
+// exclude itself from the cluster.
 //
-// The process must accept this node, have a leader, and have reached the index that this node recorded for
-// its member. It must also have received the verdict Stale from this node at least once.
+// The process must accept this node and have a leader. Its log must have reached the highest index that
+// this node knows the member to have applied. This node must also have sent it the verdict Stale at least
+// once.
 func (g *Guard) caughtUp(r Report, reply Verdict) bool {
 	return reply == Accept && r.HasLeader && r.Last >= g.records[r.Member].Applied && g.peers[r.Member].told == r.Start
 }
 
-// Bypassed reports whether a process is a stale copy that has nevertheless joined a working quorum,
-// and that accepts this node. Such a quorum may lack entries that this node has applied. Call it
-// before [Guard.Response], which may accept the process.
+// Bypassed reports whether the process that sent r may belong to a quorum that lacks entries which this
+// node has applied. That is the case if the process runs on an outdated copy of its member's data
+// directory, but nevertheless knows a leader and accepts this node. The reply argument is that process's
+// verdict on this node.
+//
+// Call Bypassed before [Guard.Response], which may accept the process as the member. Bypassed reports
+// false for a process that this node has accepted.
 func (g *Guard) Bypassed(r Report, reply Verdict) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -179,9 +192,9 @@ func (g *Guard) accepts(id member.ID, start int64) bool {
 	return p.chosen && p.start == start
 }
 
-// choose makes the process that sent r the one that this node allows to act as r.Member. It also records
-// the process's latest start and applied index, unless the process has restarted and has not known a
-// leader since ([Provisional]).
+// choose accepts the process that sent r as the cluster member r.Member, in place of any process accepted
+// earlier. It also updates the member's [Record] with the process's latest start number and applied index.
+// It skips that update if the process has not known a leader since it restarted ([Provisional]).
 func (g *Guard) choose(r Report, address string) {
 	p := g.peers[r.Member]
 	if !g.accepts(r.Member, r.Start) {
@@ -196,9 +209,9 @@ func (g *Guard) choose(r Report, address string) {
 	g.records[r.Member] = Record{Start: r.latestStart(), Applied: applied, Memory: r.Memory, Address: address}
 }
 
-// Unreachable records that a member cannot be dialed. If that member last answered Wait, because it had
-// not yet decided whether this node is a stale or duplicate copy, this node stops waiting for the
-// decision.
+// Unreachable records that a member cannot be dialed. If that member last answered Wait, this node stops
+// waiting for its decision. Wait means that the member has not yet decided whether this node runs on an
+// outdated or cloned data directory.
 func (g *Guard) Unreachable(id member.ID) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -281,8 +294,8 @@ func (g *Guard) Addresses(id member.ID, discovered string) (addresses []string) 
 	return addresses
 }
 
-// Record returns what this node remembers about a member across restarts, such as the member's latest
-// start number and highest applied index.
+// Record returns what this node remembers about a member across restarts, such as the member's highest
+// applied index and the number that identifies its latest process start.
 func (g *Guard) Record(id member.ID) (r Record, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -37,7 +37,7 @@ func TestVerdicts(t *testing.T) {
 	original := func(string) (Report, bool) { return processOfB(Unreported, 20, 5), true }
 	outgrown := processOfB(Established, 10, 5, 9)
 	outgrown.Last = 99
-	onFullDisk := func(last uint64) Report { // The process could not record its start in its data directory.
+	onFullDisk := func(last uint64) Report { // Its disk is full, so this process could not record its start number in its data directory.
 		r := processOfB(Provisional, 10, 5)
 		r.Start, r.Last = 9, last
 		return r

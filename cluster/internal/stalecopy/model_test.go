@@ -38,7 +38,7 @@ const (
 	down // The process stays down until the operator acts.
 )
 
-// proc is a machine with a directory, and the process on it.
+// proc models one host: a member's data directory, and the process that runs on that directory.
 type proc struct {
 	member   int
 	address  string
@@ -50,7 +50,7 @@ type proc struct {
 	guard     *Guard
 	base      uint64
 	hasLeader bool
-	early     bool // The process is not stale, and no stale process had started before it.
+	early     bool // Neither this process nor any that started before it uses an outdated data directory.
 }
 
 func (p *proc) id() member.ID { return members[p.member] }
@@ -109,8 +109,8 @@ func (w world) key() string {
 		for _, id := range members {
 			peer, record := g.peers[id], g.records[id]
 			if g.standing == Established {
-				// Leave the peer's reply out of this encoding of the state, because the guard ignores the reply once this
-				// node is Established.
+				// Leave the peer's reply out of this encoding of the model's state. The guard against stale data
+				// directories ignores the reply once this node is Established.
 				peer.reply = 0
 			}
 			b = append(b, byte(peer.start), byte(peer.reply), byte(peer.told), byte(record.Start), byte(record.Applied))
@@ -189,9 +189,9 @@ func (w world) ping(i, j int) (_ world, accepted bool) {
 	return w, verdict == Accept
 }
 
-// dial makes process i connect to the member that process j runs as. Like the mesh, it pings each address
-// that the guard suggests until it accepts a process. The model assumes that discovery reports j's address
-// for that member.
+// dial makes process i connect to the cluster member whose identity process j uses. Several processes may
+// use that identity. Like a real node, process i pings each address that its [Guard] suggests, until it
+// accepts the process at one of them. The model assumes that discovery reports j's address for the member.
 func (w world) dial(i, j int) world {
 	for _, address := range w.procs[i].guard.Addresses(w.procs[j].id(), w.procs[j].address) {
 		k := w.at(address)
@@ -253,7 +253,8 @@ func (w world) steps() (next []world) {
 		add(world{w.procs, w.now.Add(grace)})
 	}
 	w.pairs(func(i, j int) {
-		// Gossip may announce a second process of a member to a node. The node then pings that process.
+		// Gossip may tell a node about a newer process that claims to be a known member, but has another address.
+		// The node then pings that process.
 		if p, q := &w.procs[i], &w.procs[j]; p.guard.peers[q.id()].start < q.start() && w.at(p.guard.peers[q.id()].address) >= 0 && p.guard.peers[q.id()].address != q.address {
 			n, _ := w.ping(i, j)
 			add(n)

@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's data directory lacks log entries or a restart that this node has recorded for the member.
+	Stale             // The process's data directory is outdated: it lacks log entries or a restart that this node has recorded for the member.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -30,39 +30,41 @@ const (
 // is outdated or another process runs as that member.
 func (v Verdict) Objects() bool { return v == Stale || v == Duplicate }
 
-// Report is what a process says about itself.
+// Report is what a process tells other nodes about itself. They use it to detect a process that runs on an
+// outdated data directory, or a second process that runs as the same member.
 type Report struct {
 	Member    member.ID
 	Start     int64   // The start number, which identifies the process and grows with every restart. The first release sends 0, so its processes cannot be checked.
 	Starts    []int64 // The recent start numbers that the process's data directory records, oldest first.
 	Standing  Standing
 	HasLeader bool   // Whether it currently knows a leader.
-	Base      uint64 // The last log index when it started.
+	Base      uint64 // The process's last log index at the time the process started.
 	Last      uint64 // The last log index now.
 	Applied   uint64
-	Memory    int64 // Its memory limit in bytes, or 0 if unknown.
+	Memory    int64 // The process's memory limit in bytes, or 0 if unknown.
 }
 
 // Record is what a node remembers about a member across its own restarts.
 type Record struct {
-	Start   int64  `json:"start"`             // The number that identifies the member's latest process that took part in the cluster; see [Report.Start].
+	Start   int64  `json:"start"`             // The start number of the member's latest process to take part in the cluster. It grows with every restart; see [Report.Start].
 	Applied uint64 `json:"applied"`           // The highest log index that the member is known to have applied, and therefore had on its disk.
 	Memory  int64  `json:"memory,omitempty"`  // The member's memory limit in bytes.
 	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.
 }
 
-// lacks reports whether the reporting process started on a data directory that is older than known, which
-// is what this node remembers about the same member. It compares the last log index at the start of the
-// process and not the current one, because a stale copy of a directory can reach any index by writing
-// entries of its own.
+// lacks reports whether the process that sent r started on an outdated copy of a member's data directory.
+// The argument known is what this node remembers about that member. The check normally uses the last log
+// index from when the process started. The current index would prove nothing, because a process on an
+// outdated copy can reach any index by writing entries of its own.
 func (r Report) lacks(known Record) bool {
 	switch {
 	case len(r.Starts) == 0, r.Start == known.Start:
 		return false
 	case r.latestStart() == known.Start:
-		// The process could not write its start number to disk, so it is indistinguishable from the process that
-		// known describes. known.Applied may therefore include progress that the process made after it started.
-		// Compare known.Applied with the process's current last index instead of its last index at startup.
+		// The latest start that the data directory records is the one in known, so the reporting process failed to
+		// write its own start number to disk. The record in known may then describe this same process, and
+		// known.Applied may include entries that it applied after it started. Compare known.Applied with the
+		// process's current last index instead of its last index at startup.
 		return r.Last < known.Applied
 	}
 	missedStart := known.Start >= r.Starts[0] && !slices.Contains(r.Starts, known.Start)

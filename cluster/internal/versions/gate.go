@@ -41,14 +41,15 @@ type Gate struct {
 	cfg Config
 
 	unsaved  atomic.Uint32 // a version that a log entry needs, but that could not be recorded in the data directory
-	reported atomic.Uint32 // the highest adopted version that a peer has reported
+	reported atomic.Uint32 // the highest log version that, according to a peer, the cluster has switched to
 }
 
 // New returns a gate.
 func New(cfg Config) *Gate { return &Gate{cfg: cfg} }
 
-// adopted returns the version that the cluster has adopted. It also uses the version that peers report,
-// because a restarted follower forwards commands before it has replayed the adoption entry.
+// adopted returns the log version that the cluster has upgraded to. It also considers the version that
+// peers report, because a restarted follower forwards commands before it has replayed the log entry that
+// made the upgrade.
 func (g *Gate) adopted() fsm.Version { return max(g.cfg.Applied(), fsm.Version(g.reported.Load())) }
 
 // LogVersion returns the highest version that entries in the log may need. A binary that does not support
@@ -80,16 +81,17 @@ func (g *Gate) dropUnsupportedTrace(c *fsm.Command) error {
 		return nil
 	}
 	leader := g.cfg.Raft.RemoteLeader()
-	// Read the leader's status before g.adopted, the log version that the cluster has switched to. When a
-	// status arrives, this node updates that version first and stores the status second. The version read here
-	// is therefore at least as new as the status.
+	// Read the leader's status before calling g.adopted, which returns the log version that the cluster has
+	// switched to. When a status arrives, this node updates that version first and stores the status second.
+	// In this order, the code below cannot combine a new status with an outdated version, and so drop a trace
+	// context that the cluster supports.
 	informed := g.cfg.Raft.Serving() || isConclusive(g.cfg.Mesh.Contact(leader).View)
 	switch {
 	case g.adopted() >= fsm.TraceContexts:
 	case informed:
 		c.Trace = fsm.TraceContext{}
 	default:
-		g.cfg.Mesh.LeaderLink() // Dial the leader, so that its status arrives.
+		g.cfg.Mesh.LeaderLink() // Dial the leader, whose status tells this node which log version the cluster has adopted.
 		return fsm.ErrNoLeader
 	}
 	return nil

@@ -24,7 +24,8 @@ const (
 	disabled = "!BUG && OLD"
 )
 
-// bugs has at least one bug for each invariant of DELIVERY.md, in their order.
+// bugs lists the deliberate defects that the tests must detect. It has at least one for each invariant in
+// DELIVERY.md, in the order of the invariants.
 var bugs = []bug{
 	{"dead-letter-lost", auditor, "invariant 1:", "job.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, nowMs) }"},
 	{"ack-and-send-keeps-the-input", auditor, "invariant 1:", "send.go", "from.remove(c.Token.Message, x, m.nowMs)", unless},

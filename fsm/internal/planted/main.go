@@ -67,7 +67,8 @@ func test(binary, bug, pattern string, checks int) (string, error) {
 	return string(out), err
 }
 
-// build compiles the tests of package fsm with all bugs, and returns the path of the binary.
+// build compiles the tests of package fsm with all the deliberate bugs inserted, and returns the path of
+// the test binary. Each bug stays off unless the environment variable PLANTED_BUG names it.
 func build(dir string) (string, error) {
 	sources, err := plant("fsm")
 	if err != nil {

@@ -18,9 +18,10 @@ const (
 	channelTimeout = time.Second
 )
 
-// channel is the workload that tests a channel, the server's pipeline that processes a request once per
-// deduplication key. This channel passes each request (a delivery) to an HTTP backend. The workload
-// retries each delivery at other nodes until a response confirms it.
+// channel is the workload that tests the server's channel feature, a pipeline that processes a request
+// once per deduplication key. The workload configures one such pipeline, which passes each request (a
+// delivery) to an HTTP backend. The workload retries each delivery at other nodes until a response
+// confirms it.
 type channel struct {
 	mu    sync.Mutex
 	steps *stepServer // nil until the channel is configured

@@ -95,7 +95,8 @@ func (s *search) work(ctx context.Context) {
 	}
 }
 
-// take returns the next seed, unless the search is over.
+// take returns the seed for the next simulation run. It reports false if no more runs should start: after
+// an error, after a failed run (unless keepGoing is set), or once the limit on runs or time is reached.
 func (s *search) take() (seed uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

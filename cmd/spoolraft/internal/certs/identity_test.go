@@ -48,9 +48,9 @@ func newAuthority(t *testing.T) *Authority {
 	return ca
 }
 
-// Reload rejects a certificate that would fail verification, gives the reason, and keeps the previous
-// certificate. If the load at startup is Reload(true), which is lenient, it accepts the same certificate
-// with a warning. Later reloads then accept that certificate too, even if they are not lenient.
+// A strict Reload rejects a certificate that would fail verification, gives the reason, and keeps the
+// previous certificate. A lenient load at startup, Reload(true), accepts such an unfit certificate with a
+// warning. Once it has been accepted in this way, later strict reloads accept it too.
 func TestUnfitCertificates(t *testing.T) {
 	ca, stranger := newAuthority(t), newAuthority(t)
 	for name, test := range map[string]struct {

@@ -37,8 +37,7 @@ func (p *parser) since(v fsm.Version, read func(at string, raw []byte)) func(at 
 	return func(at string, raw []byte) { p.require(v); read(at, raw) }
 }
 
-// new wraps the read function of a field that log version [fsm.ChannelSettings] introduced. The cluster
-// then accepts the field only after it has upgraded to that version. See [parser.since].
+// new is shorthand for [parser.since], for a field that log version [fsm.ChannelSettings] introduced.
 func (p *parser) new(read func(at string, raw []byte)) func(at string, raw []byte) {
 	return p.since(fsm.ChannelSettings, read)
 }

@@ -46,8 +46,8 @@ func (ch *Channel) Read(ctx context.Context, source fsm.Fingerprint) (*Reading, 
 // Next returns the offset of the first unprocessed record.
 func (r *Reading) Next() int64 { return int64(r.next) }
 
-// MoveTo stores offset in the Raft log as the position at which reading of the source, such as a Kafka
-// partition, continues. The offset may lie before records that were already processed.
+// MoveTo stores offset in the Raft log as the position at which reading of the source continues. The
+// offset may lie before records that were already processed.
 func (r *Reading) MoveTo(ctx context.Context, offset int64) error {
 	_, err := r.move(ctx, fsm.Command{Generation: r.generation, After: r.next, Offset: uint64(offset)})
 	if err == nil {

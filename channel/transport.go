@@ -47,10 +47,10 @@ type Intake struct {
 	// [Reading.Deliver].
 	DeliverAll func(ctx context.Context, r *Reading, ds []*Delivery) []error
 
-	// Mark gives access to the read position that the cluster stores for a source, such as a Kafka partition.
-	// It works like Read, but is also set for a channel without exactly-once reading. The consumer of such a
-	// channel uses the returned [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil,
-	// the consumer calls Read instead.
+	// Mark gives access to the read position that the cluster stores for a source. It works like Read, but is
+	// also set for a channel without exactly-once reading. The consumer of such a channel uses the returned
+	// [Reading] only to store its position, with [Reading.MoveTo]. If Mark is nil, the consumer calls Read
+	// instead.
 	Mark func(ctx context.Context, source fsm.Fingerprint) (*Reading, error)
 	// ClusterID and Rules return the cluster's ID and its current log version. They are optional.
 	ClusterID func() string

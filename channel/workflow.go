@@ -37,7 +37,7 @@ var (
 
 // Answer holds the status and headers of the response to a successful delivery.
 type Answer struct {
-	Status int         // the status that an http step received, which is 2xx or listed in final_statuses; 0 if the step does not pass it on
+	Status int         // an http step's response status (2xx or one of final_statuses); 0 if the step does not pass it on
 	Header http.Header // nil for none
 }
 

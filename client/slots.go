@@ -39,7 +39,7 @@ func newSlots(c *Client, total int) *slots {
 //
 // If the cluster runs an older release, each receive requests only one message. Such a cluster cannot
 // return the same messages when a receive is retried after a lost response. Their leases would expire, and
-// every message in the lost batch would use up a retry.
+// every message in the lost batch would use up a retry. [consumerRun.poll] gives a second reason.
 func (s *slots) limits() (messages, receives int) {
 	if s.client.isLegacy() {
 		return 1, s.total

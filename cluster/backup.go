@@ -94,7 +94,9 @@ func (b *salvager) locate(id fsm.MessageID, birth fsm.Birth) (fsm.MessageID, boo
 	if _, exists := now.BirthOf(id); exists {
 		return id, true
 	}
-	if b.locator != nil { // Try the existing index of moved messages (the locator) first, because building a new one must visit every message that was moved between queues.
+	// Try the existing index of moved messages (the locator) first, because building a new one must visit
+	// every message that was moved between queues.
+	if b.locator != nil {
 		if found, exists := b.locator.Find(birth.ID); !exists || found != id {
 			return found, exists
 		}

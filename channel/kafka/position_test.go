@@ -300,7 +300,9 @@ func TestAfterARestoreOnlyALaterResetSkipsRecords(t *testing.T) {
 	old.Stop(t.Context())
 	restored := q.backup()
 	q.produce(0, "b", "c")
-	q.commit(2) // Simulate an operator's reset before the restored cluster first reads. The cluster must ignore this offset, which would skip "b".
+	// Simulate an operator's reset before the restored cluster first reads. The cluster must ignore this
+	// offset, which would skip "b".
+	q.commit(2)
 	first := restored.consume()
 	restored.awaitStored("a b c")
 	first.Stop(t.Context())

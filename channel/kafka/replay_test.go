@@ -62,7 +62,7 @@ func TestDeadLettersAreReplayedOnce(t *testing.T) {
 	w.produce(0, "a", "b", "c")
 	w.awaitCommitted(0, 4)
 
-	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // An overloaded channel stops the replay, so the dead-lettered record "b" is left for the next replay.
+	m.mend([]string{"value of b"}, &channel.Refusal{Status: 503, Kind: channel.KindOverloaded}) // An overloaded channel stops the replay, so "b" is left for the next one.
 	m.replays(t, i, "1 0 0 2 true")
 	m.mend([]string{"value of b"}, broken)
 	m.replays(t, i, "1 0 1 0 false")

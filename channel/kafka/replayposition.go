@@ -95,9 +95,9 @@ func (i *ingress) saveReplayed(ctx context.Context) bool {
 	if len(commits) == 0 || err != nil {
 		return err == nil || errors.Is(err, kerr.GroupAuthorizationFailed)
 	}
-	// Try again later if a replay of dead-lettered records is running. The call of takeMark below takes over
-	// the replay's stored read position, which allows only one writer. A running replay could then no longer
-	// advance that position, and would stop.
+	// Try again later if a replay is running. The replay's stored read position allows only one writer, and
+	// the call of takeMark below takes it over. A running replay could then no longer advance that position,
+	// and would stop.
 	if !i.replaying.TryLock() {
 		return false
 	}

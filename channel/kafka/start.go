@@ -106,7 +106,9 @@ func (i *ingress) beginTopic(ctx context.Context, cluster string, topic kadm.Top
 		return err
 	}
 	if last := atBrokers.Next(); inCluster.Next() == 0 && last != unknownBrokers && last != i.brokersTag() {
-		if unlisted != nil { // A partition's end offset could not be listed. Without it as a start position, that partition's old records would be read too.
+		// Give up if a partition's end offset could not be listed. Without it as a start position, that
+		// partition's old records would be read too.
+		if unlisted != nil {
 			return unlisted
 		}
 		for _, start := range starts.Sorted() {

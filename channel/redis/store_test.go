@@ -63,7 +63,7 @@ type rig struct {
 	server  *redistest.Server
 	store   *store
 	channel *channel.Channel
-	lost    string // the error kind expected for a delivery whose deduplication key another delivery takes over while its workflow step runs
+	lost    string // the error kind to expect of a delivery that loses its deduplication key to another while its step runs
 	repeat  string // the error kind to expect when the delivery that lost its key is repeated
 	step    func()
 	runs    int

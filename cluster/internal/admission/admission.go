@@ -180,7 +180,9 @@ func (a *Controller) ration(i *propose.Item) bool {
 	count, moves := a.cfg.Replica.Ration(i.Command(), a.cfg.Capacity.Exhausted())
 	if i.Command().NoFailedState && moves < fsm.MaxReceiveCount {
 		plain := *i.Command()
-		plain.NoFailedState = false // Memory is short, and with NoFailedState the receive could dead-letter too many failed messages at once. The leader dead-letters them in the background instead, a limited number at a time.
+		// Memory is short, and with NoFailedState the receive could dead-letter too many failed messages at once.
+		// The leader dead-letters them in the background instead, a limited number at a time.
+		plain.NoFailedState = false
 		i.Replace(&plain)
 	}
 	if count > 0 && count < i.Command().Count && i.Command().Count <= fsm.MaxReceiveCount {

@@ -53,8 +53,7 @@ func (d *Disk) Low() bool { return d.low.Load() }
 // FreeBytes returns the free space at the last check.
 func (d *Disk) FreeBytes() uint64 { return d.freeBytes.Load() }
 
-// ReservedBytes returns the size of the disk reserve at the last check. The reserve is the free space that
-// a node keeps for what it must write, such as a snapshot, before it can delete old files.
+// ReservedBytes returns the size of the disk reserve (see [Disk.Low]) at the last check.
 func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
 
 // LogBytes returns the size of the Raft log at the last check.
@@ -84,9 +83,8 @@ const (
 	keptPart  = 4
 )
 
-// kept returns the disk reserve for a disk of the given size. The reserve is the free space that a node
-// keeps for what it must write before it can delete old files: log entries, one step of the compaction of
-// payload files, and a snapshot.
+// kept returns the size of the disk reserve for a disk of the given size. The reserve covers log entries,
+// one step of the compaction of payload files, and a snapshot.
 func (d *Disk) kept(size uint64) uint64 {
 	return max(min(keptBytes, size/keptPart), d.cfg.MinFreeBytes+uint64(d.snapshotSpace()+2*d.step.Load()))
 }

@@ -34,8 +34,7 @@ type Headroom struct {
 	neededUntil time.Time
 }
 
-// NewHeadroom returns a [Headroom], which makes a follower reject log entries that would use up the disk
-// space for its next snapshot. The Headroom rejects nothing until its first update.
+// NewHeadroom returns a [Headroom] that rejects no log entries until its first update.
 func NewHeadroom(disk *Disk, raft *raftview.View, mesh *mesh.Mesh) *Headroom {
 	return &Headroom{disk: disk, raft: raft, mesh: mesh}
 }

@@ -96,7 +96,9 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 
 // Update decides whether the cluster has the memory and disk space to store more.
 func (c *Monitor) Update() {
-	c.reserve() // Recompute the memory set aside for future leases and retries of stored messages, because a snapshot may have replaced the state.
+	// Recompute the memory set aside for future leases and retries of stored messages, because a snapshot may
+	// have replaced the state.
+	c.reserve()
 	now := c.fullNode()
 	was := c.full.Swap(now)
 	c.critical.Store(c.isCritical(0))

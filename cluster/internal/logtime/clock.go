@@ -96,8 +96,8 @@ func (c *Clock) Trusted() bool {
 	}
 }
 
-// TrustedMs returns log time, the cluster-wide clock, for reporting to peers. It returns 0 while this
-// node's value of that clock may be wrong; see [Clock.Trusted].
+// TrustedMs returns log time for reporting to peers. It returns 0 while this node's log time may be wrong;
+// see [Clock.Trusted].
 func (c *Clock) TrustedMs() int64 {
 	if !c.Trusted() {
 		return 0

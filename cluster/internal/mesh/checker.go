@@ -54,7 +54,7 @@ const (
 // stale-copy check).
 type CopyStatus struct {
 	Starts    []int64            `json:",omitempty"` // The start numbers that this data directory records, oldest first. Each identifies one recent run of the node; see [storage.Identity].
-	Started   int64              `json:",omitempty"` // Identifies the node's current run. It is the last element of Starts, unless the disk was too full to record it.
+	Started   int64              `json:",omitempty"` // The current run's start number. It is the last of Starts, unless the disk was too full to record it.
 	Base      uint64             `json:",omitempty"` // The last log index when the process started.
 	Standing  stalecopy.Standing `json:",omitempty"`
 	HasLeader bool               `json:",omitempty"`
@@ -64,9 +64,8 @@ type CopyStatus struct {
 	Undecided bool  `json:",omitempty"` // In a pong: there is no verdict yet (stalecopy.Wait). Earlier releases treat this as acceptance.
 }
 
-// Status returns the part of this node's ping or pong by which peers detect an outdated or cloned data
-// directory. If this node knows a leader, Status also records that fact by marking the node as
-// [stalecopy.Established].
+// Status returns the [CopyStatus] for this node's ping or pong. If this node knows a leader, Status also
+// records that fact by marking the node as [stalecopy.Established].
 func (c *Checker) Status() CopyStatus {
 	hasLeader := c.cfg.Raft.LeaderID() != ""
 	if hasLeader {
@@ -279,10 +278,10 @@ func (c *Checker) AcceptsSnapshot() bool {
 	return false
 }
 
-// CheckLeader stops this node if the leader's log lacks entries that this node had applied. That can
-// happen after a member that runs on an outdated copy of its data directory has taken part in a quorum.
-// Raft detects no conflict if this node has already compacted those entries. Without this check, the node
-// would therefore appear healthy although it stores no new entries.
+// CheckLeader retires and stops this node if the leader's log lacks entries that this node had applied.
+// That can happen after a stale copy has taken part in a quorum (see [Checker.AcceptsSnapshot]). Raft
+// detects no conflict if this node has already compacted those entries. Without this check, the node would
+// therefore appear healthy although it stores no new entries.
 func (c *Checker) CheckLeader(id member.ID, v *Status) {
 	if id == c.cfg.Raft.LeaderID() && v.HasLeader && v.Last < c.bypassedAt.Load() {
 		c.cfg.Identity.Retire(storage.RetiredAhead, id)

@@ -25,16 +25,16 @@ type progressSample struct {
 	applied uint64
 }
 
-// Record notes how far the leader has applied the log at the time now. It drops the earlier samples that
-// [Progress.Due] no longer needs.
+// Record notes the leader's log index at the time now: its applied index, or its last index if the caller
+// tracks that instead. It drops the earlier samples that [Progress.Due] no longer needs.
 func (p *Progress) Record(now time.Time, applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.samples = append(slices.Delete(p.samples, 0, max(p.overdue(now)-1, 0)), progressSample{now, applied})
 }
 
-// Due returns the index that a healthy member should have applied by now. That is the leader's applied
-// index in the newest sample that is older than five seconds, or 0 if there is no such sample.
+// Due returns the index that a healthy member should have reached by now. That is the index in the newest
+// sample that is at least five seconds old, or 0 if there is no such sample.
 func (p *Progress) Due(now time.Time) uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

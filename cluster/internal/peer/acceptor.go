@@ -31,7 +31,7 @@ type Acceptor struct {
 	Cluster        func() string                            // returns this node's cluster id, or "" while the node accepts no connections
 	AcceptsVersion func(Preamble) bool                      // reports whether the preamble's version is acceptable
 	OnAdmitted     func(Preamble, net.Addr)                 // is called for every admitted connection
-	AcceptsRaft    func(from member.ID, started int64) bool // reports whether to accept a Raft connection; started identifies the peer's process by its start time. The function may block.
+	AcceptsRaft    func(from member.ID, started int64) bool // reports whether to accept a Raft connection, and may block; started identifies the peer's process
 	ServeLink      func(*Session)                           // must not block
 
 	ln         net.Listener
@@ -86,9 +86,9 @@ func (a *Acceptor) accept() {
 	}
 }
 
-// handle completes the TLS handshake of an incoming connection, and checks the [Preamble] with which the
-// caller identifies itself. It then hands an accepted connection to a.ServeLink or to Raft, depending on
-// the connection's kind.
+// handle completes the TLS handshake of an incoming connection, if connections are encrypted, and checks
+// the [Preamble] with which the caller identifies itself. It then hands an accepted connection to
+// a.ServeLink or to Raft, depending on the connection's kind.
 func (a *Acceptor) handle(raw net.Conn) {
 	a.mu.Lock()
 	a.conns[raw] = struct{}{}

@@ -60,13 +60,12 @@ func (c *unsortedConn) Read(b []byte) (int, error) {
 // one if the entry will be on a quorum as soon as this follower has stored it (see notices.go).
 type mergedAppend struct {
 	*raft.AppendEntriesRequest
-	requests uint64 // the number of merged requests, not counting the empty ones that announce a commit early (commit notices)
+	requests uint64 // the number of merged requests, not counting commit notices
 	bytes    int
 	arrived  time.Time // when the last request arrived
 
-	// notice is a request without entries that preceded the merged entries, and that tells this follower that
-	// earlier entries are committed. Raft gets it separately and first, so that the commit does not wait for
-	// the fsync of the merged entries.
+	// notice is a commit notice that preceded the merged entries. Raft gets it separately and first, so that
+	// the commit of the earlier entries does not wait for the fsync of the merged ones.
 	notice *raft.AppendEntriesRequest
 }
 
@@ -99,7 +98,9 @@ func (i *inbox) serveAppends(conn net.Conn, from io.Reader) {
 	waiting, ended := make(chan *mergedAppend, 1), make(chan struct{})
 	defer func() {
 		close(waiting)
-		<-ended // Wait until Raft has handled this connection's requests. Until then, [Transport.IsCalledBy] must report the peer as connected.
+		// Wait until Raft has handled this connection's requests. Until then, [Transport.IsCalledBy] must report
+		// the peer as connected.
+		<-ended
 	}()
 	go func() {
 		defer close(ended)

@@ -68,7 +68,9 @@ func (s *server) ping(f peer.Frame) error {
 	case isMember && s.n.checker.IsAccepted(s.Peer, &v):
 		check()
 	case isMember:
-		s.n.life.Tasks().Go(check) // Run the check in the background, because it may block. It may contact the process that last ran as this member, to detect a copied data directory.
+		// Run the check in the background, because it may block. To detect a copied data directory, it may contact
+		// the process that this node last accepted as this member.
+		s.n.life.Tasks().Go(check)
 	case !s.n.raft.Serving():
 		pong(stalecopy.Accept, false)
 	default:

@@ -61,7 +61,9 @@ func (n *Node) offer(ctx context.Context, items []*propose.Item) {
 		n.admission.Accept(items...)
 	case leader == "" || leader == n.self:
 		propose.RefuseAll(items, fsm.ErrNoLeader)
-	default: // Forward the commands to the leader. The leader checks that every member supports them, but a leader on an older release may not recognize them, so this follower checks too.
+	default:
+		// Forward the commands to the leader. The leader checks that every member supports them, but a leader on
+		// an older release may not recognize them, so this follower checks too.
 		if items = n.versions.Filter(items); len(items) > 0 {
 			items[0].Trace(ctx, n.cfg.Tracer, "forward", trace.SpanKindClient)
 			n.forwarder.Submit(items...)

@@ -71,7 +71,7 @@ type spoolSample struct {
 	stats                      fsm.Stats
 	queues, deadLetters, stuck uint64
 	waitingMs, blockedMs       int64   // the maximum of each over the spool's queues
-	blockedRatio               float64 // the longest wait of a message behind another of its ordered group, as a fraction of the queue's retention; the maximum over the spool's queues
+	blockedRatio               float64 // the maximum of blockedMs / retentionMs over the spool's queues
 }
 
 // series receives the metrics of one scrape.

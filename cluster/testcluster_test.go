@@ -30,7 +30,7 @@ type testCluster struct {
 	names  []string
 	nodes  map[string]*Node // the running nodes
 	skew   map[string]*atomic.Int64
-	slow   sync.Map                     // maps a node's name to its *overlapping; such a node sees a fake, very long round-trip time (see [testCluster.overlapAt])
+	slow   sync.Map                     // *overlapping by name, for nodes whose batcher sees a fake, long round-trip time; see [testCluster.overlapAt]
 	change func(name string, c *Config) // adjusts each node's configuration
 }
 

@@ -14,10 +14,10 @@ type Birth struct {
 	AtMs int64
 }
 
-// impliedBirth derives a message's [Birth], the id and creation time with which it was first sent, for a
-// message that has no such values recorded. It takes them from the [Origin], which describes the message
-// in the queue where it failed, or else from the current message. The result is correct for messages that
-// were never moved and for most dead letters, so these messages need no memory for a recorded Birth.
+// impliedBirth derives the [Birth] of a message that has none recorded. It takes the id and creation time
+// from the [Origin], which describes the message in the queue where it failed, or else from the current
+// message. The result is correct for messages that were never moved and for most dead letters, so these
+// messages need no memory for a recorded Birth.
 func impliedBirth(id MessageID, createdAtMs int64, o *Origin) Birth {
 	if o != nil && o.ID != (MessageID{}) {
 		return Birth{o.ID, o.CreatedAtMs}
@@ -34,13 +34,13 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 	return impliedBirth(MessageID{queue, r.Number}, r.CreatedAtMs, r.Origin)
 }
 
-// births records the id and creation time that a moved message had when it was first sent (its [Birth]).
-// Each row holds the message's current number, which is the key, followed by its original queue number,
-// message number and creation time. A message has no row if [impliedBirth] can derive these values.
+// births records the [Birth] of moved messages. Each row holds a message's current number, which is the
+// key, followed by its original queue number, message number and creation time. A message has no row if
+// [impliedBirth] can derive these values.
 type births = table[[4]uint64, struct{}]
 
-// recordedBirth returns the id and creation time that a message had when it was first sent (its [Birth]),
-// if the queue stores them. Otherwise it returns the zero value, and [impliedBirth] derives them.
+// recordedBirth returns a message's [Birth] if the queue stores it. Otherwise it returns the zero value,
+// and [impliedBirth] derives the birth.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
 	q.births.get(rowKey{first: number}, &r)
@@ -97,13 +97,11 @@ type Locator struct {
 	moved map[uint64]*table[[4]uint64, struct{}]
 }
 
-// Locator returns a [Locator], which finds messages in this copy of the state by the ids that they got
-// when they were first sent. The locator is not safe for concurrent use.
+// Locator returns a [Locator] for this copy of the state. The locator is not safe for concurrent use.
 func (i *Image) Locator() *Locator { return &Locator{image: i} }
 
-// Find returns the current id of the message that was first sent with the id born. A message's id changes
-// when it moves to another queue. Find reports false if the locator's copy of the state does not contain
-// the message.
+// Find returns the current id of the message that was first sent with the id born. It reports false if the
+// locator's copy of the state does not contain the message.
 func (l *Locator) Find(born MessageID) (MessageID, bool) {
 	if q, ok := l.image.m.queues.Get(born.Queue); ok && q.messages.has(born.Message) {
 		return born, true

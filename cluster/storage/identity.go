@@ -34,7 +34,7 @@ type Identity struct {
 	Founders     []member.ID `json:"founders,omitempty"` // the cluster's initial members; cleared once this node has bootstrapped
 	Bootstrapped bool        `json:"bootstrapped,omitempty"`
 	Joining      bool        `json:"joining,omitempty"`   // the node has asked to join and is not a member yet
-	Strict       bool        `json:"strict,omitempty"`    // false if spoolraft's first release created the directory, in which case more settings are accepted; see [MadeLenient]
+	Strict       bool        `json:"strict,omitempty"`    // false if the first release created the directory, which then allows more settings; see [MadeLenient]
 	Private      bool        `json:"private,omitempty"`   // whether the node has only ever listened on loopback
 	Started      int64       `json:"started,omitempty"`   // the number that identifies the node's latest start, normally the time of that start in Unix milliseconds; see [Identity.start]
 	Starts       []int64     `json:"starts,omitempty"`    // the values of Started for the node's recent starts, oldest first

@@ -165,7 +165,7 @@ func readSegmentList(path string) (state types.PersistentState, err error) {
 func checkMark(path string, last uint64, damaged func(string, error) Damage) {
 	f, err := os.Open(filepath.Join(filepath.Dir(path), MarkFile))
 	if err != nil {
-		return // The file that records the last stored index may not exist yet.
+		return // The mark file may not exist yet.
 	}
 	defer f.Close()
 	m := logMark{mark{f}}

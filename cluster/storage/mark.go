@@ -48,9 +48,9 @@ func (m *logMark) set(index uint64) error {
 	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
 }
 
-// lower reduces the index that this file records as the end of the Raft log, and fsyncs the file. Without
-// the fsync, a power failure could leave a recorded index beyond the end of the log, and the log would
-// seem to have lost entries.
+// lower reduces the index that the mark file records as the end of the Raft log, and fsyncs the file.
+// Without the fsync, a power failure could leave a recorded index beyond the end of the log, and the log
+// would seem to have lost entries.
 func (m *logMark) lower(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err

@@ -112,7 +112,9 @@ func TestAStartNeedsNoEntryThatTheSnapshotCovers(t *testing.T) {
 				if d.must(d.open()); d.Held != last+1 {
 					t.Errorf("the log ends with entry %d", d.Held)
 				}
-				d.must(d.Log.Read(c.intact, new(raft.Log))) // Reopening must keep undamaged entries readable, even if the snapshot covers them, because one may hold the last copy of a payload.
+				// Reopening must keep undamaged entries readable, even if the snapshot covers them, because one may hold
+				// the last copy of a payload.
+				d.must(d.Log.Read(c.intact, new(raft.Log)))
 			}
 		})
 	}

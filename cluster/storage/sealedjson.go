@@ -14,8 +14,7 @@ import (
 // Releases that predate the checksum ignore this member, and drop it when they rewrite the document.
 const sumMember = `"sum":`
 
-// SealJSON appends a "sum" member to a non-empty JSON object. The member holds a checksum of everything
-// before it.
+// SealJSON appends the checksum, as a "sum" member, to a non-empty JSON object.
 func SealJSON(object []byte) []byte {
 	object = bytes.TrimSpace(bytes.TrimSuffix(bytes.TrimSpace(object), []byte("}")))
 	object = append(object[:len(object):len(object)], ',')

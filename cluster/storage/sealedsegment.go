@@ -86,7 +86,9 @@ func (s *tailSegment) Append(entries []types.LogEntry) error {
 		return types.ErrSealed
 	case len(s.filer.staged.entries) > 0:
 		return w.Append(s.filer.staged.replace(entries))
-	case w.LastIndex() == 0: // This write is only a request from [stagingWAL.seal] to seal the segment, and an empty segment cannot be sealed.
+	case w.LastIndex() == 0:
+		// With no staged entries, this write is only a request from [stagingWAL.seal] to seal the segment. The
+		// default case does that, but an empty segment cannot be sealed.
 		return nil
 	default:
 		_, err := w.ForceSeal()

@@ -10,8 +10,8 @@ import (
 
 const (
 	// After a write of less than smallWriteBytes, the next zeroAheadBytes of the file are filled with zeros,
-	// unless the write ended within the range that was already zeroed. The first write to a preallocated block
-	// changes the file's metadata. With the zeros, one fsync writes that metadata for many entries.
+	// unless the write ended within the range that was already zeroed. This makes fsyncs cheaper; see
+	// [segmentFile].
 	smallWriteBytes = 32 << 10
 	zeroAheadBytes  = 256 << 10
 	// dropStepBytes is the unit in which fsynced data is dropped from the page cache. It is a multiple of the
@@ -89,9 +89,8 @@ func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// zeroAhead writes zeros after the last write, so that later small writes into that range change no file
-// metadata and their fsyncs are cheaper. It ignores errors, because preallocated space reads as zeros
-// anyway.
+// zeroAhead writes zeros after the last write, so that later small writes into that range are cheaper to
+// fsync (see [segmentFile]). It ignores errors, because preallocated space reads as zeros anyway.
 func (f *segmentFile) zeroAhead() {
 	f.zeroed = min(f.end+zeroAheadBytes, f.size)
 	for at := f.end; at < f.zeroed; at += smallWriteBytes {

@@ -74,7 +74,9 @@ func (s *checkedStable) Set(key, val []byte) error {
 		s.fault.hold(DiskError{s.path, true, err})
 	}
 	if string(key) == lastVoteTerm {
-		return nil // Raft sets the vote's candidate next. That call copies the whole vote to s.mark, a separate file used to detect a lost vote.
+		// Raft sets the vote's candidate next. That call copies the whole vote to s.mark, a separate file used to
+		// detect a lost vote.
+		return nil
 	}
 	if err := s.mark.write(s.Latest()); err != nil {
 		s.fault.hold(DiskError{s.mark.f.Name(), true, err})

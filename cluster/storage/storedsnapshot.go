@@ -62,7 +62,9 @@ func (s *StoredSnapshot) Outline() (r io.ReadCloser, bytes int64, err error) {
 	case err != nil:
 		return nil, 0, err
 	case header.Rules < fsm.PayloadRepair:
-		s.store.renew() // This snapshot is too old to be sent without its payloads. Request a new one, so that a later transfer can leave them out.
+		// This snapshot is too old to be sent without its payloads. Request a new one, so that a later transfer
+		// can leave them out.
+		s.store.renew()
 		return s.Whole()
 	}
 	return s.stream(snapshot.OutlineBytes, snapshot.Outline)

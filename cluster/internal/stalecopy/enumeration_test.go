@@ -15,9 +15,9 @@ import (
 type condition struct {
 	name     string
 	running  bool   // The member's original process never stopped.
-	original phase  // The phase in which the original process begins, if it had stopped. The value down means that it is not restarted.
+	original phase  // The initial phase of the original process, if it had stopped. With down, it is not restarted.
 	lagging  bool   // The member kept its directory, but was down while the cluster acknowledged its latest log entries.
-	copyAt   uint64 // If not 0, a process is also started on a copy of the member's data directory that was taken at this log index.
+	copyAt   uint64 // If not 0, a process is also started on a copy of the data directory, taken at this log index.
 	inPlace  bool   // The copy replaces the original at its address.
 }
 

@@ -35,7 +35,7 @@ type peer struct {
 	start   int64   // The number that identifies the process accepted as this member. It grows with every restart; see [Report].
 	address string  // The address at which other nodes reach the process accepted as this member, if known.
 	reply   Verdict // The accepted process's latest answer to whether it accepts this node; 0 if unknown.
-	told    int64   // Identifies the peer process that this node most recently told that its data directory is stale.
+	told    int64   // The start number of the process to which this node most recently sent the verdict Stale.
 	vouched bool    // Some process of this member has accepted this node.
 }
 
@@ -85,8 +85,8 @@ func (g *Guard) Request(r Report, address string, probe Probe) Verdict {
 }
 
 // Response handles the response of a process that this node dialed. It decides whether that process may
-// act as the member named in r, the process's report about itself. It also records reply, which says
-// whether that process accepts this node. If retire is true, this node must stop.
+// act as the member named in r, the process's report about itself. If it may, Response also records
+// reply, which says whether that process accepts this node. If retire is true, this node must stop.
 //
 // Response calls probe, which asks an address for a report, only if this node does not already accept the
 // process as that member.

@@ -22,7 +22,7 @@ type Verdict uint8
 const (
 	Accept    Verdict = iota + 1
 	Wait              // Another process may take precedence. The caller should ask again.
-	Stale             // The process's data directory is outdated: it lacks log entries or a restart that this node has recorded for the member.
+	Stale             // The process's data directory lacks log entries or a restart that this node has recorded for the member.
 	Duplicate         // Another process is running as this member.
 )
 
@@ -46,7 +46,7 @@ type Report struct {
 
 // Record is what a node remembers about a member across its own restarts.
 type Record struct {
-	Start   int64  `json:"start"`             // The start number of the member's latest process to take part in the cluster. It grows with every restart; see [Report.Start].
+	Start   int64  `json:"start"`             // The start number of the member's latest process to take part in the cluster; see [Report.Start].
 	Applied uint64 `json:"applied"`           // The highest log index that the member is known to have applied, and therefore had on its disk.
 	Memory  int64  `json:"memory,omitempty"`  // The member's memory limit in bytes.
 	Address string `json:"address,omitempty"` // The peer address of the process that Start identifies.

@@ -41,7 +41,7 @@ type Gate struct {
 	cfg Config
 
 	unsaved  atomic.Uint32 // a version that a log entry needs, but that could not be recorded in the data directory
-	reported atomic.Uint32 // the highest log version that, according to a peer, the cluster has switched to
+	reported atomic.Uint32 // the highest log version that, according to a peer, the cluster has adopted
 }
 
 // New returns a gate.

@@ -32,8 +32,7 @@ const (
 	maxStreamEntries  = 1024 // the maximum number of entries in one request
 )
 
-// writeAppend encodes an AppendEntries request. If notice is true, it marks the request as a commit
-// notice: an empty request that lets the follower treat entries as committed once it has stored them. Any
+// writeAppend encodes an AppendEntries request, and marks it as a commit notice if notice is true. Any
 // error is reported by w.Flush.
 func writeAppend(w *bufio.Writer, a *raft.AppendEntriesRequest, notice bool) {
 	writeNumbers(w, bit(notice), uint64(a.ProtocolVersion))

@@ -62,20 +62,17 @@ type notices struct {
 	upTo map[raft.ServerID]noticesTo
 }
 
-// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices. A commit
-// notice is an empty AppendEntries request that lets the follower treat an entry as committed as soon as
-// it has stored that entry.
+// noticesTo holds the highest indexes that the leader has sent to one follower in commit notices.
 type noticesTo struct {
 	pipeline *pipeline // the follower's latest pipeline
-	latest   uint64    // the highest index that this pipeline told the follower to treat as committed once stored
-	earlier  uint64    // the highest commit index announced to the follower on earlier pipelines
+	latest   uint64    // the highest index in a notice on that pipeline
+	earlier  uint64    // the highest index in a notice on earlier pipelines
 }
 
 type notice struct{ term, index uint64 }
 
-// add records that p's follower is about to be sent a commit notice, which lets the follower apply the
-// entries up to index before the leader's own commit index has reached them. Reads at the leader wait for
-// the recorded entries, so call add before sending the notice.
+// add records that p's follower is about to be sent a commit notice for the entries up to index. Reads at
+// the leader wait for the recorded entries, so call add before sending the notice.
 func (n *notices) add(p *pipeline, term, index uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -150,7 +150,7 @@ func TestARejectionRetractsLaterNotices(t *testing.T) {
 	s.respond(true)
 	s.mustSend(t, awaitedAfter(7))
 	s.respond(false)
-	s.t.notices.add(s.pipeline, 3, 9) // A notice that lets the follower commit entry 9 early races with the follower's rejection. Noticed must ignore it.
+	s.t.notices.add(s.pipeline, 3, 9) // A notice for entry 9 races with the rejection, and must not count.
 	if got := s.t.Noticed(3); got != 7 {
 		t.Errorf("the follower may have applied up to %d, want 7", got)
 	}

@@ -63,7 +63,7 @@ type Batcher struct {
 	inFlight  []*proposal // the entries that have no outcome yet, in log order
 	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one at a time may do so
 	storing   bool        // whether the newest entry may still need its fsync
-	overtook  bool        // whether the newest entry holds small commands that skipped ahead of larger ones in the queue
+	overtook  bool        // whether the newest entry holds small commands that may have overtaken larger ones
 	lastMs    int64       // the timestamp of the newest entry
 	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 
@@ -79,7 +79,7 @@ type Batcher struct {
 // proposal is an entry in flight.
 type proposal struct {
 	batch
-	overtakes bool // whether the entry's commands were proposed ahead of larger commands that arrived earlier
+	overtakes bool // whether the entry holds small commands, taken ahead of any larger ones in the queue
 	stampMs   int64
 	entry     atomic.Pointer[byte] // the address of the encoded entry's first byte, by which OnApplied recognizes it
 	begun     time.Time

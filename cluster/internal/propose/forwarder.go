@@ -116,7 +116,7 @@ func (f *Forwarder) pump() {
 	f.pumping = false
 }
 
-// due reports whether the forwarder should send the queued commands to the leader now, as one frame. That
+// due reports whether the forwarder should send a frame of queued commands to the leader now. That
 // requires enough queued commands, and fewer than maxForwards frames in flight. If due reports false, the
 // next command or response triggers another check.
 func (f *Forwarder) due() bool {
@@ -124,8 +124,8 @@ func (f *Forwarder) due() bool {
 }
 
 // OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old
-// leader hangs, the frames (network messages of forwarded commands) that were sent to it stay in flight
-// until its link times out. Those frames must not delay the commands for the new leader.
+// leader hangs, the frames that were sent to it stay in flight until its link times out. Those frames must
+// not delay the commands for the new leader.
 func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++

@@ -62,15 +62,14 @@ type keySet struct {
 	keys map[flightKey]flight
 }
 
-// flight records that a deduplication key is in use by commands that have no outcome yet. Several commands
-// can hold the key at once, for example those that one DoAll call submitted together (see [callID]).
+// flight records that a key is in flight. Several commands can hold the key at once, for example those
+// that one DoAll call submitted together (see [callID]).
 type flight struct {
 	first *Item // the item that put the key in flight
 	items int
 }
 
-// heldKeys are the keys that one command in progress has added to a [keySet], such as its deduplication
-// keys. They let the leader recognize a retry of that command.
+// heldKeys are the keys that one command has added to a [keySet], such as its deduplication keys.
 type heldKeys struct {
 	set    *keySet
 	keys   []flightKey
@@ -79,8 +78,8 @@ type heldKeys struct {
 
 func newKeySet() *keySet { return &keySet{keys: make(map[flightKey]flight)} }
 
-// enter records the item's deduplication keys as in flight, and reports whether it did. It fails if an
-// item that was submitted by another call has one of the keys in flight.
+// enter records the item's keys (see [appendKeys]) as in flight, and reports whether it did. It fails if
+// an item that was submitted by another call has one of the keys in flight.
 //
 // enter never fails if the "always" argument is true. It also never fails for an ordered send or a
 // repeatable ack-and-send, because the response to such a command must say which of its messages are

@@ -19,9 +19,8 @@ type Noticed struct {
 	moved lifecycle.Broadcast
 }
 
-// NewNoticed returns a [Noticed], which lets the leader wait until it has applied the entries that a
-// follower may have applied first. Each wait lasts at most for the timeout. The function last returns the
-// index of the last such entry, or 0.
+// NewNoticed returns a [Noticed] whose waits last at most for the timeout. The function last returns the
+// index of the last entry that a follower may have applied before the leader, or 0.
 func NewNoticed(last func() uint64, timeout time.Duration) *Noticed {
 	return &Noticed{last: last, timeout: timeout}
 }

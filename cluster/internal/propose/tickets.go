@@ -64,10 +64,8 @@ func encodeTickets(tickets []ticket) []byte {
 	return b
 }
 
-// eachTicket decodes the tickets in b and calls f for each. A ticket tells a follower where the commands
-// that it forwarded are in a log entry, so that it can take their results from its own state machine.
-// eachTicket ignores a truncated ticket. That is safe, because the leader's response also carries those
-// results.
+// eachTicket decodes the tickets in b and calls f for each. It ignores a truncated ticket. That is safe,
+// because the leader's response also carries the results of the ticket's commands.
 func eachTicket(b []byte, f func(ticket)) {
 	for ; len(b) >= ticketBytes; b = b[ticketBytes:] {
 		number := func(at int) int { return int(binary.BigEndian.Uint16(b[at:])) }

@@ -29,7 +29,9 @@ const (
 	copyGone    = 2 // the member has applied at least as much of the log as the requester, and the message no longer exists
 	copyUnknown = 3 // the member's log is behind the requester's, so it may not have applied the message yet
 	copyFailed  = 4 // the member has met an I/O error
-	copyGuessed = 5 // the bytes that follow have the right checksum but may be another message's (see [backlog.Reread]); sent only to requesters that support [fsm.PayloadIdentity]
+	// copyGuessed means that the bytes that follow have the right checksum but may be another message's (see
+	// [backlog.Reread]). It is sent only to requesters that support log version [fsm.PayloadIdentity].
+	copyGuessed = 5
 )
 
 const (
@@ -240,7 +242,9 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 			case err == nil && responses[j].code == copyBad, c.Outcome == backlog.Pending:
 			case err == nil && responses[j].code == copyUnknown, err == errCannotFetch, err == errUnreachable && id != leader:
 				c.Outcome = backlog.Unavailable
-			default: // Fetch the payload again later. Do so even if the leader is unreachable, because this node may be the one that is cut off.
+			default:
+				// Fetch the payload again later. Do so even if the leader is unreachable, because this node may be
+				// the one that is cut off.
 				c.Outcome = backlog.Pending
 			}
 		}

@@ -37,7 +37,9 @@ func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 func payloadBytes(b *fsm.Batch) (bytes int64) {
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Op == fsm.OpSendMany {
-			bytes += int64(c.DataBytes()) // This also counts the deduplication keys because, like the payloads, they would be written again by a snapshot.
+			// This also counts the deduplication keys because, like the payloads, they would be written again by
+			// a snapshot.
+			bytes += int64(c.DataBytes())
 		} else {
 			bytes += int64(len(c.Payload))
 		}

@@ -13,14 +13,17 @@ import (
 // thousand committed entries ahead, whatever their size. That could exhaust the memory of a node that
 // starts on a long log or catches up.
 const (
-	largeEntryBytes   = 64 << 10
-	largeEntriesRead  = 32              // how many entries Raft may read ahead of the state machine before the read of a large entry is delayed
-	largeEntryTimeout = 5 * time.Second // largeEntryTimeout is the longest that a read waits for the state machine to catch up. Without this limit a read could wait forever, because entries without commands do not advance the applied index.
+	largeEntryBytes = 64 << 10
+	// largeEntriesRead is how many entries Raft may read ahead of the state machine before the read of a
+	// large entry is delayed.
+	largeEntriesRead = 32
+	// largeEntryTimeout is the longest that a read waits for the state machine to catch up. Without this
+	// limit a read could wait forever, because entries without commands do not advance the applied index.
+	largeEntryTimeout = 5 * time.Second
 )
 
 // readAhead is the log store that Raft reads. It delays the read of a large committed entry until the
-// state machine's applied index is close to that entry. Otherwise Raft could read enough entries ahead to
-// exhaust the node's memory.
+// state machine's applied index is close to that entry.
 type readAhead struct {
 	*storage.Cache
 	committed, applied func() uint64

@@ -62,7 +62,7 @@ type Replica struct {
 	batch   fsm.Batch    // a buffer for the decoded commands
 	results []fsm.Result // a buffer for their results
 	entries sharedEntries
-	late    bool // whether this node applied the latest batch as the new leader after it was proposed in an earlier term; see [Applied.AfterLate]
+	late    bool // the value of [Applied.AfterLate] for the next batch
 }
 
 // New returns a replica with an empty state.
@@ -79,7 +79,9 @@ type Applied struct {
 	Index, Term uint64
 	Committed   time.Time    // when this node knew of the commit and had fsynced the entry
 	Results     []fsm.Result // valid only during the callbacks
-	AfterLate   bool         // whether this node, as the new leader, applied the previous batch from an earlier term; that batch may have committed long after it was proposed
+	// AfterLate reports whether the previous batch was proposed in an earlier term, and this node applied it
+	// as the new leader. Such a batch may have committed long after it was proposed.
+	AfterLate bool
 }
 
 // Apply implements raft.FSM. An entry that this version cannot apply stops the node, because

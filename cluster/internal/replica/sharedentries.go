@@ -10,8 +10,9 @@ import (
 
 const (
 	minSharedEntryBytes = 16 << 10
-	sharedPart          = 8 // Log entries that stored messages point into may use 1/sharedPart of the process's memory.
-	maxSharedBytes      = 4 << 30
+	// Log entries that stored messages point into may use 1/sharedPart of the process's memory.
+	sharedPart     = 8
+	maxSharedBytes = 4 << 30
 )
 
 // sharedEntries lets stored messages point into the log entries that contained them, which saves a copy of

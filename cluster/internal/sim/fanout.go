@@ -17,7 +17,7 @@ type fanoutLedger struct {
 	violate func(broken rule, format string, args ...any)
 
 	mu           sync.Mutex
-	clock        int // a counter that orders the requests and responses of the clients that publish or change subscriptions
+	clock        int // a counter that orders the clients' requests and responses
 	publications []*publication
 	histories    map[string]*history // the histories of the subscriptions that change, by queue
 }

@@ -205,8 +205,10 @@ func (p *process) config() cluster.Config {
 	c := cluster.Config{
 		NodeID: m.name, DataDir: m.dir, PeerListen: m.name + ":7000", Network: p.host, Discovery: r.hub.Service(),
 		Expect: r.Voters, SnapshotBytes: snapshotBytes, SegmentBytes: segmentBytes,
-		Clock:  func() time.Time { return time.Now().Add(m.conditions().clock) },
-		Note:   func() string { return m.name }, // Nodes share this text with the peers that they can reach, so [run.linked] counts the texts to check the connections.
+		Clock: func() time.Time { return time.Now().Add(m.conditions().clock) },
+		// A node learns the notes of the peers that it can reach, so [run.linked] counts the notes to check
+		// the connections.
+		Note:   func() string { return m.name },
 		Logger: slog.New(slog.NewTextHandler(p, nil)).With("node", m.name),
 	}
 	if r.checks > 0 {

@@ -64,8 +64,9 @@ func checkWithout(m *machine, _ Step) {
 	m.heldDown = false
 }
 
-// finish ends a simulation with a final audit. Every message whose send was acknowledged must be
-// delivered, and repeating a send with the same deduplication key must return the original message id.
+// finish ends a simulation with a final audit. Every message that was stored or whose send was
+// acknowledged must be delivered, and repeating a send with the same deduplication key must return the
+// original message id.
 func (r *run) finish() {
 	if !r.settle() {
 		return
@@ -156,7 +157,8 @@ func (r *run) converged() error {
 			r.violate(ruleStates, "%s and %s have different states at index %d", m.name, leader.machine.name, got.AppliedIndex)
 		case err != nil:
 			return fmt.Errorf("%s is not ready: %w", m.name, err)
-		case p != leader && got.State != "Follower": // A failed leadership transfer can leave a node that accepts entries but is still a candidate.
+		case p != leader && got.State != "Follower":
+			// A failed leadership transfer can leave a node that accepts entries but is still a candidate.
 			return fmt.Errorf("%s is a %s", m.name, got.State)
 		case !slices.Equal(got.Voters, want.Voters):
 			return fmt.Errorf("the voters are %v for %s, but %v for the leader", got.Voters, m.name, want.Voters)

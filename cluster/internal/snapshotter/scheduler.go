@@ -125,8 +125,7 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 type drainDetector struct{ inMemory, logBytes int64 } // the bytes of payloads in memory and the log's size, at the previous check
 
 // check reports whether, since the previous call, the payloads in memory have shrunk by more bytes than
-// the Raft log has grown. If so, postponing a snapshot pays off, because the combined size of the log and
-// the next snapshot is shrinking.
+// the Raft log has grown.
 func (d *drainDetector) check(inMemory, logBytes int64) bool {
 	draining := d.inMemory-inMemory > logBytes-d.logBytes
 	*d = drainDetector{inMemory, logBytes}
@@ -336,7 +335,9 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 // at least the given number of entries. The result never exceeds [MaxTrailing].
 func (s *Scheduler) trailing(bytes int64, entries uint64) uint64 {
 	limit := uint64(MaxTrailing)
-	if s.awaited() { // A member is waiting for a snapshot. Raft sends none while this node has the whole log, so remove at least the first entry.
+	if s.awaited() {
+		// A member is waiting for a snapshot. Raft sends none while this node has the whole log, so remove at
+		// least the first entry.
 		limit = min(limit, max(s.cfg.Replica.AppliedIndex(), 2)-1)
 	}
 	return min(max(s.cfg.Store.Log.EntriesWithin(bytes), entries, 1), limit)

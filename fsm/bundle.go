@@ -21,8 +21,8 @@ type Bundle struct {
 	text     string    // the same bytes as the data field, for decoded payloads to point into; may be empty
 }
 
-// bundledFields are the fields that all commands of a [Bundle] (the sends of one [OpSendMany], or the acks
-// of one [OpAckMany]) share. They are omitted from the encoding of each command.
+// bundledFields are the fields that all commands of a [Bundle] share. They are omitted from the
+// encoding of each command.
 const bundledFields = hasSpool | hasQueue
 
 // bundledOverheadBytes is the approximate encoded size of a keyed send in a bundle, not counting its data.

@@ -28,7 +28,7 @@ type chunk struct {
 	tenants        []tenantID     // nil in a chunk of messages without a tenant
 }
 
-// noChunk is the empty chunk (a block of messages) that all queues share. A machine changes a chunk in
+// noChunk is the empty chunk that all queues share. A machine changes a chunk in
 // place only if both have the same copy-on-write epoch. The epoch of noChunk is 0, which no machine has,
 // so a machine always copies noChunk instead of changing it.
 var noChunk = new(chunk)

@@ -17,9 +17,9 @@ const (
 // holder.
 type Owner [16]byte
 
-// ClaimTotals count what has happened to a channel's claims. A claim reserves a deduplication key while a
-// delivery is processed. Every claim is either still open, or counted as settled (the key was marked as
-// processed), released (the key was freed for another attempt) or lapsed.
+// ClaimTotals count what has happened to a channel's claims. Every claim is either still open, or counted
+// as settled (the key was marked as processed), released (the key was freed for another attempt) or
+// lapsed.
 type ClaimTotals struct {
 	Claimed  uint64
 	Settled  uint64
@@ -31,14 +31,14 @@ type ClaimTotals struct {
 // it runs. It then settles the key (marks it as processed) if it succeeds, or releases the key if it
 // fails.
 type ClaimStats struct {
-	Open    uint64 // keys that are held but not yet marked as processed; includes timed-out claims that no other delivery has taken over
+	Open    uint64 // keys that are held but not settled; includes timed-out claims that no other owner has taken over
 	Settled uint64 // keys that have been processed, for which a new claim is rejected as a duplicate
 	Totals  ClaimTotals
 }
 
 // channelClaim records that a delivery to a channel (the owner) holds a deduplication key while it is
-// being processed. Once the key is marked as processed (settled), the channelClaim remains, so that later
-// deliveries with that key are recognized as duplicates. A channelClaim is immutable.
+// being processed. Once the key is settled, the channelClaim remains, so that later deliveries with that
+// key are recognized as duplicates. A channelClaim is immutable.
 type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
@@ -142,10 +142,10 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 // has reports whether the channel already holds a claim on the deduplication key c.Key, so that applying c
 // would not grow the state. A claim reserves a key for one delivery.
 //
-// Within the deduplication window, has reports true if the key is marked as processed (x.settled), or if
-// the claim has not yet timed out at lapsesAtMs. After that timeout, it reports true only for an OpClaim,
-// which just replaces the claim. An OpClaimAndSend or OpMarkAndSend would take over the claim and also
-// append a message.
+// While the claim is remembered (see [channelClaim.endMs]), has reports true if the key is marked as
+// processed (x.settled), or if the claim has not yet timed out at lapsesAtMs. After that timeout, it
+// reports true only for an OpClaim, which just replaces the claim. An OpClaimAndSend or OpMarkAndSend
+// would take over the claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)

@@ -124,14 +124,14 @@ func (c *claims) restamp(fromMs, toMs int64) {
 // chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe because each copy reads
 // only up to its own tail, and only one copy may append.
 type claimLog struct {
-	chunks     treeMap[uint64, *claimChunk] // keyed by the log position of each chunk's first claim (a recorded use of a deduplication key)
+	chunks     treeMap[uint64, *claimChunk] // keyed by the log position of each chunk's first claim
 	last       *claimChunk
-	head, tail uint64 // the positions of the oldest deduplication key and of the next one to be added
+	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }
 
-// claimChunk stores consecutive entries of a [claimLog]. Each entry records one use of a deduplication
-// key, with the message's number and the time of the send. The numbers and times are stored as offsets
-// from those of the chunk's first entry.
+// claimChunk stores consecutive claims of a [claimLog]. Each has a deduplication key, the message's number
+// and the time of the send. The numbers and times are stored as offsets from those of the chunk's first
+// claim.
 type claimChunk struct {
 	place    uint64
 	message  uint64
@@ -179,8 +179,7 @@ func (l *claimLog) cut(place uint64) {
 	}
 }
 
-// chunk returns the chunk that holds the claim (the record of a deduplication key) at the given position
-// in l.
+// chunk returns the chunk that holds the claim at the given position in l.
 func (l *claimLog) chunk(place uint64) *claimChunk {
 	_, chunk, _ := l.chunks.Floor(place)
 	return chunk
@@ -188,9 +187,8 @@ func (l *claimLog) chunk(place uint64) *claimChunk {
 
 func (l *claimLog) at(place uint64) claim { return l.chunk(place).at(place) }
 
-// near returns the record of a deduplication key's use at a position in l. The argument holds only the
-// lower 32 bits of that position. near infers the upper bits from l.head, the position of the oldest
-// record.
+// near returns the claim at a position in l. The argument holds only the lower 32 bits of that position.
+// near infers the upper bits from l.head, the position of the oldest claim.
 func (l *claimLog) near(place uint32) claim { return l.at(l.whole(place)) }
 
 func (l *claimLog) whole(place uint32) uint64 { return l.head + uint64(place-uint32(l.head)) }

@@ -40,8 +40,8 @@ type Envelope struct {
 // label names a message group. The prefix is unambiguous, because a group's name cannot contain a space.
 const tenantMark = " "
 
-// emptyBody is the encoding of an envelope that has no group, tenant or attributes, without the leading
-// total length. Its two bytes are the length of the group or tenant name, and the number of attributes.
+// emptyBody is the encoding of an envelope that has no label, attributes or protocol data, without the
+// leading total length. Its two bytes are the length of the label and the number of attributes.
 const emptyBody = "\x00\x00"
 
 // ValidGroup reports whether s can name a group: 1 to 128 printable ASCII characters

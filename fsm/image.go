@@ -12,15 +12,14 @@ type Image struct {
 	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
 }
 
-// imageEpoch is the copy-on-write epoch of every [Image] (a point-in-time copy of a machine). Data from an
-// earlier epoch counts as shared. No live machine reaches this epoch, so an Image treats all data as
-// shared and copies it before changing it.
+// imageEpoch is the copy-on-write epoch of every [Image]. Data from an earlier epoch counts as shared. No
+// live machine reaches this epoch, so an Image treats all data as shared and copies it before changing it.
 const imageEpoch = math.MaxUint64
 
 // Image returns a copy of the machine for saving. It needs the same lock as Apply. The copy may still hold
 // leases, messages and keys whose expiry time has passed, so use [Machine.ImageAt] for queries.
 func (m *Machine) Image() *Image {
-	m.epoch++ // From now on, the machine copies any data that it shares with the returned [Image] before changing that data.
+	m.epoch++ // From now on, the machine copies any data that it shares with the image before changing that data.
 	c := *m
 	c.epoch, c.checksum = imageEpoch, nil
 	c.spools, c.queues, c.due, c.working = m.spools.Copy(), m.queues.Copy(), m.due.Copy(), m.working.Copy()

@@ -68,13 +68,13 @@ type Job struct {
 	State  MessageState // AnyState selects all messages
 	To     string       // ActionMove: the target queue
 	Tenant string       `json:",omitempty"` // if set, the job handles only this tenant's messages
-	Range  IDRange      `json:",omitzero"`  // the message ids that the client selected; opening the job narrows its scan (from Through to AsOf.Last) to them
+	Range  IDRange      `json:",omitzero"`  // the ids that the client selected; opening the job narrows its scan (Through to AsOf.Last) to them
 	AsOf   Point
 	Status JobStatus
 
 	OpenedAtMs int64
 	EndedAtMs  int64  // 0 while the job is running
-	Expected   uint64 // how many messages the job was expected to handle when it was opened
+	Expected   uint64 // how many messages the client that opened the job expected it to handle
 	Done       uint64 // the number of messages handled
 
 	ToNumber uint64 // the number of the target queue
@@ -362,7 +362,9 @@ func (m *Machine) readJobs(nowMs int64, query *Query, a *Answer) {
 	}
 	for _, j := range q.jobs.all {
 		if query.Name == "" || query.Name == j.ID {
-			j.Through = 0 // Hide the job's scan position from readers, because it depends on how many expired messages the machine has removed so far.
+			// Hide the job's scan position from readers, because it depends on how many expired messages the
+			// machine has removed so far.
+			j.Through = 0
 			j.Credit, j.CreditAtMs = 0, 0
 			a.Jobs = append(a.Jobs, j)
 		}

@@ -5,11 +5,11 @@ package fsm
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
 type messages struct {
-	untouched  untouched // the messages without a group or tenant that were sent without a delay and have not changed since
-	grouped    untouched // the grouped messages that were sent without a delay and have not changed since
-	named      untouched // the messages with a tenant that were sent without a delay and have not changed since
+	untouched  untouched // the untouched messages that have no group or tenant
+	grouped    untouched // the untouched messages that have a group
+	named      untouched // the untouched messages that have a tenant
 	others     touched
-	ready      timeline // the visible or delayed messages in the others field that have no group or tenant
+	ready      timeline // the waiting messages in the others field that have no group or tenant
 	queued     timeline // the waiting messages in the others field that have a group
 	namedReady timeline // the waiting messages in the others field that have a tenant
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number

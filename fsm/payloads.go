@@ -63,8 +63,8 @@ const (
 // before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all sequences of payloads except the last, keyed by the number of their first message
-	last  *run           // the newest sequence of payloads; always in memory, and the only one that can be empty
+	full  ascending[run] // all runs except the last, keyed by the number of their first message
+	last  *run           // the newest run; always in memory, and the only one that can be empty
 	size  PayloadSizes
 }
 
@@ -159,7 +159,8 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 		p.last = r
 	case r.left == 0:
 		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first(): // Do not compact the oldest run of payloads, because its messages are usually about to be consumed.
+	case r.left <= len(r.after)/4 && was != p.full.first():
+		// The oldest run of payloads is not compacted, because its messages are usually about to be consumed.
 		p.full.set(r.first, r.thinned(exists))
 	case r != was:
 		p.full.set(r.first, r)
@@ -193,7 +194,7 @@ func (p *payloads) own(r *run) *run {
 	}
 	c := *r
 	c.epoch = p.epoch
-	if r.place == nil { // Payloads on disk never change, only their counts do, so a copy can then share r's slices.
+	if r.place == nil { // If r is on disk, only its counts change, so the copy can share its slices.
 		c.after, c.texts = slices.Clone(r.after), slices.Clone(r.texts)
 	}
 	return &c

@@ -22,9 +22,9 @@ type RepairablePlace interface {
 	ReadFailed()
 }
 
-// Nowhere is the [Place], or storage location, of a payload that a snapshot left out, recording only its
-// length and checksum. A snapshot for a peer can leave out payloads in this way, and the peer fetches them
-// later. Every read of Nowhere fails.
+// Nowhere is the [Place] of a payload that a snapshot left out, recording only its length and checksum. A
+// snapshot for a peer can leave out payloads in this way, and the peer fetches them later. Every read of
+// Nowhere fails.
 var Nowhere Place = nowhere{}
 
 type nowhere struct{}
@@ -244,7 +244,7 @@ func (r *Result) Withhold() (unread, behind []Token) {
 }
 
 // firstRead is the minimum size in bytes of the read-ahead when a [PlaceReader] starts reading payloads at
-// a new position. The read-ahead grows as long as the reads are sequential.
+// a new position.
 const firstRead = 32 << 10
 
 // PlaceReader reads payloads through a buffer from a [Place], such as a file, to which they were moved

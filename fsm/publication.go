@@ -8,7 +8,7 @@ package fsm
 // entry. The entry does not contain the publish id, which is assigned only when the entry is applied.
 type Publication struct {
 	Topic       string
-	ID          MessageID // identifies the publish: Queue is the topic's number, and Message is the publish's sequence number in that topic
+	ID          MessageID // the publish id: the topic's number, and the publish's sequence number in that topic
 	SNSEnvelope bool      // SQS consumers get the message in the format of an SNS notification
 
 	// The following fields are derived from the rest of the state, and are zero in a [MessageRecord].

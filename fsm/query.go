@@ -55,7 +55,9 @@ type Stats struct {
 	OldestMs                                       int64  // when the oldest stored message was created, or 0; in a sum over queues, the earliest such time
 	SampledAtMs                                    int64  // when the stats were taken; 0 if the leader runs an earlier version
 	StartedAtMs                                    int64  // when the queue was created and Totals started; in a sum over queues, the earliest such time
-	AsOf                                           Point  `json:",omitzero"` // the moment of these stats in the queue's history, which a bulk job can use as its cutoff (see [Point]); not set in a sum over queues
+	// AsOf is the moment of these stats in the queue's history, which a bulk job can use as its cutoff (see
+	// [Point]). It is not set in a sum over queues.
+	AsOf Point `json:",omitzero"`
 
 	// The following fields are set from log version [DeliveryOptions] on. A time is 0 if it does not apply. A
 	// sum over several queues has the latest LastReceiveMs, and the earliest value of each other time.

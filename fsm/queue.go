@@ -20,12 +20,14 @@ type queue struct {
 	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
 	totals      Totals
 
-	messages    messages
-	payloads    payloads
-	leases      timeline // pending messages whose lease can expire, ordered by that expiry
-	late        timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
-	lateCount   int      // the number of messages in any state whose retention starts after their creation
-	soonest     uint64   // no lower-numbered message in messages.others has a retention that starts at its creation; see [queue.firstKeptFromCreation]
+	messages  messages
+	payloads  payloads
+	leases    timeline // pending messages whose lease can expire, ordered by that expiry
+	late      timeline // waiting messages whose retention starts after their creation (because it was delayed or restarted), ordered by the start of retention
+	lateCount int      // the number of messages in any state whose retention starts after their creation
+	// soonest is the message number at which [queue.firstKeptFromCreation] resumes its search. No
+	// lower-numbered message in messages.others has a retention that starts at its creation.
+	soonest     uint64
 	claims      claims
 	invocations invocations
 	jobs        jobs
@@ -46,10 +48,12 @@ type queue struct {
 	failures   timeline // the other failed messages that can be dead-lettered now, ordered by failure time
 	failedKept timeline // failed messages, ordered by the start of their retention
 
-	changes        uint64 // counts the queue's message changes, such as leases and nacks, so that a bulk job can skip messages that changed after a given [Point]
+	// changes counts the queue's message changes, such as leases and nacks, so that a bulk job can skip
+	// messages that changed after a given [Point].
+	changes        uint64
 	lastReceiveMs  int64
 	unnamedGrantMs int64 // when a message without a tenant was last leased; always 0 before log version [Tenants]
-	gaps           []Gap // the ranges of message numbers that were skipped by restores from a backup; the slice is replaced, never modified
+	gaps           []Gap // message numbers skipped by [Machine.Succeed]; the slice is replaced, never modified
 
 	metadata       Metadata
 	metadataDigest uint64

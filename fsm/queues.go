@@ -21,7 +21,9 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 		return r
 	}
 	if limit := sp.caps.MaxQueues; limit > 0 && uint64(sp.queues.Len()) >= limit {
-		m.sweepSpool(sp, nil) // A draining queue whose last message has expired counts toward the limit until that expiry is applied. Apply overdue expiries and check again.
+		// A draining queue whose last message has expired counts toward the limit until that expiry is applied.
+		// Apply overdue expiries and check again.
+		m.sweepSpool(sp, nil)
 		if uint64(sp.queues.Len()) >= limit {
 			return Result{Code: CodeQueueLimit, Max: limit}
 		}

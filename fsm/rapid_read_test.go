@@ -129,7 +129,7 @@ type receives struct {
 	received int     // how many receives succeed in a row, up to a limit
 	grouped  bool    // the queue has groups
 	limited  bool    // the queue limits the leases per tenant
-	laterMs  []int64 // if the first receive finds no message, the later deadlines at which a receive would no longer return CodeEmpty
+	laterMs  []int64 // if first is CodeEmpty, the later deadlines at which a receive returns another code
 }
 
 func receivesFrom(m *model.Model, queue string) receives {

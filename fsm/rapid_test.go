@@ -31,7 +31,7 @@ type subject struct {
 	sweepLimit int  // 0 for the default
 	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
 	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, [moveOut] moves payloads to files after each batch, but skips one in this many groups of payloads
+	lean       int  // if positive, [moveOut] moves payloads to files after each batch, with lean as nth
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -103,12 +103,14 @@ type savedImage struct {
 
 // trial applies the same commands to the reference model and to several real state machines, in lockstep.
 type trial struct {
-	model    *model.Model
-	author   author
-	index    uint64
-	main     *subject   // is sometimes restarted from a snapshot, and often has read-only copies of its state taken
-	twin     *subject   // like main, but is never restarted or copied with Image while it runs
-	subjects []*subject // all machines under test; some remove expired messages, leases and keys later than main, which must not change any result
+	model  *model.Model
+	author author
+	index  uint64
+	main   *subject // is sometimes restarted from a snapshot, and often has read-only copies of its state taken
+	twin   *subject // like main, but is never restarted or copied with Image while it runs
+	// subjects holds all machines under test. Some remove expired messages, leases and keys later than main,
+	// which must not change any result.
+	subjects []*subject
 	images   []savedImage
 }
 

@@ -79,8 +79,7 @@ func (r *receipts) nextDueMs() int64 {
 	return r.claims.oldestMs + repeatWindowMs
 }
 
-// sweep forgets at most limit expired receipts. A receipt is the record of a request, kept so that a retry
-// of that request is recognized.
+// sweep forgets at most limit expired receipts.
 func (r *receipts) sweep(nowMs int64, limit int) {
 	for ; limit > 0 && r.nextDueMs() <= nowMs; limit-- {
 		r.repay()

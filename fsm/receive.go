@@ -260,7 +260,9 @@ type Prospect struct {
 	Queue    uint64 // the queue's number, or 0 if it does not exist
 
 	RetryAfterMs int64 // with CodeRateLimited, the time until the rate limit allows another receive
-	Failures     bool  // with CodeEmpty, whether failed messages are waiting for a receive with [Command.NoFailedState] to dead-letter or retry them
+	// Failures reports, with CodeEmpty, whether a receive with [Command.NoFailedState] would still change the
+	// state, because there are failed messages for it to dead-letter or retry.
+	Failures bool
 }
 
 // Receivable predicts what a receive would find at nowMs, without changing anything.

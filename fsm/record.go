@@ -63,7 +63,7 @@ type MessageRecord struct {
 
 	// The following fields are set from log version [DeliveryOptions] on.
 	Enveloped         bool   // an [Envelope] follows the trace context
-	UnlimitedRetries  bool   // whether the message is retried when its current lease expires, regardless of LeaseMaxRetries
+	UnlimitedRetries  bool   // if leased, LeaseMaxRetries does not apply when the lease expires
 	BackoffMs         uint32 // if pending, the backoff to apply if the lease expires; if waiting, the backoff included in DueMs
 	Change            uint64 // the value of [QueueRecord.Changes] when this message last changed
 	FirstReceivedAtMs int64
@@ -110,9 +110,9 @@ type ClaimRecord struct {
 	Key         Fingerprint
 	Message     uint64
 	ClaimedAtMs int64
-	// Attempts is a bit set that tells retries from different sends with the same key. It is 0 if the key's
-	// send did not set [Command.Attempt]. Bit n−1 is set if a send with attempt number n was applied. Bit 16
-	// is set once two different requests have used the key.
+	// Attempts is a bit set that distinguishes a retry from a different send with the same key. It is 0 for
+	// an ordinary key. Bit n−1 is set if a send with attempt number n was applied. Bit 16 is set once two
+	// different requests have used the key.
 	Attempts uint32
 }
 

@@ -75,8 +75,11 @@ type Code uint8
 //     with the same key (see [Command.Attempt]). The machine records this collision even if it rejects the
 //     send.
 const (
-	CodeOK             Code = 0
-	CodeDuplicate      Code = 1 // The command repeats an earlier keyed send, OpOpenJob or command that ends a lease, or it asks for a key that a channel has already processed. For a send, ID is the original message.
+	CodeOK Code = 0
+	// CodeDuplicate means that the command repeats an earlier one: a send with a deduplication key, an
+	// OpOpenJob, or a command that ended a lease. It is also returned for a claim on a key that a channel has
+	// already processed. For a send, ID is the original message.
+	CodeDuplicate      Code = 1
 	CodeEmpty          Code = 2 // a receive found no visible message, or no bulk job is running
 	CodeQueueNotFound  Code = 10
 	CodeSpoolNotFound  Code = 11
@@ -107,7 +110,7 @@ const (
 	CodeVersionConflict Code = 29
 	CodeDocumentLimit   Code = 30 // Max is set
 	CodeClaimInFlight   Code = 31 // another owner holds the channel's deduplication key; RetryAfterMs is the time until that hold times out
-	// CodeClaimLost means that the delivery that issued the command does not hold the channel's deduplication
+	// CodeClaimLost means that the delivery named by [Command.Owner] does not hold the channel's deduplication
 	// key, or cannot release that key. For a command on a channel's stored read position, it means that
 	// another reader has taken over the source, such as a Kafka partition.
 	CodeClaimLost   Code = 32
@@ -184,7 +187,7 @@ type Result struct {
 	Envelope Envelope // OpReceive: see [Delivery]
 	Reason   string
 	Origin   *Origin
-	Sent     []Sent // OpSendInOrder: the sends that were accepted; if one was refused, Code is the code of the first refusal
+	Sent     []Sent // OpSendInOrder: the accepted sends; Code belongs to the first refused send, if any
 	Holder   Owner  // OpClaim, OpClaimAndSend: the owner that has processed the key, or is processing it
 
 	// These fields are set from log version [Topics] on.

@@ -119,7 +119,9 @@ func (m *Machine) named(sp *spool, c *Command) (*queue, message, Code) {
 		return nil, message{}, CodeInvalidToken
 	}
 	if q, ok := m.queues.Get(c.Token.Queue); ok && q.spool != sp.name {
-		if q.drained(m.nowMs) { // The queue was to be deleted once empty, and now is empty, so treat it as deleted. Do not remove it here, because it belongs to another spool.
+		if q.drained(m.nowMs) {
+			// The queue was to be deleted once empty, and now is empty, so treat it as deleted. Do not remove it
+			// here, because it belongs to another spool.
 			return nil, message{}, CodeStaleToken
 		}
 		return nil, message{}, CodeInvalidToken

@@ -32,8 +32,8 @@ type IDSpace struct {
 	From   uint64 // messages with a lower number were sent before log version [StableIDs], and get no offset
 }
 
-// Of returns a message's [StableID], which stays the same when the message moves to another queue. The
-// caller must pass the id that the message got when it was sent, even if the message has moved since.
+// Of returns a message's [StableID]. The caller must pass the id that the message got when it was sent,
+// even if the message has moved since.
 func (s IDSpace) Of(id MessageID) StableID {
 	if id.Message < s.From {
 		return StableID(id)

@@ -28,9 +28,8 @@ type Extent struct {
 	End   int64     // the offset at which the extent ends
 }
 
-// Extents yields each [Extent] (consecutive payloads of one queue that are stored outside memory) together
-// with the [Place], such as a file, that holds it. The running time depends on the number of extents, not
-// on the number of messages.
+// Extents yields each [Extent] together with the [Place] that holds it. The running time depends on the
+// number of extents, not on the number of messages.
 func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(q *queue, r *run) bool {

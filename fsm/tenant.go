@@ -15,7 +15,9 @@ type tenant struct {
 
 	// The following fields are zero unless the tenant has a waiting (visible or delayed) message.
 	candidate timed // the waiting message with the earliest visibility time
-	turnMs    int64 // orders tenants with equally many leases; the later of the candidate's visibility time and the time of the tenant's last lease
+	// turnMs orders tenants with equally many leases. It is the later of the candidate's visibility time and
+	// the time at which the tenant last got a lease.
+	turnMs int64
 }
 
 func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.number} }
@@ -130,8 +132,7 @@ func (t *tenant) postpone(grantedMs int64) {
 	}
 }
 
-// restoreTurn restores a tenant's turnMs from a snapshot. That time decides the order in which tenants
-// with equally many leases are served. See [tenants.saved].
+// restoreTurn restores a tenant's turnMs from a snapshot. See [tenants.saved].
 func (s *tenants) restoreTurn(name string, turnMs int64) {
 	if id, ok := s.ids.Get(name); ok {
 		was := s.get(id)

@@ -51,9 +51,9 @@ func (q *queue) unnamedTurn() (turn, bool) {
 	return t, ok && !q.limited(t.load)
 }
 
-// namedTurns groups the tenants by their number of leases. For each group, it yields the [turn] (the
-// position in the line for a lease) of the tenant that is first in line. It starts with the fewest leases,
-// and stops at the first group that has reached the lease limit. It ignores messages without a tenant.
+// namedTurns groups the tenants by their number of leases. For each group, it yields the [turn] of the
+// tenant that is first in line. It starts with the fewest leases, and stops at the first group that has
+// reached the lease limit. It ignores messages without a tenant.
 //
 // The loop is short: with n leases in total, there are at most √(2n) + 1 groups.
 func (q *queue) namedTurns(yield func(turn) bool) {

@@ -35,7 +35,9 @@ func (u *untouched) fork(epoch uint64) untouched {
 // push adds a message after all others.
 func (u *untouched) push(number uint64, x *message) {
 	k := u.last
-	room := min(max(2*k.len(), minCapacity), chunkMessages) // The capacity of a newly allocated chunk. It doubles, within limits, so the chunk after a full one starts at the maximum.
+	// room is the capacity to use if a chunk must be allocated: twice the length of k, within limits. The
+	// chunk that follows a full one thus starts at the maximum.
+	room := min(max(2*k.len(), minCapacity), chunkMessages)
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
 		u.full.set(k.number, k)

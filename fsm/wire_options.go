@@ -163,7 +163,8 @@ func (d *decoder) options(c *Command) {
 		c.Attempt = d.byte()
 	}
 	if set&optMetadata != 0 {
-		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)} // Accept a text longer than MaxMetadataBytes here, because rejecting it is the state machine's job.
+		// Accept a text longer than MaxMetadataBytes here, because rejecting it is the state machine's job.
+		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)}
 	}
 	if set&optTopic != 0 {
 		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()

@@ -112,8 +112,7 @@ func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
 }
 
-// OutlineBytes returns the size of the copy that [Outline] writes of a snapshot. That copy has only a
-// length and a checksum in place of each reference into a payload file.
+// OutlineBytes returns the size of the copy that [Outline] writes of a snapshot.
 func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)

@@ -32,13 +32,14 @@ type carry struct {
 	wanted []wantedPayload
 }
 
-// wantedPayload is a payload that this node tries to copy from its own log or state before a leader's
-// snapshot replaces them (see [carry]). It includes the position in a new file to copy the payload to.
+// wantedPayload is a payload that a [carry] looks for, with the position in a new file to copy it to.
 type wantedPayload struct {
 	Identity
-	in      *file
-	at      int64
-	written uint64 // a hash of the bytes that were copied, to tell apart payloads with the same send time, length and checksum; 0 if none were copied
+	in *file
+	at int64
+	// written is a hash of the bytes that were copied, or 0 if none were. It tells apart payloads with the
+	// same send time, length and checksum.
+	written uint64
 }
 
 func (c *carry) want(bornMs int64, p *fsm.Placed) {

@@ -37,9 +37,9 @@ type Intake struct {
 
 	log          Log
 	fromMs, toMs int64 // the earliest and latest times at which the messages in the log were sent
-	// shapes holds the length and checksum of each payload in this node's state and log. They are the only way
-	// to match a local payload to a message that moved between queues before log version
-	// [fsm.PayloadIdentity]. From that version on, shapes is empty.
+	// shapes holds the length and checksum of each payload in this node's state and log. Before log version
+	// [fsm.PayloadIdentity], a message that moved between queues could lose its original id, and its payload
+	// can then be matched only by length and checksum. From that version on, shapes is empty.
 	shapes           shapes
 	fromLog, guesses carry
 

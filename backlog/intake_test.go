@@ -169,7 +169,7 @@ func (m interruptedMachine) Move(run fsm.Run, to fsm.Place, at int64) {
 func TestNoImageSeesHalfOfAFile(t *testing.T) {
 	s, machine, moves := open(t), leaderMachine(t), 0
 	var images sync.WaitGroup
-	var placed [2]uint64 // for each of the two read-only copies of the state, how many payload bytes it has in files
+	var placed [2]uint64 // how many payload bytes each of the two images has in files
 	m := interruptedMachine{machine, func() {
 		if moves++; moves == 2 || moves == 3 {
 			seen := &placed[moves-2]

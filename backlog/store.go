@@ -21,8 +21,10 @@ type Store struct {
 	dir  string
 	most uint64
 
-	mu     sync.Mutex // held while payloads are spilled, that is, moved from memory to disk
-	moving sync.Mutex // held while the state machine is pointed at a new payload file, so that [Store.Image] never copies a half-updated state
+	mu sync.Mutex // held while payloads are spilled, that is, moved from memory to disk
+	// moving is held while the state machine is told which payloads are now in a new file, so that
+	// [Store.Image] never copies a half-updated state.
+	moving sync.Mutex
 	failed atomic.Bool
 	kept   atomic.Pointer[Files]
 

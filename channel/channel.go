@@ -65,7 +65,9 @@ type Delivery struct {
 	Authenticate func() error
 	CheckOrigin  func() error
 	Read         func(maxBytes int) error // validates the rest of the request and sets Body, which may have at most maxBytes bytes
-	Admit        func() error             // further checks of a signed delivery, made after its signature is verified; Authenticate is then not used
+	// Admit makes further checks of a signed delivery, once its signature has been verified. For such a
+	// delivery, it is called in place of Authenticate.
+	Admit func() error
 }
 
 // passedOn returns the body that the first step of the channel's workflow receives.

@@ -107,7 +107,7 @@ type ending uint8
 const (
 	released   ending = iota
 	settled           // the delivery succeeded
-	remembered        // the delivery succeeded without holding its deduplication key, so it must take the key before recording it as processed
+	remembered        // the delivery succeeded without holding its key, so it must claim the key before marking it as processed
 )
 
 // end ends a delivery's claim on a deduplication key. Depending on the "as" argument, it either releases
@@ -166,7 +166,8 @@ func (ch *Channel) tryEnd(ctx context.Context, c Claim, as ending) (over bool, e
 			return errors.Is(err, errRemoved) || errors.Is(err, fsm.ErrClosed), err
 		case d.Verdict == Duplicate:
 			return true, nil
-		case d.Verdict == InFlight: // another attempt at this delivery holds the key; try again later, because that attempt may fail and release the key
+		case d.Verdict == InFlight:
+			// A duplicate delivery holds the key. Try again later, because it may fail and release the key.
 			return false, ErrClaimLost
 		}
 	}
@@ -208,7 +209,9 @@ func (ch *Channel) endLater(c Claim, as ending) {
 	}
 	matters := ch.terms().Lapse
 	if as != released {
-		as, matters = remembered, ch.terms().Window // The store may lose this claim meanwhile, so the retry claims the deduplication key again before marking it as processed.
+		// The store may lose this claim meanwhile, so the retry claims the deduplication key again before marking
+		// it as processed.
+		as, matters = remembered, ch.terms().Window
 	}
 	u := &ch.pendingEnds
 	u.mu.Lock()
@@ -268,7 +271,9 @@ func (ch *Channel) retryEnd(ctx context.Context, c pendingEnd) (over bool) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	over, err := now.tryEnd(ctx, c.claim, c.as)
-	if errors.Is(err, fsm.ErrClosed) { // The node is shutting down, or the key store was just replaced. Try again only if the channel was reloaded.
+	if errors.Is(err, fsm.ErrClosed) {
+		// The node is shutting down, or the key store was just replaced. Try again only if the channel was
+		// reloaded.
 		next, _ := ch.env.Channel(ch.name)
 		return next == now
 	}

@@ -53,7 +53,7 @@ type load struct {
 	quoteKey    bool        // HTTP steps send the key as a quoted string
 	fromRecord  bool        // the delivery is a Kafka record, so no client waits for a response
 	answer      *Answer
-	delivery    *Delivery // the delivery as it arrived, before any step of the channel's pipeline replaced the body
+	delivery    *Delivery // the delivery as it arrived, before any step replaced the body
 
 	failOnNoResponse bool // see [KafkaIngress.FailOnNoResponse]
 

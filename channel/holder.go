@@ -26,9 +26,8 @@ const (
 
 type bodyDigest [6]byte
 
-// withBody returns a copy of o with the digest of a delivery's body encoded in it. The value o identifies
-// the delivery that holds a deduplication key. Stores save it with the key, so a repeated delivery can be
-// compared with the first.
+// withBody returns a copy of the owner o with the digest of the delivery's body encoded in it, so that a
+// repeated delivery can be compared with the first.
 func withBody(o fsm.Owner, body []byte) fsm.Owner {
 	sum := sha256.Sum256(body)
 	copy(o[6:10], markBody)

@@ -36,7 +36,8 @@ func TestAKeyThatIsReusedWithAnotherBodyIs422(t *testing.T) {
 		r.ok(withBody("earlier", "12 EUR"))
 		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate") // bodies are not compared by default
 		r.add("in", comparing, httpStep)
-		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate") // The key's first delivery stored no digest of its body, so the different body goes unnoticed.
+		// The key's first delivery stored no digest of its body, so the different body goes unnoticed.
+		r.refused(withBody("earlier", "900 EUR"), 409, "duplicate")
 
 		r.server = func(*http.Request) (int, string) {
 			r.refused(withBody("k", "12 EUR"), 409, "in_flight")

@@ -34,6 +34,8 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 				return nil, err
 			}
 		}
+		// If enter fails, the connection to the channel's key store was just replaced and admits no more
+		// deliveries. The loop then looks the channel up again.
 		if x.conn == nil || x.conn.enter() {
 			if x.conn != nil {
 				defer x.conn.exit()
@@ -41,7 +43,7 @@ func (h *Host) Deliver(ctx context.Context, name string, d *channel.Delivery) ([
 			body, err := h.deliver(ctx, x.channel, d)
 			h.logStepFailure(x, err)
 			return body, err
-		} // The connection to the channel's key store was just replaced and admits no more deliveries, so look the channel up again.
+		}
 	}
 }
 

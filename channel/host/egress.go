@@ -94,8 +94,8 @@ type stepTransport struct {
 	warned sync.Map // the link-local addresses for which a warning has been logged
 }
 
-// stepClient returns the client for the HTTP steps of channels' pipelines. It follows no redirects,
-// because another URL's response does not show that the step succeeded.
+// stepClient returns the client for http steps. It follows no redirects, because another URL's response
+// does not show that the step succeeded.
 func stepClient(config *Config) *http.Client {
 	t := &stepTransport{Transport: http.DefaultTransport.(*http.Transport).Clone(), config: config}
 	t.MaxIdleConnsPerHost = 64

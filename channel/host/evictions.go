@@ -29,7 +29,8 @@ func (c *connection) checkEvictions(ctx context.Context) {
 	// store's current settings prevent evictions.
 	evicted := report.Possible
 	if before := c.evictions.Load(); before != nil {
-		now.noticed, evicted = before.noticed, report.Total != before.Total // a lower total counts as a change too, because a restart of the store resets its eviction count
+		// A lower total counts as a change too, because a restart of the store resets its eviction count.
+		now.noticed, evicted = before.noticed, report.Total != before.Total
 	}
 	if evicted && report.Total > 0 {
 		now.noticed = time.Now()

@@ -62,7 +62,9 @@ func parseHistory(document string) (s storeHistory) {
 func (s storeHistory) using(l location, retention time.Duration, now time.Time) storeHistory {
 	if s.Current != (location{}) && !s.Current.same(l) {
 		s.Previous = slices.DeleteFunc(slices.Clone(s.Previous), func(p retiredStore) bool { return p.same(l) || p.until().Before(now) })
-		if s.Current.Backend != channel.BackendMemory { // Keys that are held in memory are copied to the new store, so the old store need not be listed in Previous.
+		// Keys that are held in memory are copied to the new store, so a memory store need not be listed in
+		// Previous.
+		if s.Current.Backend != channel.BackendMemory {
 			s.Previous = append(s.Previous, retiredStore{s.Current, now.UnixMilli() + s.RetentionMs})
 		}
 		s.Generation++
@@ -108,9 +110,9 @@ func (h *Host) newRecorder(histories []fsm.DocumentInfo) *recorder {
 	return r
 }
 
-// update returns the list of stores that may hold a channel's deduplication keys, with the store that
-// config names as the current one. It writes the list to the Raft log if the list has changed. The
-// returned list is correct even if that write fails.
+// update returns the list of stores that may hold a channel's deduplication keys. If config selects a
+// store, that store becomes the current one. update writes the list to the Raft log if the list has
+// changed. The returned list is correct even if that write fails.
 func (r *recorder) update(name string, config *channel.Config) storeHistory {
 	stored := r.stored[name]
 	delete(r.stored, name)

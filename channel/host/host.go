@@ -118,8 +118,8 @@ func newOwner() (o fsm.Owner) {
 	return o
 }
 
-// run loads the channels, and loads them again whenever the stored configuration changes, a reload is
-// requested or a timer set by [Host.load] fires.
+// run loads the channels. It loads them again when the stored configuration, the cluster's members or the
+// state of a connection to a key store changes, and at the time that [Host.load] returns.
 func (h *Host) run() {
 	for {
 		// Each channel has a history: a list of the stores that may hold its deduplication keys. Read the

@@ -143,9 +143,9 @@ func (h *Host) lookUpPrevious(ctx context.Context, x *hosted, c channel.Claim) (
 		d, err := unclaimed, error(nil)
 		switch {
 		case !time.Now().Before(s.until):
-		case s.link == nil && !x.config.Deduplication.Deny: // A nil link means the cluster's replicated store. If Deny is set, the caller has already searched that store.
+		case s.link == nil && !x.config.Deduplication.Deny: // A nil link means the cluster's replicated store.
 			d, _ = h.lookUpInCluster(ctx, x, c)
-		case s.link == nil:
+		case s.link == nil: // With Deny set, OtherStores.Cluster has already searched that store.
 		case x.requires(s):
 			if d, err = s.link.lookUp(ctx, c); err != nil {
 				return d, fmt.Errorf("its previous key store: %w", err)

@@ -38,10 +38,10 @@ const (
 	// tagPrefix begins the metadata of a Kafka offset commit that names a spoolraft cluster and a topic. It is
 	// followed by a hash of the cluster's ID ([ingress.clusterTag]) and the topic's ID.
 	tagPrefix = "spoolraft:2 "
-	// plainTag is the form of Kafka commit metadata that names neither a cluster nor a topic. Nodes that
-	// predate log version [fsm.ChannelOptions] recognize only this form. Such a node would mistake a commit
-	// with any other metadata for an operator's reset of the consumer group. It would then move the read
-	// position that is stored in the Raft log back to that commit's offset.
+	// plainTag is the form that names neither a cluster nor a topic. It exists for nodes that predate log
+	// version [fsm.ChannelOptions], which recognize only this form. Such a node would mistake a commit with
+	// any other metadata for an operator's reset of the consumer group. It would then move the read position
+	// that is stored in the Raft log back to that commit's offset.
 	plainTag = "spoolraft: the cluster's log has the position"
 )
 

@@ -123,9 +123,8 @@ func (m *mark) adopt(ctx context.Context) error {
 	return set(ctx, m.origin, m.self|m.origin.Next()&epochBits)
 }
 
-// enter stores the Kafka leader epoch of the records that are about to be processed. The epoch is part of
-// the partition's read position in the Raft log. Call enter before moving the stored offset past those
-// records.
+// enter stores a Kafka leader epoch as part of the partition's read position in the Raft log. Call it
+// before moving the stored offset past records of that epoch.
 func (m *mark) enter(ctx context.Context, epoch int32) error {
 	if !m.epochs {
 		return nil

@@ -25,7 +25,7 @@ type partition struct {
 	// changes the position field.
 	position   position // where reading continues; [nowhere] until the partition is located, that is, until its starting position is chosen
 	committed  position
-	run        *run // the background task that processes fetched records or chooses the position; nil while the partition waits for records
+	run        *run // the current background task; nil while the partition waits for records
 	mustLocate bool // the position must be chosen again before the next fetch
 	seeking    bool // the Kafka client must still seek to the position field's offset
 
@@ -41,7 +41,7 @@ type partition struct {
 	waiting    atomic.Bool // the next record cannot be delivered or dead-lettered yet
 	unlocated  atomic.Bool // the last attempt to choose the offset from which to read the partition failed
 
-	// Only the background task that is currently working on this partition (a [run]) uses these fields.
+	// Only the partition's current [run] uses these fields.
 	mark         *mark // the position as stored in the Raft log; nil if Kafka has no topic IDs, or the spoolraft cluster is too old to store positions
 	reportedUpTo int64 // countDeleted has already reported the unread records that Kafka deleted below this offset
 }
@@ -59,9 +59,8 @@ type run struct {
 	done       chan struct{}
 }
 
-// begin pauses fetching for a partition and starts a background task (a [run]) that processes the given
-// records. If necessary, the task then chooses the position at which reading continues. The caller holds
-// the session's mutex.
+// begin pauses fetching for a partition and starts a [run] that processes the given records. If necessary,
+// the run then chooses the position at which reading continues. The caller holds the session's mutex.
 func (s *session) begin(p *partition, records []*kgo.Record) {
 	s.member.PauseFetchPartitions(named(p.at))
 	r := &run{partition: p, done: make(chan struct{})}

@@ -80,8 +80,9 @@ func (f *Files) newFile(name string, bytes int64) *file {
 	return f.store.file(path, bytes)
 }
 
-// DropUnused drops the handles of the payload files that an earlier process left and that the snapshot
-// does not refer to. In a running node, a file is deleted from disk once its handle is garbage collected.
+// DropUnused forgets the payload files that an earlier process left. A file that the restored snapshot
+// refers to stays, because the state holds its handle. In a running node, the others are deleted from disk
+// once their handles are garbage collected.
 func (f *Files) DropUnused() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -31,9 +31,9 @@ func (n neededBlocks) add(p *fsm.Placed) {
 // succeed. The index argument is the snapshot's log index. Every message of the snapshot must have been
 // passed to [Intake.Place].
 //
-// This is safe because a snapshot holds only committed state. If this node has a message at an earlier
-// index and the snapshot lacks it, the message is gone permanently. If the node's old state still refers
-// to a freed payload, the node treats that payload as missing.
+// This is safe because a snapshot holds only committed state. If this node's older state has a message
+// that the snapshot lacks, a committed entry has removed that message. If the old state still refers to a
+// freed payload, the node treats that payload as missing.
 func (in *Intake) Reclaim(index uint64) {
 	// Do nothing if this node's state is newer than the snapshot.
 	//

@@ -333,7 +333,7 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		switch {
 		case x.Moves == was.Moves || x.State == fsm.StatePending:
-		case x.Failure == fsm.FailedByExpiry: // The retention ended. A second state change means that a lease expired first, which counts as a retry.
+		case x.Failure == fsm.FailedByExpiry: // The retention ended. Moves counts state changes; if it grew by two, a lease expired first, which counts as a retry.
 			was.Retries += min(x.Moves-was.Moves-1, 1)
 		case was.State == fsm.StateFailed: // A command recovered the failed message, which resets its retries.
 			was.Retries, a.notBefore[id] = 0, after.atMs+int64(c.DelaySeconds)*1000

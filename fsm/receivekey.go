@@ -73,8 +73,8 @@ func (q *queue) leasedUnder(key Fingerprint, nowMs int64) iter.Seq2[uint64, mess
 }
 
 // KnowsReceiveKey reports whether, at nowMs, the machine remembers an earlier receive with this
-// [Command.ReceiveKey]. A new receive with the key then repeats the earlier result, so that receive must be
-// applied even if [Machine.Receivable] finds no message.
+// [Command.ReceiveKey]. A new receive with the key then repeats the earlier result. The new receive must
+// therefore be applied even if [Machine.Receivable] finds no message.
 func (m *Machine) KnowsReceiveKey(spool, queue string, key Fingerprint, nowMs int64) bool {
 	nowMs = max(nowMs, m.nowMs)
 	q, ok := m.peek(spool, queue, nowMs)

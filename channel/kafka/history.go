@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// keepInHistory returns the given read position, unless Kafka has lost the tail of the partition's log
-// from an earlier offset on. In that case it returns the position at which the loss began, or [nowhere] if
-// that is unknown. New records reuse the lost offsets, so continuing at the old position would skip them.
+// keepInHistory returns the given read position, unless Kafka has truncated the partition's log below it.
+// In that case it returns the position at which the log was truncated, or [nowhere] if that is unknown.
+// New records reuse the lost offsets, so continuing at the old position would skip them.
 func (i *ingress) keepInHistory(ctx context.Context, log *partitionLog, at position) (position, error) {
 	if at.Offset <= 0 || at.Epoch < 0 || log.leaderEpoch < 0 {
 		return at, nil

@@ -92,7 +92,8 @@ func (q *queue) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outcomes
 }
 
-// consume starts a node.
+// consume starts a Kafka ingress with a channel that enqueues to q. In these tests, that stands for one
+// node.
 func (q *queue) consume(changes ...func(*channel.Intake)) *ingress {
 	q.Helper()
 	config, err := channel.Parse([]byte(`{"forward_headers": ["Trace"], "steps": [{"enqueue": {"queue": "q"}}]}`))

@@ -40,7 +40,7 @@ type Forwarder struct {
 	pumping     bool
 	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
 
-	leaders int                   // the number of leader changes; f.out counts only the frames sent since the last change
+	leaders int                   // the number of leader changes seen; each change restarts the count of frames that await a response
 	frames  map[uint64]*sentFrame // the forwarded frames whose commands still await results, by request id
 }
 

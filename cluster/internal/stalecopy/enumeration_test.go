@@ -149,9 +149,9 @@ func (e *explorer) visit(w world) (orders float64) {
 
 // safe fails the test if a state violates an invariant. It returns false, without failing the test, in the
 // two cases that the design documents as limits:
-//   - Members that lack acknowledged entries form a quorum, and no process with those entries can prevent
-//     it. Each such process is either down or at a double disadvantage: it started after a process with a
-//     stale data directory, and another process is running as the same member.
+//   - Processes that lack acknowledged entries form a quorum, and the processes that have those entries
+//     cannot prevent it. Each of the latter is down, or it started after a process with a stale data
+//     directory while another process is running as its own member.
 //   - Processes on copied data directories formed a quorum of their own while the original processes were
 //     down.
 func (e *explorer) safe(w world) bool {

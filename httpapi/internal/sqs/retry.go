@@ -39,10 +39,11 @@ func invocationOf(h http.Header) (id string, attempt uint8) {
 // markAttempt sets a retry key and an attempt number in each command, so that the state machine can
 // recognize an SDK's retry of a send to a standard queue or topic. It reports whether it set them.
 //
-// Two different calls can have the same invocation id, for example in processes that were restored from
-// one snapshot. Neither call may be dropped as a duplicate, so the retry key also covers the API key and
-// the whole request. In addition, an SDK uses each attempt number only once per call. If a number repeats
-// under one retry key, the state machine therefore assumes a second call and stores its message.
+// The retry key is derived from the SDK's invocation id. Two different calls can have the same id, for
+// example in clients that were cloned from one virtual machine image. Neither call may be dropped as a
+// duplicate, so the retry key also covers the API key and the whole request. In addition, an SDK uses each
+// attempt number only once per call. If a number repeats under one retry key, the state machine therefore
+// assumes a second call and stores its message.
 func (c *Call) markAttempt(items []item, commands []fsm.Command) bool {
 	id, attempt := invocationOf(c.HTTP.Header)
 	if attempt == 0 || !c.adapter.RetryDedup {

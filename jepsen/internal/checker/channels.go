@@ -8,10 +8,10 @@ import (
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 
-// channelLapse is the minimum time for which a deduplication key stays reserved (claimed) for the node
-// that has started to process it in a channel, even if that node dies. A reservation lasts for the
-// channel's timeout plus a margin. Processing starts within the timeout, so at least the margin remains,
-// and channelLapse equals that margin.
+// channelLapse is the minimum time for which a deduplication key stays reserved (claimed) after a node has
+// started to process it in a channel, even if that node dies. A reservation lasts for the channel's
+// timeout plus a margin. Processing starts before the timeout ends, so at least the margin is left at that
+// moment. channelLapse equals that margin.
 const channelLapse = int64(10 * time.Second)
 
 // channelKey holds the operations on one deduplication key of a channel.

@@ -30,7 +30,7 @@ type recordingCluster struct {
 	affected map[string]bool // the disks, clocks and links that currently have a fault
 	log      []string
 
-	now      time.Time     // the simulated time, which the methods sleep and Leader advance
+	now      time.Time     // the simulated time; it advances in sleep() and Leader()
 	response time.Duration // the simulated duration of a call to Leader
 }
 

@@ -13,7 +13,9 @@ limit=${LIMIT:-115}
   exit 2
 }
 # The short tests mostly wait for elections and leases, so more of them run at a time than there are cores.
-short_tests=("$hide" go test -short -vet=off -p 3 -parallel 16)
+# With -json, go test reports each package when it ends, so a slow package cannot hide a later one's failure.
+short_tests=(go tool -modfile=tools/go.mod gotestsum --format standard-quiet --hide-summary skipped --raw-command --
+  "$hide" go test -json -short -vet=off -p 3 -parallel 16)
 
 run() {
   printf '\n== %.200s\n' "${*#"$root/"}"
@@ -25,15 +27,17 @@ git rev-parse --quiet --verify "$base^{commit}" >/dev/null || {
   echo "$base is not a commit." >&2
   exit 2
 }
-files=$(git diff --name-only --no-renames "$base" -- && git ls-files --others --exclude-standard)
+files=$(git -c core.quotePath=false diff --name-only --no-renames "$base" -- && git -c core.quotePath=false ls-files --others --exclude-standard)
 changed() { grep -E "$1" <<<"$files" || true; }
 existing() { while read -r file; do [ ! -e "$file" ] || echo "$file"; done; }
 
-# packages prints the Go package that owns each file: the nearest directory with Go files.
+# packages prints the Go package that owns each file: the nearest directory with Go files. For a deleted
+# Go file, that is its own directory, because other packages may still import it.
 packages() {
   while read -r file; do
     dir=$(dirname "$file")
-    until [ "$dir" = . ] || { [[ /$dir/ != */testdata/* ]] && compgen -G "$dir/*.go" >/dev/null; }; do dir=$(dirname "$dir"); done
+    [[ $file == *.go && /$dir/ != */testdata/* ]] ||
+      until [ "$dir" = . ] || { [[ /$dir/ != */testdata/* ]] && compgen -G "$dir/*.go" >/dev/null; }; do dir=$(dirname "$dir"); done
     [ "$dir" = . ] || echo "$module/$dir"
   done | sort -u
 }
@@ -114,6 +118,16 @@ fi
 pages=$(changed '^docs/.*\.md$' | existing | sed 's|^docs/|TestPages/|' | paste -sd '|' -)
 [ -z "$pages" ] || run "$hide" go test ./test/operations -run "$pages"
 
-[ -z "$dependents" ] || run tools/test-within.sh $((limit > SECONDS ? limit - SECONDS : 0)) "${short_tests[@]}" <<<"$dependents"
+unchecked=$(changed . | while read -r file; do
+  [[ $file =~ \.(md|py)$|go\.(mod|sum)$|^ruff\.toml$|^clients/python/ ]] || [ -n "$(packages <<<"$file")" ] || echo "  $file"
+done)
+[ -z "$unchecked" ] || printf '\nThese files belong to no Go package, so only make test can check them:\n%s\n' "$unchecked"
 
-printf '\nNo check failed in %ds. Changed files: %d.\n' "$SECONDS" "$(changed . | wc -l)"
+status=0
+[ -z "$dependents" ] ||
+  run tools/test-within.sh $((limit > SECONDS ? limit - SECONDS : 0)) "${short_tests[@]}" <<<"$dependents" || status=$?
+[ "$status" = 0 ] || [ "$status" = 3 ] || exit 1 # 3 means that the time ran out.
+
+verdict="The checks passed in ${SECONDS}s."
+[ "$status$unchecked" = 0 ] || verdict="No check failed in ${SECONDS}s, but what is listed above remains untested."
+printf '\n%s Changed files: %d.\n' "$verdict" "$(changed . | wc -l)"

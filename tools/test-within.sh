@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Usage: test-within.sh SECONDS GO_TEST_COMMAND... < PACKAGES
 # Tests the packages in the order given. If the time runs out, it stops the tests and lists the packages
-# that have no result. It fails only if a package failed to build or to pass its tests.
+# that have no result. The exit code is 1 if a package failed to build or to pass its tests, and
+# otherwise 3 if the time ran out.
 set -euo pipefail
 limit=$1
 shift
@@ -33,5 +34,9 @@ printf '\nThe time limit left these packages untested. Run make check again to c
 for package in $packages; do
   grep -qE "^(ok|\?|FAIL)[[:space:]]+$package([[:space:]]|\$)" "$work/output" || echo "  $package"
 done
-# Go starts a compiler's errors with "# " and the package's name.
-! grep -qE '^(FAIL|# )' "$work/output"
+if grep '^FAIL[[:space:]]' "$work/output" >"$work/failures"; then
+  printf '\nThese packages failed. Run go test -short on them for the details.\n'
+  cat "$work/failures"
+  exit 1
+fi
+exit 3

@@ -63,7 +63,7 @@ func TestTimeLimit(t *testing.T) {
 		exit     int
 	}{
 		{"m/passes", 0}, {"m/fails", 1}, {"m/broken", 1},
-		{"m/passes m/hangs", 0}, {"m/fails m/hangs", 1}, {"m/broken m/hangs", 1},
+		{"m/passes m/hangs", 3}, {"m/fails m/hangs", 1}, {"m/broken m/hangs", 1},
 	} {
 		t.Run(tt.packages, func(t *testing.T) {
 			dir := newModule(t)

@@ -409,9 +409,11 @@ func TestANodeWithoutQuorumLeavesItsPartitionsAndReturns(t *testing.T) {
 	q.produce(0, "a")
 	q.produce(1, "a")
 	q.awaitStored("a a")
-	if lastError := i.Status().LastError; !strings.Contains(lastError, "cannot reach a quorum") {
-		t.Errorf("the last error is %q", lastError)
-	}
+	// A partition that is still retrying can overwrite the first report. The node reports again while it waits for a quorum.
+	await.UntilState(q, "the status reports the missing quorum", func() (bool, string) {
+		lastError := i.Status().LastError
+		return strings.Contains(lastError, "cannot reach a quorum"), lastError
+	})
 	isolated.Store(false)
 	await.Until(q, "two members again", func() bool { return q.members() == 2 })
 }

@@ -123,11 +123,8 @@ unchecked=$(changed . | while read -r file; do
 done)
 [ -z "$unchecked" ] || printf '\nThese files belong to no Go package, so only make test can check them:\n%s\n' "$unchecked"
 
-status=0
-[ -z "$dependents" ] ||
-  run tools/test-within.sh $((limit > SECONDS ? limit - SECONDS : 0)) "${short_tests[@]}" <<<"$dependents" || status=$?
-[ "$status" = 0 ] || [ "$status" = 3 ] || exit 1 # 3 means that the time ran out.
+[ -z "$dependents" ] || run tools/test-within.sh $((limit > SECONDS ? limit - SECONDS : 0)) "${short_tests[@]}" <<<"$dependents"
 
 verdict="The checks passed in ${SECONDS}s."
-[ "$status$unchecked" = 0 ] || verdict="No check failed in ${SECONDS}s, but what is listed above remains untested."
+[ -z "$unchecked" ] || verdict="No check failed in ${SECONDS}s, but the files listed above remain untested."
 printf '\n%s Changed files: %d.\n' "$verdict" "$(changed . | wc -l)"

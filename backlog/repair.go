@@ -16,6 +16,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 // These are the limits of one request for payloads. The last payload of a request may take its size beyond
@@ -88,7 +89,7 @@ type Repairer struct {
 	Log      *slog.Logger
 
 	reachable string
-	warned    atomic.Int64 // when an I/O error was last logged, in Unix nanoseconds
+	warned    throttle.Log
 }
 
 // Run repairs files until ctx ends.
@@ -214,7 +215,7 @@ func (r *Repairer) repair(ctx context.Context, f *file, payloads iter.Seq[fsm.St
 
 // warn logs an I/O error, at most once a minute.
 func (r *Repairer) warn(msg string, args ...any) {
-	if last, now := r.warned.Load(), time.Now().UnixNano(); now-last > int64(time.Minute) && r.warned.CompareAndSwap(last, now) {
+	if r.warned.Allow(time.Minute) {
 		r.Log.Warn(msg, args...)
 	}
 }

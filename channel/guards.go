@@ -6,7 +6,8 @@ import (
 )
 
 // limiter is a token bucket, implemented with the generic cell rate algorithm. fullAt is the
-// time at which the bucket is full again.
+// time at which the bucket is full again. golang.org/x/time/rate cannot replace it, because that
+// package refunds no token after the time at which the token was granted.
 type limiter struct {
 	every time.Duration
 	burst int

@@ -31,6 +31,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 // Node is a member of a cluster, or a node that is about to become one. It connects the components in its
@@ -87,7 +88,7 @@ type Node struct {
 	history    *historian
 
 	caughtUp atomic.Bool // the node has reached the leader's applied index since it started
-	diverged lifecycle.LogLimiter
+	diverged throttle.Log
 	shutOnce sync.Once
 	shutErr  error
 }

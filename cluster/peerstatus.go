@@ -130,7 +130,7 @@ func (n *Node) compareHashes(peer member.ID, samples []replica.HashSample) (diff
 			continue
 		}
 		n.metrics.divergences.Inc()
-		if n.diverged.Allow() {
+		if n.diverged.Allow(time.Minute) {
 			n.log.Error("the states of two nodes differ at the same log index: stop both, keep their data directories and report this as a bug",
 				"peer", peer, "index", s.Index)
 		}

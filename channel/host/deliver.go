@@ -88,8 +88,7 @@ const stepLogInterval = time.Minute
 // names servers.
 func (h *Host) logStepFailure(x *hosted, err error) {
 	var step *channel.StepError
-	last, now := x.stepLoggedAt.Load(), time.Now().UnixNano()
-	if errors.As(err, &step) && now-last >= int64(stepLogInterval) && x.stepLoggedAt.CompareAndSwap(last, now) {
+	if errors.As(err, &step) && x.stepFailures.Allow(stepLogInterval) {
 		h.config.Logger.Warn("a step of a channel failed", "channel", x.name, "error", step)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 // plan holds everything that a loaded channel depends on. The channel is reloaded only if its
@@ -40,7 +41,7 @@ type hosted struct {
 	ingressErr   error
 	tryAgain     time.Time // when to retry starting the ingress; zero if no retry is needed
 	failure      atomic.Pointer[failure]
-	stepLoggedAt atomic.Int64 // when a step failure was last logged, in Unix nanoseconds
+	stepFailures throttle.Log
 }
 
 // parse returns a channel's configuration, or nil if it is invalid. It reuses the previous

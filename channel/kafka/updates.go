@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 // updatesLogged is the minimum time between log lines about Kafka records that were wrongly skipped as
@@ -21,11 +22,11 @@ const updatesLogged = time.Minute
 // The field "last" is a hash table that holds a hash of the most recently processed body for each key.
 // Keys that share a slot overwrite each other.
 type updates struct {
-	seed maphash.Seed
+	seed   maphash.Seed
+	logged throttle.Log
 
-	mu     sync.Mutex
-	last   [1 << 14]struct{ key, body uint64 }
-	logged time.Time
+	mu   sync.Mutex
+	last [1 << 14]struct{ key, body uint64 }
 }
 
 // differs reports whether a record that was skipped as a duplicate has a different body from the processed
@@ -42,17 +43,6 @@ func (u *updates) differs(record *kgo.Record, repeat bool) bool {
 	return last.key == key && last.body != body
 }
 
-// due reports whether it is time to log again.
-func (u *updates) due(now time.Time) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if now.Sub(u.logged) < updatesLogged {
-		return false
-	}
-	u.logged = now
-	return true
-}
-
 // noteUpdate detects a Kafka record that was skipped as a duplicate although it was probably an update: it
 // has the same record key as a processed record, but a different value. It counts such records and logs an
 // occasional warning. repeat is true if the record was skipped, and false if it was processed.
@@ -61,7 +51,7 @@ func (s *session) noteUpdate(record *kgo.Record, repeat bool) {
 		return
 	}
 	s.count(func(stats *channel.KafkaStatus) { stats.LostUpdates++ })
-	if s.updates.due(time.Now()) {
+	if s.updates.logged.Allow(updatesLogged) {
 		s.in.Logger.Warn("a Kafka record was skipped as a duplicate of its record key, but its value differs, so an update was probably lost. "+
 			"Put a unique key for each event in the deduplication header, or set use_record_key to false", "record", originOf(record))
 	}

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
@@ -57,7 +56,7 @@ func (a *applicants) drop(id member.ID) {
 func (a *applicants) shouldLogRejection(id member.ID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	maps.DeleteFunc(a.rejected, func(_ member.ID, at time.Time) bool { return time.Since(at) > lifecycle.LogRepeatInterval })
+	maps.DeleteFunc(a.rejected, func(_ member.ID, at time.Time) bool { return time.Since(at) > time.Minute })
 	if _, recently := a.rejected[id]; recently {
 		return false
 	}

@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 const (
@@ -39,7 +39,7 @@ type Acceptor struct {
 	handshakes chan struct{} // a semaphore that enforces MaxHandshakes
 	stop       chan struct{}
 	done       sync.WaitGroup
-	warned     atomic.Int64 // when [Acceptor.warn] last logged a warning, in Unix nanoseconds
+	warned     throttle.Log
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{} // connections that are still in their handshake or preamble
@@ -132,7 +132,7 @@ func (a *Acceptor) handle(raw net.Conn) {
 // level, so that a misconfigured node or an unrelated client cannot fill the log.
 func (a *Acceptor) warn(msg string, args ...any) {
 	level := slog.LevelDebug
-	if last, now := a.warned.Load(), time.Now().UnixNano(); now-last > int64(time.Minute) && a.warned.CompareAndSwap(last, now) {
+	if a.warned.Allow(time.Minute) {
 		level = slog.LevelWarn
 	}
 	a.Log.Log(context.Background(), level, msg, args...)

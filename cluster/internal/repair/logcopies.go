@@ -1,6 +1,8 @@
 package repair
 
 import (
+	"time"
+
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -16,7 +18,7 @@ func (r *Repairer) NeedsEntries(first, last uint64) bool {
 		return false
 	}
 	needed := replica.BatchesBetween(r.cfg.Store.Log, first, last).Needed(r.cfg.Replica.Shared().Image())
-	if needed && r.keptLog.Allow() {
+	if needed && r.keptLog.Allow(time.Minute) {
 		r.cfg.Log.Warn("keeping old log entries until a damaged payload file has been repaired from them")
 	}
 	return needed

@@ -21,6 +21,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 // scrubIntervals is the shortest time between two passes of the scrubber, as a multiple of
@@ -54,8 +55,8 @@ type Repairer struct {
 	counters backlog.Counters
 	urgent   chan struct{} // a semaphore for the fetches that a client waits for
 	stranded atomic.Pointer[mesh.StrandedVoter]
-	noSpace  lifecycle.LogLimiter
-	keptLog  lifecycle.LogLimiter
+	noSpace  throttle.Log
+	keptLog  throttle.Log
 }
 
 // New returns a repairer.
@@ -136,7 +137,7 @@ func (r *Repairer) scrubRaftFiles(stop <-chan struct{}) {
 func (r *Repairer) hasSpace() bool {
 	free, err := r.cfg.Disk.MeasureFree()
 	if needed := r.cfg.Disk.ReservedBytes() / 2; err == nil && free < needed {
-		if r.cfg.Replica.Payloads().Health().MissingBytes > 0 && r.noSpace.Allow() {
+		if r.cfg.Replica.Payloads().Health().MissingBytes > 0 && r.noSpace.Allow(time.Minute) {
 			r.cfg.Log.Warn("the disk is too full to fetch the missing payloads; waiting for space. If this lasts, free space on the disk or enlarge it", "freeBytes", free, "neededBytes", needed)
 		}
 		return false

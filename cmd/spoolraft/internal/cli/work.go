@@ -14,6 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
 	"github.com/spoolraft/spoolraft/internal/sleep"
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 const (
@@ -40,8 +41,8 @@ type workFlags struct {
 	lease        seconds
 	linger       seconds
 
-	log       *slog.Logger
-	lastNoted atomic.Pointer[time.Time]
+	log     *slog.Logger
+	outages throttle.Log
 }
 
 func workCommand() *cobra.Command {
@@ -199,11 +200,7 @@ func (w *workFlags) noteOutage(err error) {
 		w.log.Warn(err.Error())
 		return
 	}
-	last := w.lastNoted.Load()
-	if errors.Is(err, client.RateLimited) || last != nil && time.Since(*last) < outageLogEvery {
-		return
-	}
-	if w.lastNoted.CompareAndSwap(last, new(time.Now())) {
+	if !errors.Is(err, client.RateLimited) && w.outages.Allow(outageLogEvery) {
 		w.log.Warn("a request to the cluster failed", "error", err.Error())
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -18,6 +17,8 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	semconv "go.opentelemetry.io/otel/semconv/v1.45.0"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/spoolraft/spoolraft/internal/throttle"
 )
 
 const (
@@ -96,10 +97,9 @@ func newProvider(ctx context.Context, nodeID, version string) (*sdktrace.TracerP
 
 // lostSpans returns an error handler that logs export failures at a limited rate.
 func lostSpans(logger *slog.Logger) otel.ErrorHandlerFunc {
-	var last atomic.Int64
+	var failures throttle.Log
 	return func(err error) {
-		now, before := time.Now().UnixNano(), last.Load()
-		if now-before > int64(lostSpansLogEvery) && last.CompareAndSwap(before, now) {
+		if failures.Allow(lostSpansLogEvery) {
 			logger.Error("traces could not be exported and are lost", "error", err)
 		}
 	}

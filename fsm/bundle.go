@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // MaxBundled is the number of commands that one [Bundle] can carry.
@@ -112,15 +114,15 @@ func (c *Command) unbundleParts(yield func([]Command) bool) {
 	if c.Op == OpAckMany {
 		op = OpAck
 	}
-	d := decoder{b: b.data, shared: b.text, omitted: bundledFields}
+	d := decoder{Reader: decode.From(b.data), shared: b.text, omitted: bundledFields}
 	part := make([]Command, min(b.count, prefetchCommands))
 	for left := b.count; left > 0; left -= len(part) {
 		part = part[:min(left, len(part))]
 		clear(part)
 		for i := range part {
 			item := &part[i]
-			d.expect(len(d.b) > 0 && Op(d.b[0]&^withOptions) == op)
-			if d.command(item, nil); d.err != nil {
+			d.expect(len(d.Rest) > 0 && Op(d.Rest[0]&^withOptions) == op)
+			if d.command(item, nil); d.Err != nil {
 				*item = Command{}
 			}
 			item.Spool, item.Queue = c.Spool, c.Queue
@@ -149,11 +151,11 @@ func (b Batch) Unbundled() Batch {
 // per command, and may call Unbundle only if r.Code is CodeOK. Any other code means that none of the
 // commands was applied.
 func (r *Result) Unbundle(outcomes []Outcome) error {
-	d := decoder{b: []byte(r.Payload)}
+	d := decoder{Reader: decode.From([]byte(r.Payload))}
 	for i := range outcomes {
 		d.result(&outcomes[i].Result)
 	}
-	return d.end()
+	return d.End()
 }
 
 // applyBundle applies a bundle's commands. It returns one result, whose Payload holds the encoded results
@@ -198,14 +200,14 @@ func appendBundle(dst []byte, b *Bundle) []byte {
 
 func (d *decoder) bundle() *Bundle {
 	var length [4]byte
-	count := d.uvarint()
-	copy(length[:], d.fixed(len(length)))
+	count := d.Uvarint()
+	copy(length[:], d.Fixed(len(length)))
 	bytes := uint64(binary.BigEndian.Uint32(length[:]))
 	if count > MaxBundled || count > bytes || bytes > MaxPayloadBytes {
-		d.fail()
+		d.Fail()
 		return nil
 	}
-	b := &Bundle{count: int(count), bytes: int(bytes), data: d.fixed(int(bytes))}
+	b := &Bundle{count: int(count), bytes: int(bytes), data: d.Fixed(int(bytes))}
 	if d.shared == "" {
 		b.data = slices.Clone(b.data)
 	} else {

@@ -1,6 +1,10 @@
 package fsm
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/spoolraft/spoolraft/internal/decode"
+)
 
 // Patch changes the settings named in Set, and leaves all other settings unchanged.
 type Patch struct {
@@ -71,7 +75,7 @@ func appendPatch(dst []byte, p Patch) []byte {
 }
 
 func (d *decoder) patch() Patch {
-	set := d.uvarint()
+	set := d.Uvarint()
 	if set > uint64(knownFields) {
 		d.later("a queue setting")
 	}
@@ -87,9 +91,9 @@ func AppendSettings(dst []byte, s Settings, v Version) []byte { return s.append(
 // DecodeSettings decodes the output of [AppendSettings] into s, and returns the rest of data. The error is
 // [ErrMalformed].
 func DecodeSettings(data []byte, s *Settings, v Version) (rest []byte, err error) {
-	d := decoder{b: data}
+	d := decoder{Reader: decode.From(data)}
 	d.settings(s, introducedBy(v))
-	return d.b, d.err
+	return d.Rest, d.Err
 }
 
 func (s *Settings) append(dst []byte, set Field) []byte {
@@ -114,15 +118,15 @@ func (d *decoder) settings(s *Settings, set Field) {
 	for setting := range set.Settings() {
 		switch v := setting.Pointer(s).(type) {
 		case *uint32:
-			*v = d.uint32()
+			*v = d.Uint32()
 		case *bool:
-			*v = d.bool()
+			*v = d.Bool()
 		case *string:
 			*v = d.name("")
 		case *RateLimit:
-			*v = RateLimit{IntervalMicros: d.uvarint(), Burst: d.uvarint()}
+			*v = RateLimit{IntervalMicros: d.Uvarint(), Burst: d.Uvarint()}
 		case *Backoff:
-			*v = Backoff{InitialSeconds: d.uint32(), MaxSeconds: d.uint32()}
+			*v = Backoff{InitialSeconds: d.Uint32(), MaxSeconds: d.Uint32()}
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // TestSettingTable checks that each field of Settings has a row in settingTable, and that patches, the
@@ -42,8 +44,8 @@ func TestSettingTable(t *testing.T) {
 			t.Fatalf("%s has a new type: add it to each type switch on a setting's value", row.Name)
 		}
 		patch := Patch{row.Field, s}
-		d := decoder{b: appendPatch(nil, patch)}
-		if d.patch() != patch || d.end() != nil || patch.apply(Settings{}) != s || FullPatch(s).Set != baseFields|row.Field {
+		d := decoder{Reader: decode.From(appendPatch(nil, patch))}
+		if d.patch() != patch || d.End() != nil || patch.apply(Settings{}) != s || FullPatch(s).Set != baseFields|row.Field {
 			t.Errorf("%s does not survive a patch", row.Name)
 		}
 		if rest, err := DecodeSettings(AppendSettings(nil, s, row.Since), &decoded, row.Since); decoded != s || len(rest) > 0 || err != nil {

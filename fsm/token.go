@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // Fingerprint is what the state machine remembers of a deduplication key: the first 16 bytes of the key's
@@ -80,9 +82,9 @@ func (s Sealer) Open(sort TokenSort, text string) (Token, error) {
 	if !hmac.Equal(got, want[:tokenMACBytes]) {
 		return Token{}, ErrInvalidToken
 	}
-	d := decoder{b: body[1:]}
-	t := Token{Sort: sort, Queue: d.uvarint(), Message: d.uvarint(), Moves: d.uint32()}
-	if d.end() != nil {
+	d := decoder{Reader: decode.From(body[1:])}
+	t := Token{Sort: sort, Queue: d.Uvarint(), Message: d.Uvarint(), Moves: d.Uint32()}
+	if d.End() != nil {
 		return Token{}, ErrInvalidToken
 	}
 	return t, nil

@@ -47,32 +47,32 @@ func appendChannelFields(dst []byte, c *Command, has fieldSet) []byte {
 
 func (d *decoder) channelFields(c, last *Command, has fieldSet) {
 	if has&hasDocument != 0 {
-		c.Kind, c.Name, c.Version = DocumentKind(d.byte()), d.name(last.Name), d.uvarint()
+		c.Kind, c.Name, c.Version = DocumentKind(d.Byte()), d.name(last.Name), d.Uvarint()
 	}
 	if has&hasClaim != 0 {
 		c.Name = d.name(last.Name)
-		copy(c.Key[:], d.fixed(len(c.Key)))
-		copy(c.Owner[:], d.fixed(len(c.Owner)))
+		copy(c.Key[:], d.Fixed(len(c.Key)))
+		copy(c.Owner[:], d.Fixed(len(c.Owner)))
 	}
 	if has&hasWindow != 0 {
-		c.WindowSeconds = d.uint32()
+		c.WindowSeconds = d.Uint32()
 	}
 	if has&hasLapse != 0 {
-		c.LapseMs = d.uint32()
+		c.LapseMs = d.Uint32()
 	}
 	if has&hasMaxKeys != 0 {
-		c.MaxKeys = d.uint32()
+		c.MaxKeys = d.Uint32()
 	}
 	if has&hasMark != 0 {
 		c.Name = d.name(last.Name)
-		copy(c.Source[:], d.fixed(len(c.Source)))
-		c.Generation, c.After, c.Offset = d.uvarint(), d.uvarint(), d.uvarint()
+		copy(c.Source[:], d.Fixed(len(c.Source)))
+		c.Generation, c.After, c.Offset = d.Uvarint(), d.Uvarint(), d.Uvarint()
 	}
 	if has&hasOnce != 0 {
-		if c.WindowSeconds = d.uint32(); c.WindowSeconds > 0 {
-			copy(c.Key[:], d.fixed(len(c.Key)))
-			copy(c.Owner[:], d.fixed(len(c.Owner)))
-			c.MaxKeys = d.uint32()
+		if c.WindowSeconds = d.Uint32(); c.WindowSeconds > 0 {
+			copy(c.Key[:], d.Fixed(len(c.Key)))
+			copy(c.Owner[:], d.Fixed(len(c.Owner)))
+			c.MaxKeys = d.Uint32()
 		}
 	}
 }
@@ -98,8 +98,8 @@ func (d *decoder) jobFields(c *Command, has fieldSet) {
 	}
 	if has&hasJob != 0 {
 		c.JobOrder = &JobOrder{
-			Action: Action(d.byte()), State: MessageState(d.byte()), To: d.name(""),
-			AsOf: Point{Last: MessageID{d.uvarint(), d.uvarint()}, AtMs: d.timeMs()}, Expected: d.uvarint(),
+			Action: Action(d.Byte()), State: MessageState(d.Byte()), To: d.name(""),
+			AsOf: Point{Last: MessageID{d.Uvarint(), d.Uvarint()}, AtMs: d.timeMs()}, Expected: d.Uvarint(),
 		}
 	}
 }

@@ -125,7 +125,7 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 }
 
 func (d *decoder) options(c *Command) {
-	bits := d.uvarint()
+	bits := d.Uvarint()
 	if bits > allOptions {
 		d.later("a command option")
 	}
@@ -134,52 +134,52 @@ func (d *decoder) options(c *Command) {
 		c.Envelope = d.envelope()
 	}
 	if set&optLease != 0 {
-		c.HasLease, c.LeaseSeconds = true, d.uint32()
+		c.HasLease, c.LeaseSeconds = true, d.Uint32()
 	}
 	if set&optReceiveKey != 0 {
-		copy(c.ReceiveKey[:], d.fixed(len(c.ReceiveKey)))
+		copy(c.ReceiveKey[:], d.Fixed(len(c.ReceiveKey)))
 	}
 	if set&optPerGroup != 0 {
-		c.PerGroup = d.uint32()
+		c.PerGroup = d.Uint32()
 	}
 	if set&optDelay != 0 {
-		c.HasDelay, c.DelaySeconds = true, d.uint32()
+		c.HasDelay, c.DelaySeconds = true, d.Uint32()
 	}
 	if set&optReason != 0 {
-		c.Reason = d.string(MaxPayloadBytes) // Decode even a reason that is too long, because rejecting it is the state machine's job.
+		c.Reason = d.String(MaxPayloadBytes) // Decode even a reason that is too long, because rejecting it is the state machine's job.
 	}
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
-		c.ToOrigin, c.PerSecond = d.bool(), d.uint32()
+		c.ToOrigin, c.PerSecond = d.Bool(), d.Uint32()
 	}
 	if set&optChanges != 0 && c.JobOrder != nil {
-		c.AsOf.Changes = d.uvarint()
+		c.AsOf.Changes = d.Uvarint()
 	}
 	if set&optSettledAs != 0 {
-		copy(c.SettledAs[:], d.fixed(len(c.SettledAs)))
+		copy(c.SettledAs[:], d.Fixed(len(c.SettledAs)))
 	}
 	c.Late, c.NoFailedState = set&optLate != 0, set&optNoFailedState != 0
 	if set&optAttempt != 0 {
-		c.Attempt = d.byte()
+		c.Attempt = d.Byte()
 	}
 	if set&optMetadata != 0 {
 		// Accept a text longer than MaxMetadataBytes here, because rejecting it is the state machine's job.
-		c.Metadata = &Metadata{Revision: d.uvarint(), Text: d.string(MaxPayloadBytes)}
+		c.Metadata = &Metadata{Revision: d.Uvarint(), Text: d.String(MaxPayloadBytes)}
 	}
 	if set&optTopic != 0 {
-		c.Topic, c.Route = d.string(MaxTopicNameBytes), d.route()
+		c.Topic, c.Route = d.String(MaxTopicNameBytes), d.route()
 	}
 	if set&optTenant != 0 && c.JobOrder != nil {
-		c.Tenant = d.string(MaxPayloadBytes) // Decode even a name that is too long, because rejecting it is the state machine's job.
+		c.Tenant = d.String(MaxPayloadBytes) // Decode even a name that is too long, because rejecting it is the state machine's job.
 	}
 	if set&optRange != 0 && c.JobOrder != nil {
-		c.Range = IDRange{d.uvarint(), d.uvarint(), d.uvarint()}
+		c.Range = IDRange{d.Uvarint(), d.Uvarint(), d.Uvarint()}
 	}
 	d.expect(set != 0 && set == c.options())
 }
 
 func (d *decoder) envelope() Envelope {
-	e := Envelope{d.string(MaxPayloadBytes)}
+	e := Envelope{d.String(MaxPayloadBytes)}
 	d.expect(e.wellFormed())
 	return e
 }
@@ -252,21 +252,21 @@ func (r *Result) hasStableIDs() bool {
 }
 
 func (d *decoder) extension(r *Result) {
-	r.ID, r.AtMs, r.Backoff = d.id(), d.int63(), d.bool()
-	r.Stored, r.Collision = d.bool(), d.bool()
+	r.ID, r.AtMs, r.Backoff = d.id(), d.Int63(), d.Bool()
+	r.Stored, r.Collision = d.Bool(), d.Bool()
 	r.Envelope, r.Reason, r.Origin = d.details()
 	for i := range r.Deliveries {
 		x := &r.Deliveries[i]
 		x.Envelope, x.Reason, x.Origin = d.details()
-		x.FirstReceivedAtMs = d.int63()
+		x.FirstReceivedAtMs = d.Int63()
 	}
-	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
-		r.Sent = append(r.Sent, Sent{d.id(), d.bool()})
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
 	}
-	end := d.byte()
+	end := d.Byte()
 	switch end &^ endsWithTopics {
 	case endsWithHolder:
-		copy(r.Holder[:], d.fixed(len(r.Holder)))
+		copy(r.Holder[:], d.Fixed(len(r.Holder)))
 		d.expect(r.Holder != Owner{})
 	case endsWithStableIDs:
 		for i := range r.Deliveries {
@@ -294,12 +294,12 @@ func appendDetails(dst []byte, e Envelope, reason string, o *Origin) []byte {
 }
 
 func (d *decoder) details() (e Envelope, reason string, o *Origin) {
-	e, reason = d.envelope(), d.string(MaxReasonBytes)
-	if d.bool() {
+	e, reason = d.envelope(), d.String(MaxReasonBytes)
+	if d.Bool() {
 		o = &Origin{
-			Queue: d.name(""), FailedAtMs: d.int63(), Retries: d.uint32(), Failure: Failure(d.byte()),
-			Reason: d.string(MaxReasonBytes), ID: d.id(), CreatedAtMs: d.int63(),
-			DeadLettered: d.bool(), Receives: d.uint32(), FirstReceivedAtMs: d.int63(),
+			Queue: d.name(""), FailedAtMs: d.Int63(), Retries: d.Uint32(), Failure: Failure(d.Byte()),
+			Reason: d.String(MaxReasonBytes), ID: d.id(), CreatedAtMs: d.Int63(),
+			DeadLettered: d.Bool(), Receives: d.Uint32(), FirstReceivedAtMs: d.Int63(),
 		}
 	}
 	return e, reason, o
@@ -309,4 +309,4 @@ func appendID(dst []byte, id MessageID) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, id.Queue), id.Message)
 }
 
-func (d *decoder) id() MessageID { return MessageID{d.uvarint(), d.uvarint()} }
+func (d *decoder) id() MessageID { return MessageID{d.Uvarint(), d.Uvarint()} }

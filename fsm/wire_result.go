@@ -3,6 +3,8 @@ package fsm
 import (
 	"encoding/binary"
 	"iter"
+
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // These flags mark the parts of a result, which are encoded only if they are set.
@@ -106,10 +108,10 @@ func appendMoves(dst []byte, moves uint32, createdAtMs int64, trace TraceContext
 }
 
 func (d *decoder) moves() (moves uint32, createdAtMs int64, trace TraceContext) {
-	v := d.uvarint()
+	v := d.Uvarint()
 	d.expect(v < 2*andSendersTrace)
 	if v&andCreation != 0 {
-		createdAtMs = d.int63()
+		createdAtMs = d.Int63()
 		d.expect(createdAtMs != 0)
 	}
 	if v&andSendersTrace != 0 {
@@ -149,26 +151,26 @@ func DecodeResults(data []byte, n int) ([]Result, error) {
 // of those Results must be zero. The text argument must be empty or have the same content as data. If it
 // is not empty, the decoded payloads may be substrings of text instead of copies.
 func DecodeSharedResults(data []byte, text string, into iter.Seq[*Result]) error {
-	d := decoder{b: data, shared: text}
+	d := decoder{Reader: decode.From(data), shared: text}
 	for r := range into {
 		d.result(r)
 	}
-	return d.end()
+	return d.End()
 }
 
 func (d *decoder) result(r *Result) {
-	r.Code = Code(d.byte())
-	parts := d.byte()
+	r.Code = Code(d.Byte())
+	parts := d.Byte()
 	if parts&resultID != 0 {
 		r.ID = d.id()
 	}
 	if parts&resultLease != 0 {
 		r.Moves, r.CreatedAtMs, r.Trace = d.moves()
-		r.Retries, r.LeaseExpiresAtMs = d.uint32(), d.int63()
+		r.Retries, r.LeaseExpiresAtMs = d.Uint32(), d.Int63()
 		d.expect(r.Moves != 0 || r.Retries != 0 || r.LeaseExpiresAtMs != 0 || r.CreatedAtMs != 0)
 	}
 	if parts&resultLimit != 0 {
-		r.Cap, r.Max, r.RetryAfterMs = CapKind(d.byte()), d.uvarint(), d.int63()
+		r.Cap, r.Max, r.RetryAfterMs = CapKind(d.Byte()), d.Uvarint(), d.Int63()
 		d.expect(r.Cap != 0 || r.Max != 0 || r.RetryAfterMs != 0)
 	}
 	if parts&resultPayload != 0 {
@@ -182,7 +184,7 @@ func (d *decoder) result(r *Result) {
 		r.Deliveries = d.deliveries()
 	}
 	if parts&resultVersion != 0 {
-		r.Version = d.uvarint()
+		r.Version = d.Uvarint()
 		d.expect(r.Version != 0)
 	}
 	if parts&resultSpool != 0 {
@@ -196,17 +198,17 @@ func (d *decoder) result(r *Result) {
 const minDeliveryBytes = 6
 
 func (d *decoder) deliveries() []Delivery {
-	n := d.uvarint()
-	d.expect(n > 0 && n <= MaxReceiveCount && n*minDeliveryBytes <= uint64(len(d.b)))
-	if d.err != nil {
+	n := d.Uvarint()
+	d.expect(n > 0 && n <= MaxReceiveCount && n*minDeliveryBytes <= uint64(len(d.Rest)))
+	if d.Err != nil {
 		return nil
 	}
 	all := make([]Delivery, n)
 	for i := range all {
 		x := &all[i]
-		x.ID = MessageID{Queue: d.uvarint(), Message: d.uvarint()}
+		x.ID = MessageID{Queue: d.Uvarint(), Message: d.Uvarint()}
 		x.Moves, x.CreatedAtMs, x.Trace = d.moves()
-		x.Retries, x.LeaseExpiresAtMs, x.Payload = d.uint32(), d.int63(), d.payload()
+		x.Retries, x.LeaseExpiresAtMs, x.Payload = d.Uint32(), d.Int63(), d.payload()
 	}
 	return all
 }
@@ -215,7 +217,7 @@ func (d *decoder) deliveries() []Delivery {
 // so that every value has only one encoding.
 func (d *decoder) expect(ok bool) {
 	if !ok {
-		d.fail()
+		d.Fail()
 	}
 }
 
@@ -229,11 +231,11 @@ func appendQueueInfo(dst []byte, q *QueueInfo) []byte {
 }
 
 func (d *decoder) queueInfo() *QueueInfo {
-	q := &QueueInfo{Name: d.string(MaxNameBytes), UID: d.string(maxUIDBytes), CreatedAtMs: d.int63(), State: QueueState(d.byte())}
+	q := &QueueInfo{Name: d.String(MaxNameBytes), UID: d.String(maxUIDBytes), CreatedAtMs: d.Int63(), State: QueueState(d.Byte())}
 	p := d.patch()
 	d.expect(p == FullPatch(p.To))
 	q.Settings = p.To
-	q.EffectiveRetentionSeconds = d.uint32()
+	q.EffectiveRetentionSeconds = d.Uint32()
 	return q
 }
 
@@ -249,7 +251,7 @@ func appendSpoolInfo(dst []byte, s *SpoolInfo) []byte {
 
 func (d *decoder) spoolInfo() *SpoolInfo {
 	return &SpoolInfo{
-		Name: d.string(MaxNameBytes), Caps: d.caps(), Suspended: d.bool(),
-		Queues: d.uvarint(), Messages: d.uvarint(), DataBytes: d.uvarint(), DedupKeys: d.uvarint(),
+		Name: d.String(MaxNameBytes), Caps: d.caps(), Suspended: d.Bool(),
+		Queues: d.Uvarint(), Messages: d.Uvarint(), DataBytes: d.Uvarint(), DedupKeys: d.Uvarint(),
 	}
 }

@@ -33,17 +33,17 @@ func appendTopicFields(dst []byte, c *Command, has fieldSet) []byte {
 
 func (d *decoder) topicFields(c *Command, has fieldSet) {
 	if has&hasTopic != 0 {
-		c.Topic = d.string(MaxTopicNameBytes)
+		c.Topic = d.String(MaxTopicNameBytes)
 	}
 	if has&hasTopicPatch != 0 {
 		c.TopicPatch = d.topicPatch()
 	}
 	if has&hasRevision != 0 {
-		c.Version = d.uvarint()
+		c.Version = d.Uvarint()
 	}
-	if has&hasSubscription != 0 && d.bool() {
+	if has&hasSubscription != 0 && d.Bool() {
 		// Decode even a filter that is too long, because rejecting it is the state machine's job.
-		c.Subscription = &Subscription{Filter: d.string(MaxPayloadBytes), FilterOnPayload: d.bool(), SNSEnvelope: d.bool()}
+		c.Subscription = &Subscription{Filter: d.String(MaxPayloadBytes), FilterOnPayload: d.Bool(), SNSEnvelope: d.Bool()}
 	}
 }
 
@@ -62,17 +62,17 @@ func appendTopicPatch(dst []byte, p *TopicPatch) []byte {
 }
 
 func (d *decoder) topicPatch() *TopicPatch {
-	flags := d.byte()
+	flags := d.Byte()
 	if flags == 0 {
 		return nil
 	}
 	d.expect(flags <= patchesWindow|patchesRequireMatch)
 	p := new(TopicPatch)
 	if flags&patchesWindow != 0 {
-		p.DedupWindowSeconds = new(d.uint32())
+		p.DedupWindowSeconds = new(d.Uint32())
 	}
 	if flags&patchesRequireMatch != 0 {
-		p.RequireMatch = new(d.bool())
+		p.RequireMatch = new(d.Bool())
 	}
 	return p
 }
@@ -88,10 +88,10 @@ func appendRoute(dst []byte, r Route) []byte {
 
 // route decodes a [Route]. It returns nil if the route is the zero value.
 func (d *decoder) route() *Route {
-	filters, excluded := FilterVersion{d.uvarint(), d.uvarint()}, d.numbers()
+	filters, excluded := FilterVersion{d.Uvarint(), d.Uvarint()}, d.numbers()
 	var delays []QueueDelay
-	for n := d.perSubscription(); n > 0 && d.err == nil; n-- {
-		delays = append(delays, QueueDelay{d.name(""), d.uint32()})
+	for n := d.perSubscription(); n > 0 && d.Err == nil; n-- {
+		delays = append(delays, QueueDelay{d.name(""), d.Uint32()})
 	}
 	if filters == (FilterVersion{}) && excluded == nil && delays == nil {
 		return nil
@@ -101,7 +101,7 @@ func (d *decoder) route() *Route {
 
 // perSubscription reads the length of a list that has at most one item for each subscription.
 func (d *decoder) perSubscription() uint64 {
-	n := d.uvarint()
+	n := d.Uvarint()
 	d.expect(n <= MaxSubscriptions)
 	return n
 }
@@ -115,8 +115,8 @@ func appendNumbers(dst []byte, numbers []uint64) []byte {
 }
 
 func (d *decoder) numbers() (numbers []uint64) {
-	for n := d.perSubscription(); n > 0 && d.err == nil; n-- {
-		numbers = append(numbers, d.uvarint())
+	for n := d.perSubscription(); n > 0 && d.Err == nil; n-- {
+		numbers = append(numbers, d.Uvarint())
 	}
 	return numbers
 }
@@ -143,10 +143,10 @@ func appendTopicResult(dst []byte, r *Result) []byte {
 
 func (d *decoder) topicResult(r *Result) {
 	r.Targets = d.numbers()
-	if d.bool() {
+	if d.Bool() {
 		r.Topic = &TopicInfo{
-			Name: d.string(MaxTopicNameBytes), UID: d.string(maxUIDBytes), Number: d.uvarint(), CreatedAtMs: d.int63(),
-			Settings: TopicSettings{DedupWindowSeconds: d.uint32(), RequireMatch: d.bool()},
+			Name: d.String(MaxTopicNameBytes), UID: d.String(maxUIDBytes), Number: d.Uvarint(), CreatedAtMs: d.Int63(),
+			Settings: TopicSettings{DedupWindowSeconds: d.Uint32(), RequireMatch: d.Bool()},
 		}
 	}
 	r.Publication = d.publication()
@@ -165,8 +165,8 @@ func appendPublication(dst []byte, p *Publication) []byte {
 }
 
 func (d *decoder) publication() *Publication {
-	if !d.bool() {
+	if !d.Bool() {
 		return nil
 	}
-	return &Publication{Topic: d.string(MaxTopicNameBytes), ID: d.id(), SNSEnvelope: d.bool(), AtMs: d.int63(), StableID: StableID(d.id())}
+	return &Publication{Topic: d.String(MaxTopicNameBytes), ID: d.id(), SNSEnvelope: d.Bool(), AtMs: d.Int63(), StableID: StableID(d.id())}
 }

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // Summary describes a snapshot, from its header and its record counts.
@@ -37,9 +38,9 @@ func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 	)
 	s, err = check(r, places, func(in *blockReader, records []byte) error {
 		files.places = in.places
-		d := &decoder{b: records, version: in.version, files: &files}
-		for len(d.b) > 0 && d.err == nil {
-			switch kind := d.byte(); kind {
+		d := &decoder{Reader: decode.From(records), version: in.version, files: &files}
+		for len(d.Rest) > 0 && d.Err == nil {
+			switch kind := d.Byte(); kind {
 			case recordQueue:
 				queue = d.queue()
 			case recordMessage:
@@ -50,7 +51,7 @@ func Scan(r io.Reader, places Places) (s Summary, leftOut Losses, err error) {
 				d.skip(kind)
 			}
 		}
-		return d.err
+		return d.failure()
 	})
 	return s, leftOut, err
 }

@@ -25,15 +25,15 @@ func appendQueueV4(dst []byte, q *fsm.QueueRecord) []byte {
 
 func (d *decoder) queueV4(q *fsm.QueueRecord) {
 	d.settings(&q.Settings, settingsV4)
-	q.Totals.DeadLettered, q.Changes, q.LastReceiveMs = d.uvarint(), d.uvarint(), d.int63()
-	for n := d.uvarint(); n > 0 && d.err == nil; n-- {
-		q.Gaps = append(q.Gaps, fsm.Gap{From: d.uvarint(), To: d.uvarint()})
+	q.Totals.DeadLettered, q.Changes, q.LastReceiveMs = d.Uvarint(), d.Uvarint(), d.Int63()
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		q.Gaps = append(q.Gaps, fsm.Gap{From: d.Uvarint(), To: d.Uvarint()})
 	}
-	q.Metadata = fsm.Metadata{Revision: d.uvarint(), Text: d.string(fsm.MaxMetadataBytes)}
+	q.Metadata = fsm.Metadata{Revision: d.Uvarint(), Text: d.String(fsm.MaxMetadataBytes)}
 	for i := range q.Jobs {
 		j := &q.Jobs[i]
-		j.ToOrigin, j.RestartRetention = d.bool(), d.bool()
-		j.AsOf.Changes, j.Skipped, j.PerSecond, j.Credit, j.CreditAtMs = d.uvarint(), d.uvarint(), d.uint32(), d.uvarint(), d.int63()
+		j.ToOrigin, j.RestartRetention = d.Bool(), d.Bool()
+		j.AsOf.Changes, j.Skipped, j.PerSecond, j.Credit, j.CreditAtMs = d.Uvarint(), d.Uvarint(), d.Uint32(), d.Uvarint(), d.Int63()
 	}
 }
 
@@ -90,31 +90,31 @@ func appendMessageV4(dst []byte, m *fsm.MessageRecord) []byte {
 }
 
 func (d *decoder) messageV4(m *fsm.MessageRecord) {
-	parts := d.byte()
+	parts := d.Byte()
 	m.Enveloped = parts&partEnvelope != 0
 	if parts&partChange != 0 {
-		m.Change, m.BackoffMs, m.UnlimitedRetries = d.uvarint(), d.uint32(), d.bool()
+		m.Change, m.BackoffMs, m.UnlimitedRetries = d.Uvarint(), d.Uint32(), d.Bool()
 	}
 	if parts&partReason != 0 {
-		m.Reason = d.string(fsm.MaxReasonBytes)
+		m.Reason = d.String(fsm.MaxReasonBytes)
 	}
 	if parts&partGroup != 0 {
-		m.Group, m.UnblockedAtMs = d.fingerprint(), d.int63()
+		m.Group, m.UnblockedAtMs = d.fingerprint(), d.Int63()
 	}
 	if parts&partReceiveKey != 0 {
-		m.ReceiveKey, m.Position = d.fingerprint(), d.uint32()
+		m.ReceiveKey, m.Position = d.fingerprint(), d.Uint32()
 	}
 	if o := m.Origin; o != nil && parts&partOrigin != 0 {
-		o.ID, o.CreatedAtMs, o.Reason = d.messageID(), d.int63(), d.string(fsm.MaxReasonBytes)
+		o.ID, o.CreatedAtMs, o.Reason = d.messageID(), d.Int63(), d.String(fsm.MaxReasonBytes)
 	}
 	if parts&partFirstReceive != 0 {
-		m.FirstReceivedAtMs = d.int63()
+		m.FirstReceivedAtMs = d.Int63()
 	}
 	if o := m.Origin; o != nil && parts&partDeadLetter != 0 {
-		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, d.uint32(), d.int63()
+		o.DeadLettered, o.Receives, o.FirstReceivedAtMs = true, d.Uint32(), d.Int63()
 	}
 	if parts != partsOf(m) {
-		d.fail()
+		d.Fail()
 	}
 }
 
@@ -124,14 +124,14 @@ func appendReceipt(dst []byte, r fsm.ReceiptRecord) []byte {
 }
 
 func (d *decoder) receipt() fsm.ReceiptRecord {
-	return fsm.ReceiptRecord{Key: d.fingerprint(), AtMs: d.int63(), Sent: d.messageID()}
+	return fsm.ReceiptRecord{Key: d.fingerprint(), AtMs: d.Int63(), Sent: d.messageID()}
 }
 
 func (d *decoder) fingerprint() (f fsm.Fingerprint) {
-	copy(f[:], d.fixed(uint64(len(f))))
+	copy(f[:], d.Fixed(len(f)))
 	return f
 }
 
 func (d *decoder) messageID() fsm.MessageID {
-	return fsm.MessageID{Queue: d.uvarint(), Message: d.uvarint()}
+	return fsm.MessageID{Queue: d.Uvarint(), Message: d.Uvarint()}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // forge builds a snapshot from arbitrary blocks, with valid checksums.
@@ -392,9 +393,9 @@ func FuzzRecords(f *testing.F) {
 }
 
 func recode(records []byte) (again []byte, ok bool) {
-	d := decoder{b: records, version: Version}
-	for len(d.b) > 0 {
-		switch d.byte() {
+	d := decoder{Reader: decode.From(records), version: Version}
+	for len(d.Rest) > 0 {
+		switch d.Byte() {
 		case recordSpool:
 			again = appendSpool(again, d.spool())
 		case recordQueue:
@@ -423,18 +424,18 @@ func recode(records []byte) (again []byte, ok bool) {
 			return nil, false
 		}
 	}
-	return again, d.err == nil
+	return again, d.Err == nil
 }
 
 // FuzzEnds is like FuzzRecords, for the header block and the end block.
 func FuzzEnds(f *testing.F) {
 	f.Add(emptyHeader(), appendEnd(nil, counts{1, 2, 3, 4, 5, 6, 7, 8, 9}, Version))
 	f.Fuzz(func(t *testing.T, header, end []byte) {
-		d := decoder{b: header, version: Version}
+		d := decoder{Reader: decode.From(header), version: Version}
 		if h := d.header(); d.end() == nil && !bytes.Equal(appendHeader(nil, h, Version), header) {
 			t.Fatalf("header %x decodes, and encodes as %x", header, appendHeader(nil, h, Version))
 		}
-		d = decoder{b: end, version: Version}
+		d = decoder{Reader: decode.From(end), version: Version}
 		if n := d.counts(); d.end() == nil && !bytes.Equal(appendEnd(nil, n, Version), end) {
 			t.Fatalf("end %x decodes, and encodes as %x", end, appendEnd(nil, n, Version))
 		}

@@ -20,18 +20,18 @@ func appendJobs(dst []byte, jobs []fsm.Job) []byte {
 }
 
 func (d *decoder) jobs() []fsm.Job {
-	n := d.uvarint()
+	n := d.Uvarint()
 	if n == 0 || n > fsm.MaxJobs || d.version < 3 {
-		d.fail()
+		d.Fail()
 		return nil
 	}
 	jobs := make([]fsm.Job, n)
 	for i := range jobs {
 		jobs[i] = fsm.Job{
-			ID: d.string(fsm.MaxNameBytes), Action: fsm.Action(d.byte()), State: fsm.MessageState(d.byte()),
-			To: d.string(fsm.MaxNameBytes), Status: fsm.JobStatus(d.byte()),
-			AsOf:       fsm.Point{Last: fsm.MessageID{Queue: d.uvarint(), Message: d.uvarint()}, AtMs: d.int63()},
-			OpenedAtMs: d.int63(), EndedAtMs: d.int63(), Expected: d.uvarint(), Done: d.uvarint(), ToNumber: d.uvarint(), Through: d.uvarint(),
+			ID: d.String(fsm.MaxNameBytes), Action: fsm.Action(d.Byte()), State: fsm.MessageState(d.Byte()),
+			To: d.String(fsm.MaxNameBytes), Status: fsm.JobStatus(d.Byte()),
+			AsOf:       fsm.Point{Last: fsm.MessageID{Queue: d.Uvarint(), Message: d.Uvarint()}, AtMs: d.Int63()},
+			OpenedAtMs: d.Int63(), EndedAtMs: d.Int63(), Expected: d.Uvarint(), Done: d.Uvarint(), ToNumber: d.Uvarint(), Through: d.Uvarint(),
 		}
 	}
 	return jobs

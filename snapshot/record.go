@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // The kinds of records. Numbers are part of the format.
@@ -275,98 +276,35 @@ func appendEnd(dst []byte, n counts, version uint32) []byte {
 
 var errRecord = errors.New("a record is not valid for its kind")
 
-// decoder reads the fields of records. After the first failure it sets err and returns zeros.
+// decoder reads the fields of records.
 type decoder struct {
-	b       []byte
+	decode.Reader
 	version uint32 // the format version
 	files   *numbered
-	err     error
 
 	lastPlaced fsm.Placed
 }
 
-func (d *decoder) fail() {
-	d.err = errRecord
-	d.b = nil
-}
-
-// fixed returns the next n bytes without copying them.
-func (d *decoder) fixed(n uint64) []byte {
-	if n > uint64(len(d.b)) {
-		d.fail()
-		return nil
+// failure returns the decoder's error, if any, in the terms of this package.
+func (d *decoder) failure() error {
+	if d.Err == decode.ErrMalformed {
+		return errRecord
 	}
-	b := d.b[:n]
-	d.b = d.b[n:]
-	return b
-}
-
-func (d *decoder) byte() byte {
-	if b := d.fixed(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *decoder) bool() bool {
-	c := d.byte()
-	if c > 1 {
-		d.fail()
-	}
-	return c == 1
-}
-
-// uvarint accepts the shortest encoding only.
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || (n > 1 && d.b[n-1] == 0) {
-		d.fail()
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *decoder) uint32() uint32 {
-	v := d.uvarint()
-	if v > 1<<32-1 {
-		d.fail()
-		return 0
-	}
-	return uint32(v)
-}
-
-// int63 reads a non-negative number that fits an int64.
-func (d *decoder) int63() int64 {
-	v := d.uvarint()
-	if v > 1<<63-1 {
-		d.fail()
-		return 0
-	}
-	return int64(v)
-}
-
-func (d *decoder) string(maxBytes uint64) string {
-	n := d.uvarint()
-	if n > maxBytes {
-		d.fail()
-		return ""
-	}
-	return string(d.fixed(n))
+	return d.Err
 }
 
 func (d *decoder) header() fsm.HeaderRecord {
-	h := fsm.HeaderRecord{Index: d.uvarint(), NowMs: d.int63(), NextQueue: d.uvarint()}
-	copy(h.Secret[:], d.fixed(fsm.SecretBytes))
-	h.ClusterID = d.string(fsm.MaxNameBytes)
-	if b := d.fixed(8); b != nil {
+	h := fsm.HeaderRecord{Index: d.Uvarint(), NowMs: d.Int63(), NextQueue: d.Uvarint()}
+	copy(h.Secret[:], d.Fixed(fsm.SecretBytes))
+	h.ClusterID = d.String(fsm.MaxNameBytes)
+	if b := d.Fixed(8); b != nil {
 		h.Hash = binary.LittleEndian.Uint64(b)
 	}
 	if d.version >= 2 {
-		h.Revision = d.uvarint()
+		h.Revision = d.Uvarint()
 	}
 	if d.version >= 3 {
-		h.Rules = fsm.Version(d.byte())
+		h.Rules = fsm.Version(d.Byte())
 		d.settings(&h.Defaults, settingsV1)
 	}
 	if d.version >= 5 {
@@ -378,43 +316,43 @@ func (d *decoder) header() fsm.HeaderRecord {
 // settings reads into s the queue settings that log version v introduced.
 func (d *decoder) settings(s *fsm.Settings, v fsm.Version) {
 	var err error
-	if d.b, err = fsm.DecodeSettings(d.b, s, v); err != nil {
-		d.fail()
+	if d.Rest, err = fsm.DecodeSettings(d.Rest, s, v); err != nil {
+		d.Fail()
 	}
 }
 
 func (d *decoder) spool() fsm.SpoolRecord {
 	return fsm.SpoolRecord{
-		Name:      d.string(fsm.MaxNameBytes),
-		Suspended: d.bool(),
+		Name:      d.String(fsm.MaxNameBytes),
+		Suspended: d.Bool(),
 		Caps: fsm.Caps{
-			MaxMessages:         d.uvarint(),
-			MaxDataBytes:        d.uvarint(),
-			MaxDedupKeys:        d.uvarint(),
-			MaxQueues:           d.uvarint(),
-			MaxRetentionSeconds: d.uint32(),
+			MaxMessages:         d.Uvarint(),
+			MaxDataBytes:        d.Uvarint(),
+			MaxDedupKeys:        d.Uvarint(),
+			MaxQueues:           d.Uvarint(),
+			MaxRetentionSeconds: d.Uint32(),
 		},
 	}
 }
 
 func (d *decoder) queue() fsm.QueueRecord {
 	q := fsm.QueueRecord{
-		Number:      d.uvarint(),
-		Spool:       d.string(fsm.MaxNameBytes),
-		Name:        d.string(fsm.MaxNameBytes),
-		CreatedAtMs: d.int63(),
-		State:       fsm.QueueState(d.byte()),
+		Number:      d.Uvarint(),
+		Spool:       d.String(fsm.MaxNameBytes),
+		Name:        d.String(fsm.MaxNameBytes),
+		CreatedAtMs: d.Int63(),
+		State:       fsm.QueueState(d.Byte()),
 	}
 	d.settings(&q.Settings, settingsV1)
-	q.NextMessage, q.RateMicros = d.uvarint(), d.int63()
+	q.NextMessage, q.RateMicros = d.Uvarint(), d.Int63()
 	q.Totals = fsm.Totals{
-		Added:     d.uvarint(),
-		Acked:     d.uvarint(),
-		Nacked:    d.uvarint(),
-		Released:  d.uvarint(),
-		Failed:    d.uvarint(),
-		Discarded: d.uvarint(),
-		Expired:   d.uvarint(),
+		Added:     d.Uvarint(),
+		Acked:     d.Uvarint(),
+		Nacked:    d.Uvarint(),
+		Released:  d.Uvarint(),
+		Failed:    d.Uvarint(),
+		Discarded: d.Uvarint(),
+		Expired:   d.Uvarint(),
 	}
 	if q.State > paused {
 		q.State -= paused
@@ -429,11 +367,11 @@ func (d *decoder) queue() fsm.QueueRecord {
 	}
 	if d.version >= 5 {
 		d.settings(&q.Settings, settingsV5)
-		q.Totals.FailedByExpiry = d.uvarint()
-		q.OffsetFrom = d.uvarint()
+		q.Totals.FailedByExpiry = d.Uvarint()
+		q.OffsetFrom = d.Uvarint()
 		for i := range q.Jobs {
-			q.Jobs[i].Blocked = d.uvarint()
-			q.Jobs[i].Range = fsm.IDRange{Queue: d.uvarint(), First: d.uvarint(), Last: d.uvarint()}
+			q.Jobs[i].Blocked = d.Uvarint()
+			q.Jobs[i].Range = fsm.IDRange{Queue: d.Uvarint(), First: d.Uvarint(), Last: d.Uvarint()}
 		}
 		d.queueTenants(&q)
 	}
@@ -441,7 +379,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 }
 
 func (d *decoder) message() fsm.MessageRecord {
-	m := fsm.MessageRecord{Number: d.uvarint(), State: fsm.MessageState(d.byte())}
+	m := fsm.MessageRecord{Number: d.Uvarint(), State: fsm.MessageState(d.Byte())}
 	origin := m.State > moved
 	if origin {
 		m.State -= moved
@@ -456,16 +394,16 @@ func (d *decoder) message() fsm.MessageRecord {
 	}
 	if m.State > keptFrom {
 		m.State -= keptFrom
-		if m.FirstVisibleMs = d.int63(); m.FirstVisibleMs == 0 {
-			d.fail()
+		if m.FirstVisibleMs = d.Int63(); m.FirstVisibleMs == 0 {
+			d.Fail()
 		}
 	}
 	hasBirth := m.State > born && d.version >= 5
 	if hasBirth {
 		m.State -= born
 	}
-	m.CreatedAtMs, m.DueMs = d.int63(), d.int63()
-	m.Moves, m.Retries, m.LeaseMaxRetries = d.uint32(), d.uint32(), d.uint32()
+	m.CreatedAtMs, m.DueMs = d.Int63(), d.Int63()
+	m.Moves, m.Retries, m.LeaseMaxRetries = d.Uint32(), d.Uint32(), d.Uint32()
 	if origin {
 		m.Origin = d.origin()
 	}
@@ -476,77 +414,77 @@ func (d *decoder) message() fsm.MessageRecord {
 		d.messageTenant(&m)
 	}
 	if hasBirth {
-		m.Birth, m.KeptID = fsm.Birth{ID: d.messageID(), AtMs: d.int63()}, fsm.StableID(d.messageID())
+		m.Birth, m.KeptID = fsm.Birth{ID: d.messageID(), AtMs: d.Int63()}, fsm.StableID(d.messageID())
 		m.Publication = d.publication()
 		if !isBorn(&m) {
-			d.fail()
+			d.Fail()
 		}
 	}
 	if placed {
 		m.Placed = d.placed()
 	} else {
-		m.Payload = d.string(fsm.MaxTextBytes)
+		m.Payload = d.String(fsm.MaxTextBytes)
 	}
 	return m
 }
 
 func (d *decoder) origin() *fsm.Origin {
 	return &fsm.Origin{
-		Queue: d.string(fsm.MaxNameBytes), FailedAtMs: d.int63(), Retries: d.uint32(), Failure: fsm.Failure(d.byte()),
+		Queue: d.String(fsm.MaxNameBytes), FailedAtMs: d.Int63(), Retries: d.Uint32(), Failure: fsm.Failure(d.Byte()),
 	}
 }
 
 func (d *decoder) claim() fsm.ClaimRecord {
 	var c fsm.ClaimRecord
-	copy(c.Key[:], d.fixed(uint64(len(c.Key))))
-	c.Message = d.uvarint()
-	c.ClaimedAtMs = d.int63()
+	copy(c.Key[:], d.Fixed(len(c.Key)))
+	c.Message = d.Uvarint()
+	c.ClaimedAtMs = d.Int63()
 	if d.version >= 4 {
-		c.Attempts = d.uint32()
+		c.Attempts = d.Uint32()
 	}
 	return c
 }
 
 func (d *decoder) document() fsm.DocumentRecord {
 	return fsm.DocumentRecord{
-		Name: d.string(fsm.MaxNameBytes), Version: d.uvarint(), ChangedAtMs: d.int63(), Document: d.string(fsm.MaxDocumentBytes),
+		Name: d.String(fsm.MaxNameBytes), Version: d.Uvarint(), ChangedAtMs: d.Int63(), Document: d.String(fsm.MaxDocumentBytes),
 	}
 }
 
 func (d *decoder) channel() fsm.ChannelRecord {
 	return fsm.ChannelRecord{
 		DocumentRecord: d.document(),
-		Totals:         fsm.ClaimTotals{Claimed: d.uvarint(), Settled: d.uvarint(), Released: d.uvarint(), Lapsed: d.uvarint()},
+		Totals:         fsm.ClaimTotals{Claimed: d.Uvarint(), Settled: d.Uvarint(), Released: d.Uvarint(), Lapsed: d.Uvarint()},
 	}
 }
 
 func (d *decoder) channelClaim() fsm.ChannelClaimRecord {
 	var c fsm.ChannelClaimRecord
-	copy(c.Key[:], d.fixed(uint64(len(c.Key))))
-	copy(c.Owner[:], d.fixed(uint64(len(c.Owner))))
-	c.ClaimedAtMs, c.LapsesAtMs, c.WindowEndsMs = d.int63(), d.int63(), d.int63()
-	c.Settled = d.bool()
+	copy(c.Key[:], d.Fixed(len(c.Key)))
+	copy(c.Owner[:], d.Fixed(len(c.Owner)))
+	c.ClaimedAtMs, c.LapsesAtMs, c.WindowEndsMs = d.Int63(), d.Int63(), d.Int63()
+	c.Settled = d.Bool()
 	return c
 }
 
 func (d *decoder) mark() fsm.MarkRecord {
 	var m fsm.MarkRecord
-	copy(m.Source[:], d.fixed(uint64(len(m.Source))))
-	m.Generation, m.Next = d.uvarint(), d.uvarint()
+	copy(m.Source[:], d.Fixed(len(m.Source)))
+	m.Generation, m.Next = d.Uvarint(), d.Uvarint()
 	return m
 }
 
 func (d *decoder) counts() counts {
-	n := counts{spools: d.uvarint(), queues: d.uvarint(), messages: d.uvarint(), claims: d.uvarint()}
+	n := counts{spools: d.Uvarint(), queues: d.Uvarint(), messages: d.Uvarint(), claims: d.Uvarint()}
 	if d.version >= 2 {
-		n.channels, n.channelClaims, n.documents = d.uvarint(), d.uvarint(), d.uvarint()
+		n.channels, n.channelClaims, n.documents = d.Uvarint(), d.Uvarint(), d.Uvarint()
 	}
 	if d.version >= 4 {
-		n.receipts = d.uvarint()
+		n.receipts = d.Uvarint()
 	}
-	if d.version >= 3 && len(d.b) > 0 {
-		if n.marks = d.uvarint(); n.marks == 0 {
-			d.fail()
+	if d.version >= 3 && len(d.Rest) > 0 {
+		if n.marks = d.Uvarint(); n.marks == 0 {
+			d.Fail()
 		}
 	}
 	return n
@@ -554,8 +492,8 @@ func (d *decoder) counts() counts {
 
 // end returns the first error. Leftover bytes are an error too.
 func (d *decoder) end() error {
-	if len(d.b) > 0 {
-		d.fail()
+	if len(d.Rest) > 0 {
+		d.Fail()
 	}
-	return d.err
+	return d.failure()
 }

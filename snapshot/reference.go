@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // referring is a flag that is added to the format version of a snapshot that refers to payloads in other
@@ -59,32 +60,32 @@ func (d *decoder) refers() bool { return d.files != nil && d.files.places != nil
 // call.
 func (d *decoder) placed() *fsm.Placed {
 	p := &d.lastPlaced
-	*p = fsm.Placed{In: fsm.Nowhere, Bytes: d.uint32()}
-	if b := d.fixed(4); b != nil {
+	*p = fsm.Placed{In: fsm.Nowhere, Bytes: d.Uint32()}
+	if b := d.Fixed(4); b != nil {
 		p.Sum = binary.LittleEndian.Uint32(b)
 	}
 	if p.Bytes > fsm.MaxTextBytes {
-		d.fail()
+		d.Fail()
 	}
 	if !d.refers() {
 		return p
 	}
-	p.At = d.int63()
-	number, known := d.uvarint(), uint64(len(d.files.files))
+	p.At = d.Int63()
+	number, known := d.Uvarint(), uint64(len(d.files.files))
 	if number == known {
-		name := d.string(fsm.MaxNameBytes)
-		if d.err != nil {
+		name := d.String(fsm.MaxNameBytes)
+		if d.Err != nil {
 			return p
 		}
 		file, err := d.files.places.Place(name)
 		if err != nil {
-			d.err = err
+			d.Err = err
 			return p
 		}
 		d.files.files = append(d.files.files, file)
 	}
 	if number > known {
-		d.fail()
+		d.Fail()
 		return p
 	}
 	p.In = d.files.files[number]
@@ -208,8 +209,8 @@ func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm
 			out.flush(blockEnd)
 			return errors.Join(out.err, in.end())
 		}
-		d := &decoder{b: payload, version: in.version, files: files}
-		for len(d.b) > 0 {
+		d := &decoder{Reader: decode.From(payload), version: in.version, files: files}
+		for len(d.Rest) > 0 {
 			if err := c.record(d); err != nil {
 				return err
 			}
@@ -219,11 +220,11 @@ func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm
 }
 
 func (c *rewriter) record(d *decoder) error {
-	record := d.b
-	switch kind := d.byte(); kind {
+	record := d.Rest
+	switch kind := d.Byte(); kind {
 	case recordMessage:
-		if c.message = d.message(); d.err != nil {
-			return d.err
+		if c.message = d.message(); d.Err != nil {
+			return d.failure()
 		}
 		if err := c.change(c.queue, &c.message); err != nil {
 			return err
@@ -236,10 +237,10 @@ func (c *rewriter) record(d *decoder) error {
 	default:
 		d.skip(kind)
 	}
-	record = record[:len(record)-len(d.b)]
+	record = record[:len(record)-len(d.Rest)]
 	c.out.room(len(record))
 	c.out.buf = append(c.out.buf, record...)
-	return d.err
+	return d.failure()
 }
 
 // skip reads a record that is neither a queue nor a message.
@@ -262,6 +263,6 @@ func (d *decoder) skip(kind byte) {
 	case recordConnector, recordAPIKey, recordKeyStores:
 		d.document()
 	default:
-		d.fail()
+		d.Fail()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"iter"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/decode"
 )
 
 // Write writes the state in img to w. The caller is responsible for any fsync.
@@ -222,7 +223,7 @@ func (b *blockReader) header() (h fsm.HeaderRecord, err error) {
 	if kind != blockHeader {
 		return h, b.damaged("a block of kind %d where the header should be", kind)
 	}
-	d := decoder{b: payload, version: b.version}
+	d := decoder{Reader: decode.From(payload), version: b.version}
 	h = d.header()
 	if err := d.end(); err != nil {
 		return h, b.damaged("the header: %v", err)
@@ -235,7 +236,7 @@ func (b *blockReader) header() (h fsm.HeaderRecord, err error) {
 
 // counts decodes the payload of a snapshot's last block, which holds the number of records of each kind.
 func (b *blockReader) counts(payload []byte) (counts, error) {
-	d := decoder{b: payload, version: b.version}
+	d := decoder{Reader: decode.From(payload), version: b.version}
 	n := d.counts()
 	if err := d.end(); err != nil {
 		return n, b.damaged("the end: %v", err)
@@ -274,9 +275,9 @@ type restore struct {
 
 // records decodes a block of records. No record spans two blocks.
 func (r *restore) records(payload []byte) error {
-	d := decoder{b: payload, version: r.version, files: &r.files}
-	for len(d.b) > 0 {
-		kind := d.byte()
+	d := decoder{Reader: decode.From(payload), version: r.version, files: &r.files}
+	for len(d.Rest) > 0 {
+		kind := d.Byte()
 		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||
 			kind >= recordKeyStores && r.version < 5 {
 			return fmt.Errorf("a record of kind %d, which does not belong here", kind)
@@ -368,8 +369,8 @@ func (r *restore) record(kind byte, d *decoder) error {
 
 func add[R any](to *fsm.Builder, add func(*fsm.Builder, R) error, d *decoder, decode func(*decoder) R) error {
 	rec := decode(d)
-	if d.err != nil {
-		return d.err
+	if d.Err != nil {
+		return d.failure()
 	}
 	return add(to, rec)
 }

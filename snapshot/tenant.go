@@ -13,9 +13,9 @@ func appendQueueTenants(dst []byte, q *fsm.QueueRecord) []byte {
 }
 
 func (d *decoder) queueTenants(q *fsm.QueueRecord) {
-	q.UnnamedGrantMs = d.int63()
+	q.UnnamedGrantMs = d.Int63()
 	for i := range q.Jobs {
-		q.Jobs[i].Tenant = d.string(fsm.MaxGroupBytes)
+		q.Jobs[i].Tenant = d.String(fsm.MaxGroupBytes)
 	}
 }
 
@@ -27,7 +27,7 @@ func appendMessageTenant(dst []byte, m *fsm.MessageRecord) []byte {
 }
 
 func (d *decoder) messageTenant(m *fsm.MessageRecord) {
-	if m.Tenant = d.string(fsm.MaxGroupBytes); m.Tenant != "" {
-		m.TurnMs = d.int63()
+	if m.Tenant = d.String(fsm.MaxGroupBytes); m.Tenant != "" {
+		m.TurnMs = d.Int63()
 	}
 }

@@ -32,21 +32,21 @@ func appendTopic(dst []byte, t *fsm.TopicRecord) []byte {
 
 func (d *decoder) topic() fsm.TopicRecord {
 	t := fsm.TopicRecord{
-		Number: d.uvarint(), Spool: d.string(fsm.MaxNameBytes), Name: d.string(fsm.MaxTopicNameBytes), CreatedAtMs: d.int63(),
-		Settings:    fsm.TopicSettings{DedupWindowSeconds: d.uint32(), RequireMatch: d.bool()},
-		NextPublish: d.uvarint(), Published: d.uvarint(), Unrouted: d.uvarint(),
-		Metadata:     fsm.Metadata{Revision: d.uvarint(), Text: d.string(fsm.MaxMetadataBytes)},
-		LastRevision: d.uvarint(), FilterRevision: d.uvarint(),
+		Number: d.Uvarint(), Spool: d.String(fsm.MaxNameBytes), Name: d.String(fsm.MaxTopicNameBytes), CreatedAtMs: d.Int63(),
+		Settings:    fsm.TopicSettings{DedupWindowSeconds: d.Uint32(), RequireMatch: d.Bool()},
+		NextPublish: d.Uvarint(), Published: d.Uvarint(), Unrouted: d.Uvarint(),
+		Metadata:     fsm.Metadata{Revision: d.Uvarint(), Text: d.String(fsm.MaxMetadataBytes)},
+		LastRevision: d.Uvarint(), FilterRevision: d.Uvarint(),
 	}
-	n := d.uvarint()
+	n := d.Uvarint()
 	if n > fsm.MaxSubscriptions {
-		d.fail()
+		d.Fail()
 	}
-	for ; n > 0 && d.err == nil; n-- {
+	for ; n > 0 && d.Err == nil; n-- {
 		t.Subscriptions = append(t.Subscriptions, fsm.SubscriptionRecord{
-			Subscription: fsm.Subscription{Filter: d.string(fsm.MaxFilterBytes), FilterOnPayload: d.bool(), SNSEnvelope: d.bool()},
-			Queue:        d.string(fsm.MaxNameBytes), Number: d.uvarint(), Revision: d.uvarint(), Metadata: d.string(fsm.MaxSubscriptionMetadataBytes),
-			Copied: d.uvarint(), Filtered: d.uvarint(), Skipped: d.uvarint(),
+			Subscription: fsm.Subscription{Filter: d.String(fsm.MaxFilterBytes), FilterOnPayload: d.Bool(), SNSEnvelope: d.Bool()},
+			Queue:        d.String(fsm.MaxNameBytes), Number: d.Uvarint(), Revision: d.Uvarint(), Metadata: d.String(fsm.MaxSubscriptionMetadataBytes),
+			Copied: d.Uvarint(), Filtered: d.Uvarint(), Skipped: d.Uvarint(),
 		})
 	}
 	return t
@@ -62,9 +62,9 @@ func appendPublication(dst []byte, p *fsm.Publication) []byte {
 }
 
 func (d *decoder) publication() *fsm.Publication {
-	topic := d.string(fsm.MaxTopicNameBytes)
+	topic := d.String(fsm.MaxTopicNameBytes)
 	if topic == "" {
 		return nil
 	}
-	return &fsm.Publication{Topic: topic, ID: d.messageID(), SNSEnvelope: d.bool()}
+	return &fsm.Publication{Topic: topic, ID: d.messageID(), SNSEnvelope: d.Bool()}
 }

@@ -85,8 +85,8 @@ var mayImport = map[string][]string{
 var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
-// TestMachineIsPure also forbids the state machine to import them.
-var libraries = []string{"internal/filter", "internal/jsonscan", "internal/sleep", "internal/throttle"}
+// TestMachineIsPure also forbids the state machine to import them, except for internal/decode.
+var libraries = []string{"internal/decode", "internal/filter", "internal/jsonscan", "internal/sleep", "internal/throttle"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -195,12 +195,15 @@ func matches(path, rule string) bool {
 var pure = []string{
 	"cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
-	"github.com/tidwall/btree",
+	"github.com/tidwall/btree", module + "/internal/decode",
 }
+
+// inMachine reports whether the package is part of the state machine.
+func (p *pkg) inMachine() bool { return p.name() == "fsm" || p.name() == "internal/decode" }
 
 func TestMachineIsPure(t *testing.T) {
 	for _, p := range list(t) {
-		if p.name() != "fsm" {
+		if !p.inMachine() {
 			continue
 		}
 		for _, path := range p.Imports {

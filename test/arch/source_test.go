@@ -41,7 +41,7 @@ var durations = []string{"Duration", "Microsecond", "Millisecond", "Second", "Mi
 // make the state depend on the node.
 func TestMachineSource(t *testing.T) {
 	for _, p := range list(t) {
-		if p.name() != "fsm" {
+		if !p.inMachine() {
 			continue
 		}
 		for _, name := range p.GoFiles {

@@ -143,6 +143,23 @@ var operations = []operation{
 	{name: "openapi", method: http.MethodGet, path: "/openapi.yaml", public: true, run: openAPI},
 }
 
+// Route identifies an operation of the API.
+type Route struct {
+	Name   string // the label in metrics and the access log
+	Method string
+	Path   string // A segment such as :queue matches any value.
+}
+
+// Routes returns the operations under /v1.
+func Routes() (routes []Route) {
+	for _, op := range operations {
+		if strings.HasPrefix(op.path, "/v1/") {
+			routes = append(routes, Route{op.name, op.method, op.path})
+		}
+	}
+	return routes
+}
+
 // These operations handle requests that match no route.
 var (
 	opOptions          = operation{name: "options", run: options}

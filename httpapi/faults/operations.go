@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
@@ -30,7 +31,7 @@ func (o *operation) stores() bool {
 }
 
 // inSpool reports whether the operation names a spool.
-func (o *operation) inSpool() bool { return strings.HasPrefix(o.path, spoolPath) }
+func (o *operation) inSpool() bool { return strings.Contains(o.path, "/:spool") }
 
 // Each of these names stands for a set of operations, so that one rule can test all of a worker's
 // receives or settlements.
@@ -55,88 +56,19 @@ func (o *operation) keyed() bool {
 	return o.name == "send" || o.name == "publish" || o.name == "ack_and_send"
 }
 
-const (
-	spoolPath = "/v1/spools/:spool"
-	queuePath = spoolPath + "/queues/:queue"
-	topicPath = spoolPath + "/topics/:topic"
-)
-
-// operations lists all operations under /v1, with the names that metrics and the access log
-// use.
-var operations = []operation{
-	{name: "send", method: http.MethodPost, path: queuePath + "/send", queue: true},
-	{name: "receive", method: http.MethodPost, path: queuePath + "/recv", queue: true},
-	{name: "ack", method: http.MethodPost, path: spoolPath + "/ack"},
-	{name: "nack", method: http.MethodPost, path: spoolPath + "/nack"},
-	{name: "release", method: http.MethodPost, path: spoolPath + "/release"},
-	{name: "fail", method: http.MethodPost, path: spoolPath + "/fail"},
-	{name: "discard", method: http.MethodPost, path: spoolPath + "/discard"},
-	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew"},
-	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover"},
-	{name: "take_back", method: http.MethodPost, path: spoolPath + "/take-back"},
-	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", read: true},
-	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", queue: true, topic: true},
-	{name: "send_batch", method: http.MethodPost, path: queuePath + "/send-batch", queue: true},
-	{name: "receive_batch", method: http.MethodPost, path: queuePath + "/recv-batch", queue: true},
-	{name: "settle_batch", method: http.MethodPost, path: spoolPath + "/settle-batch"},
-
-	{name: "spools_list", method: http.MethodGet, path: "/v1/spools", read: true},
-	{name: "spool_create", method: http.MethodPut, path: spoolPath},
-	{name: "spool_get", method: http.MethodGet, path: spoolPath, read: true},
-	{name: "spool_update", method: http.MethodPatch, path: spoolPath},
-	{name: "spool_delete", method: http.MethodDelete, path: spoolPath},
-
-	{name: "queue_create", method: http.MethodPut, path: queuePath, queue: true},
-	{name: "queue_get", method: http.MethodGet, path: queuePath, read: true, queue: true},
-	{name: "queue_update", method: http.MethodPatch, path: queuePath, queue: true},
-	{name: "queue_delete", method: http.MethodDelete, path: queuePath, queue: true},
-	{name: "queues_list", method: http.MethodGet, path: spoolPath + "/queues", read: true},
-	{name: "stats", method: http.MethodGet, path: spoolPath + "/stats", read: true},
-	{name: "history", method: http.MethodGet, path: spoolPath + "/history", read: true},
-	{name: "tenants_list", method: http.MethodGet, path: queuePath + "/tenants", read: true, queue: true},
-	{name: "jobs_list", method: http.MethodGet, path: queuePath + "/jobs", read: true, queue: true},
-	{name: "job_get", method: http.MethodGet, path: queuePath + "/jobs/:job", read: true, queue: true},
-	{name: "job_put", method: http.MethodPut, path: queuePath + "/jobs/:job", queue: true},
-	{name: "job_stop", method: http.MethodDelete, path: queuePath + "/jobs/:job", queue: true},
-	{name: "messages_find", method: http.MethodGet, path: spoolPath + "/messages", read: true},
-	{name: "messages_list", method: http.MethodGet, path: queuePath + "/messages", read: true, queue: true},
-
-	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", topic: true},
-	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", topic: true},
-	{name: "topic_create", method: http.MethodPut, path: topicPath, topic: true},
-	{name: "topic_get", method: http.MethodGet, path: topicPath, read: true, topic: true},
-	{name: "topic_update", method: http.MethodPatch, path: topicPath, topic: true},
-	{name: "topic_delete", method: http.MethodDelete, path: topicPath, topic: true},
-	{name: "topics_list", method: http.MethodGet, path: spoolPath + "/topics", read: true},
-	{name: "subscribe", method: http.MethodPut, path: topicPath + "/subscriptions/:queue", queue: true, topic: true},
-	{name: "unsubscribe", method: http.MethodDelete, path: topicPath + "/subscriptions/:queue", queue: true, topic: true},
-
-	{name: "deliver", method: http.MethodPost, path: "/v1/channels/:channel/deliver"},
-	{name: "channel_replay", method: http.MethodPost, path: "/v1/channels/:channel/replay"},
-	{name: "channel_put", method: http.MethodPut, path: "/v1/channels/:channel"},
-	{name: "channel_get", method: http.MethodGet, path: "/v1/channels/:channel", read: true},
-	{name: "channel_delete", method: http.MethodDelete, path: "/v1/channels/:channel"},
-	{name: "channels_list", method: http.MethodGet, path: "/v1/channels", read: true},
-	{name: "channel_status", method: http.MethodGet, path: "/v1/channels/:channel/status", read: true},
-	{name: "connector_put", method: http.MethodPut, path: "/v1/connectors/:connector"},
-	{name: "connector_get", method: http.MethodGet, path: "/v1/connectors/:connector", read: true},
-	{name: "connector_delete", method: http.MethodDelete, path: "/v1/connectors/:connector"},
-	{name: "connectors_list", method: http.MethodGet, path: "/v1/connectors", read: true},
-
-	{name: "cluster_overview", method: http.MethodGet, path: "/v1/cluster", read: true},
-	{name: "cluster_remove", method: http.MethodDelete, path: "/v1/cluster/nodes/:node"},
-	{name: "cluster_transfer", method: http.MethodPost, path: "/v1/cluster/transfer"},
-	{name: "cluster_backup", method: http.MethodGet, path: "/v1/cluster/backup", read: true},
-	{name: "cluster_backup_confirm", method: http.MethodPost, path: "/v1/cluster/backup/confirm"},
-
-	{name: "features", method: http.MethodGet, path: "/v1/features", read: true},
-
-	{name: "key_get", method: http.MethodGet, path: "/v1/key", read: true},
-	{name: "key_sqs", method: http.MethodGet, path: "/v1/key/sqs", read: true},
-	{name: "keys_list", method: http.MethodGet, path: "/v1/keys", read: true},
-	{name: "key_put", method: http.MethodPut, path: "/v1/keys/:key"},
-	{name: "key_delete", method: http.MethodDelete, path: "/v1/keys/:key"},
-}
+// operations lists all operations under /v1.
+var operations = func() (all []operation) {
+	for _, r := range httpapi.Routes() {
+		inHeader := r.Name == "ack_and_send"
+		all = append(all, operation{
+			name: r.Name, method: r.Method, path: r.Path,
+			read:  r.Method == http.MethodGet || r.Name == "inspect",
+			queue: inHeader || strings.Contains(r.Path, "/:queue"),
+			topic: inHeader || strings.Contains(r.Path, "/:topic"),
+		})
+	}
+	return all
+}()
 
 // One of these headers names the target of an ack-and-send.
 const (

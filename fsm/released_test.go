@@ -12,6 +12,7 @@ import (
 	"testing/quick"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/releases"
 )
 
 // bound pairs two commands. One is exactly at a limit of the first release, and the other is just beyond
@@ -131,21 +132,22 @@ func TestReleasedBounds26(t *testing.T) {
 			r.want(fsm.CodeInvalidCommand, fsm.Command{Op: op, Queue: "q", Patch: fsm.Patch{Set: set, To: beyond}})
 		}
 	}
-	for _, named := range laterCommands() {
-		if v := named.c.Needs(); v > 26 {
-			t.Errorf("%s: 175251d accepts it, but it needs version %d", named.name, v)
-		}
-	}
 }
 
-// TestReleasedCommands27 checks that a cluster on version 27 still accepts the commands that release
-// 7edd4ac added.
-func TestReleasedCommands27(t *testing.T) {
-	for _, named := range deliveryCommands() {
-		if v := named.c.Needs(); v > 27 {
-			t.Errorf("%s: 7edd4ac accepts it, but it needs version %d", named.name, v)
+// A cluster on a release's log version accepts the commands in that release's golden log. A command
+// that was added since the latest release needs a new version.
+func TestReleasedCommands(t *testing.T) {
+	releases.Each(t, func(t *testing.T, r releases.Release) {
+		log := "\n" + r.File(t, "fsm/testdata/log.golden")
+		for _, named := range everyCommand() {
+			switch v, known := uint8(named.c.Needs()), strings.Contains(log, "\n"+named.name+": "); {
+			case known && v > r.LogVersion:
+				t.Errorf("%s: the release accepts it, but it needs version %d", named.name, v)
+			case !known && v <= r.LogVersion && r == releases.Latest():
+				t.Errorf("%s: it is new, so it must need version %d instead of %d", named.name, r.LogVersion+1, v)
+			}
 		}
-	}
+	})
 }
 
 // Every command that the first release does not support must declare the version that it needs.

@@ -5,22 +5,20 @@ import (
 	"encoding/binary"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
 var update = flag.Bool("update", false, "write anew what is in no release yet")
-
-// unreleased are the golden files that may still change.
-var unreleased = []string{"v5.snapshot", "v5-topics.snapshot"}
 
 const startMs = 1_700_000_000_000
 
@@ -249,7 +247,11 @@ func TestGolden(t *testing.T) {
 // golden returns the contents of a golden file, and fails the test if data differs from them.
 func golden(t *testing.T, path string, data []byte) []byte {
 	t.Helper()
-	if *update && slices.Contains(unreleased, filepath.Base(path)) {
+	var version uint32
+	if _, err := fmt.Sscanf(filepath.Base(path), "v%d", &version); err != nil {
+		t.Fatalf("the name of %s must start with its version: %v", path, err)
+	}
+	if *update && version > releases.Latest().SnapshotVersion {
 		if err := os.WriteFile(path, data, 0o644); err != nil {
 			t.Fatal(err)
 		}

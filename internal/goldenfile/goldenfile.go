@@ -18,7 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden lines that are in no release yet")
 
-const marker = "--- in no release yet ---\n"
+// Marker is the line that precedes the unreleased lines.
+const Marker = "--- in no release yet ---\n"
 
 // Line is one entry of a golden file. Its name must be unique in that file.
 type Line = struct{ Name, Text string }
@@ -30,7 +31,7 @@ func Check(t testing.TB, path string, lines []Line) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released, want, _ := strings.Cut(string(data), marker)
+	released, want, _ := strings.Cut(string(data), Marker)
 	unmatched := map[string]string{}
 	for line := range strings.Lines(released) {
 		name, text, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": ")
@@ -56,7 +57,7 @@ func Check(t testing.TB, path string, lines []Line) {
 	switch got := added.String(); {
 	case got == want:
 	case *update:
-		if err := os.WriteFile(path, []byte(released+marker+got), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(released+Marker+got), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:

@@ -35,7 +35,7 @@ func TestChangesToADocument(t *testing.T) {
 		"an added field": {struct {
 			original
 			Added *bool
-		}{}, "unreleased lines differ", marker + "d.Added: bool nullable\n"},
+		}{}, "unreleased lines differ", Marker + "d.Added: bool nullable\n"},
 		"a removed field":  {document: struct{}{}, want: "d.Items is released"},
 		"a dropped option": {document: struct{ Items []item }{}, want: "d.Items is released"},
 		"a hidden field": {document: struct {

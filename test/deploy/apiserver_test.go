@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -97,11 +98,10 @@ func TestAPIServer(t *testing.T) {
 	})
 
 	t.Run("over the manifest of each release", func(t *testing.T) {
-		parts.NeedRelease(t)
-		for _, release := range []string{parts.FirstRelease, parts.SecondRelease, parts.ThirdRelease} {
-			namespace := "release-" + release[:7]
+		for _, release := range releases.All() {
+			namespace := "release-" + release.Commit[:7]
 			c.restrict(t, namespace)
-			c.kubectl(t, output(t, exec.Command("git", "show", release+":deploy/kubernetes.yaml")), "apply -f - -n "+namespace)
+			c.kubectl(t, release.File(t, "deploy/kubernetes.yaml"), "apply -f - -n "+namespace)
 			c.kubectl(t, "", "wait --for create pod/spoolraft-2 --timeout 2m -n "+namespace)
 			c.kubectl(t, read(t, "kubernetes.yaml"), "apply -f - -n "+namespace)
 			c.kubectl(t, "", "delete pods --all -n "+namespace)

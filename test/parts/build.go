@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/releases"
 )
 
 // Build compiles the server with the given go build flags, and returns the path of the binary.
@@ -28,27 +30,25 @@ func goBuild(binary string, flags []string) *exec.Cmd {
 	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft", binary})...)
 }
 
-// These are the commits of the releases. Each of them supports a rolling upgrade to the current
-// version.
+// These are the commits of early releases, for tests that need a server without a later feature. The list
+// of all releases is [releases.All].
 const (
 	FirstRelease  = "72eb2f24125355ec6c245366af96919baf112615"
 	SecondRelease = "175251da3a1384b896086f722278b09b53506080"
 	ThirdRelease  = "7edd4acc4a4434f7ad44715388b84c5ce1fc4a39"
-
-	latestRelease = ThirdRelease
 )
 
 // NeedRelease skips the test if the Git history does not include every release.
 func NeedRelease(t testing.TB) {
 	t.Helper()
-	if err := exec.CommandContext(t.Context(), "git", "cat-file", "-e", FirstRelease+"^{commit}").Run(); err != nil {
-		t.Skipf("the version to upgrade from is built from the history, and the commit %s is missing here (%v): clone the whole repository, or run git fetch --unshallow", FirstRelease, err)
+	for _, r := range releases.All() {
+		r.Need(t)
 	}
 }
 
 // BuildRelease unpacks the latest release into dir, and builds its binary there.
 func BuildRelease(dir string, flags ...string) (binary string, err error) {
-	return BuildCommit(latestRelease, dir, flags...)
+	return BuildCommit(releases.Latest().Commit, dir, flags...)
 }
 
 // BuildCommit unpacks a commit into dir, and builds its binary there.

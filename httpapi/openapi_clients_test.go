@@ -3,29 +3,37 @@ package httpapi
 import (
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/spoolraft/spoolraft/internal/releases"
 )
 
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// TestDocumentKeepsClients checks that clients generated from the latest release's OpenAPI document still
-// work with the current API. Every addition to the document must therefore be optional. At each release,
-// the document is copied to testdata/openapi.yaml.
+// acceptedChanges lists, by release, the breaking changes that a later release has already made.
+var acceptedChanges = map[string][]string{
+	// Prefer was inserted before perGroup. The upgrade page tells users.
+	"7edd4ac": {"post /v1/spools/{spool}/queues/{queue}/recv-batch: the parameter perGroup is gone, has another place, or is required now"},
+}
+
+// TestDocumentKeepsClients checks that clients generated from each release's OpenAPI document still work
+// with the current API. Every addition to the document must therefore be optional.
 func TestDocumentKeepsClients(t *testing.T) {
-	released, err := os.ReadFile("testdata/openapi.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, problem := range compareDocuments(t, string(released), openAPIDocument) {
-		t.Error(problem)
-	}
+	releases.Each(t, func(t *testing.T, r releases.Release) {
+		if r == releases.All()[0] {
+			return // The second release restructured the document, and was the first to test generated clients.
+		}
+		got, want := compareDocuments(t, r.File(t, "httpapi/openapi.yaml"), openAPIDocument), acceptedChanges[r.Name]
+		if !slices.Equal(got, want) {
+			t.Errorf("these changes break clients:\n%s\nonly these are accepted: %q", strings.Join(got, "\n"), want)
+		}
+	})
 }
 
 // TestBreakingChanges checks that the comparison reports breaking changes and no others.
@@ -202,8 +210,8 @@ func (c *comparison) schema(at string, was, now object, response bool) {
 	for name, property := range member(was, "properties") {
 		if later := member(member(now, "properties"), name); later != nil {
 			c.schema(at+"."+name, property.(object), later, response)
-		} else if !response {
-			c.breaks("%s.%s: it is not taken any more", at, name)
+		} else {
+			c.breaks("%s.%s: the field is gone", at, name)
 		}
 	}
 	if items := member(was, "items"); items != nil {

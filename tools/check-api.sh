@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Checks that programs written against a release still compile. It runs apidiff on every
-# importable package, once for each file in tools/api-exceptions.
+# importable package, once for each release in internal/releases/releases.txt.
 #
-# Such a file is named after a release's commit and lists the incompatible changes that are
+# A file in tools/api-exceptions, named after a release, lists the incompatible changes that are
 # accepted, exactly as this script prints them. Lines that start with # give the reasons.
 # A constant may be listed only if it states a limit that was widened. The constants that state
 # the current version may always be raised.
@@ -19,10 +19,6 @@ cache=$PWD/out/api/$(go env GOVERSION | cat - tools/go.mod | git hash-object --s
 mkdir -p "$cache"
 
 describe_release() {
-  git cat-file -e "$1^{commit}" 2>/dev/null || {
-    echo "Release $1 is not in this clone's history. Run: git fetch --unshallow" >&2
-    exit 1
-  }
   mkdir "$work/$1"
   git archive "$1" | tar -x -C "$work/$1"
   (cd "$work/$1" && "$apidiff" -m -w "$work/$1.api" "$module")
@@ -31,11 +27,17 @@ describe_release() {
 
 "$apidiff" -m -w "$work/current" "$module"
 
+releases=$(grep -v '^#' internal/releases/releases.txt)
 status=0
-for exceptions in tools/api-exceptions/*; do
-  release=$(basename "$exceptions")
-  [ -f "$cache/$release" ] || describe_release "$release"
-  "$apidiff" -m -incompatible "$cache/$release" "$work/current" >"$work/report" 2>"$work/log" || {
+while read -r release commit _; do
+  if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+    echo "Skipped the Go API of release $release, which is not in the Git history. Run: git fetch --unshallow"
+    continue
+  fi
+  exceptions=tools/api-exceptions/$release
+  [ -f "$exceptions" ] || exceptions=/dev/null
+  [ -f "$cache/$commit" ] || describe_release "$commit"
+  "$apidiff" -m -incompatible "$cache/$commit" "$work/current" >"$work/report" 2>"$work/log" || {
     cat "$work/log" >&2
     exit 1
   }
@@ -53,5 +55,5 @@ for exceptions in tools/api-exceptions/*; do
     sed 's/^/  /' "$work/lines"
     status=1
   fi
-done
+done <<<"$releases"
 exit "$status"

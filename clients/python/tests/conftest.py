@@ -23,7 +23,10 @@ import urllib3
 import spoolraft
 
 ROOT = Path(__file__).resolve().parents[3]
-RELEASE = "175251da3a1384b896086f722278b09b53506080"
+# The commit of each release, by name.
+RELEASES = dict(
+    line.split()[:2] for line in (ROOT / "internal/releases/releases.txt").read_text().splitlines() if line[0] != "#"
+)
 
 _spools = itertools.count()
 
@@ -129,6 +132,13 @@ class Observed(urllib3.PoolManager):
         return super().urlopen(method, url, redirect, **options)
 
 
+def unpack_release(name: str, to: Path) -> None:
+    archive = subprocess.run(["git", "archive", RELEASES[name]], cwd=ROOT, check=False, capture_output=True)
+    if archive.returncode:
+        pytest.skip(f"release {name} is not in the Git history: {archive.stderr.decode().strip()}")
+    subprocess.run(["tar", "-x"], cwd=to, input=archive.stdout, check=True)
+
+
 @contextlib.contextmanager
 def dev_cluster(source: Path, work: Path, size: int) -> Iterator[list[str]]:
     binary, log = work / "spoolraft", work / "log"
@@ -153,8 +163,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
 @pytest.fixture(scope="session")
 def released_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
     source = tmp_path_factory.mktemp("release")
-    archive = subprocess.run(["git", "archive", RELEASE], cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout
-    subprocess.run(["tar", "-x"], cwd=source, input=archive, check=True)
+    unpack_release("175251d", source)
     with dev_cluster(source, source, 1) as nodes:
         yield nodes
 

@@ -4,20 +4,88 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/server"
+	"github.com/spoolraft/spoolraft/internal/releases"
 )
+
+// Every command and flag in a release's help still exists.
+func TestReleasedFlags(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases.All() {
+		t.Run(r.Name, func(t *testing.T) {
+			old, root := programOf(t, r), cli.Tree(server.Commands()...)
+			root.InitDefaultHelpCmd()
+			root.InitDefaultCompletionCmd()
+			if flags := checkCommand(t, old, root); flags < 100 {
+				t.Errorf("found only %d flags in the release's help", flags)
+			}
+			for _, hidden := range []string{"healthcheck", "idle"} { // Images and manifests run these.
+				checkCommand(t, old, root, hidden)
+			}
+		})
+	}
+}
+
+var (
+	helpExamples = regexp.MustCompile(`(?s)\nExamples:\n.*?\n\n[A-Z]`)
+	helpCommand  = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +[A-Z]`)
+	helpFlag     = regexp.MustCompile(`(?m)^  (?:-(\w),|   ) --([\w-]+)( \S)?`)
+)
+
+// checkCommand compares a command of the old program, and its subcommands, with today's. It returns the
+// number of flags that it compared.
+func checkCommand(t *testing.T, old string, root *cobra.Command, path ...string) (flags int) {
+	name := strings.Join(append([]string{"spoolraft"}, path...), " ")
+	help, err := exec.CommandContext(t.Context(), old, append([]string{"help"}, path...)...).Output()
+	if err != nil {
+		t.Fatalf("the help of %s: %v", name, err)
+	}
+	_, usage, released := strings.Cut(helpExamples.ReplaceAllString(string(help), "\n"), "\nUsage:\n  "+name)
+	if !released {
+		return 0
+	}
+	now, rest, err := root.Find(path)
+	if err != nil || len(rest) > 0 {
+		t.Errorf("the command %s is gone", name)
+		return 0
+	}
+	now.InitDefaultHelpFlag()
+	for _, was := range helpFlag.FindAllStringSubmatch(usage, -1) {
+		flags++
+		short, long, takesValue := was[1], was[2], was[3] != ""
+		switch f := now.Flag(long); {
+		case f == nil:
+			t.Errorf("%s --%s is gone", name, long)
+		case short != "" && f.Shorthand != short:
+			t.Errorf("%s -%s is gone", name, short)
+		case takesValue == (f.Value.Type() == "bool"):
+			t.Errorf("whether %s --%s takes a value has changed", name, long)
+		}
+	}
+	for _, sub := range helpCommand.FindAllStringSubmatch(usage, -1) {
+		flags += checkCommand(t, old, root, slices.Concat(path, sub[1:])...)
+	}
+	return flags
+}
 
 // Programs written for a release work with the current server. The test uses each release's CLI
 // and the examples of its Go client.
 func TestReleasedPrograms(t *testing.T) {
 	t.Parallel()
-	withEachRelease(t, runReleasedPrograms)
+	releases.Each(t, runReleasedPrograms)
 }
 
-func runReleasedPrograms(t *testing.T, from release) {
-	old := from.program(t)
-	address := "http://" + newCluster(t)[0].http
+func runReleasedPrograms(t *testing.T, from releases.Release) {
+	old := programOf(t, from)
+	address := nodeLine.FindStringSubmatch(devStarted(t, nil).stdout.String())[1]
 	run := func(program string, args ...string) string {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), program, args...)
@@ -59,7 +127,7 @@ func runReleasedPrograms(t *testing.T, from release) {
 	if err := os.WriteFile(filepath.Join(client, "rig_test.go"), []byte(rig), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := run("go", "test", "-v", "-run", "Example", "./client"); !strings.Contains(got, "--- PASS: ExampleConsumer") {
+	if got := run("go", "test", "-vet=off", "-v", "-run", "Example", "./client"); !strings.Contains(got, "--- PASS: ExampleConsumer") {
 		t.Errorf("the examples did not run:\n%s", got)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,33 +15,43 @@ import (
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// TestUpgrade upgrades a cluster node by node under load, and rolls some nodes back on the way. It runs
-// once for each past release. Every run tests a cluster with one upgraded node and a cluster with two. The
-// run for the most recent release tests every combination of old and new nodes. Once all nodes are
-// upgraded, the new features must work and a rollback must be refused.
+var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combination of old and new nodes, with rollbacks, for every release")
+
+// TestUpgrade upgrades a cluster of each release node by node under load. The release's own features must
+// work throughout. Once all nodes are upgraded, the new features must work and a rollback must be refused.
+// A node is rolled back on the way if the release is at most one log version behind.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	withEachRelease(t, upgradeFrom)
+	releases.Each(t, upgradeFrom)
 }
 
-func upgradeFrom(t *testing.T, from release) {
-	old := from.program(t)
+func upgradeFrom(t *testing.T, from releases.Release) {
+	old, version := programOf(t, from), fsm.Version(from.LogVersion)
+	if version > fsm.BaseVersion && newFeatures[version] == nil {
+		t.Fatalf("add the features of log version %d to newFeatures", version)
+	}
 	r := newRollout(t, newClusterFrom(t, old))
-	replacements := []int{0, 1, 0, 2, 0}
-	if from.name == releases[len(releases)-1].name {
+	r.released = newFeatures[version]
+	r.uses(r.released, "before the upgrade")
+	replacements := []int{0, 1, 2} // Each step switches one node to the other version.
+	switch {
+	case *everyMix:
 		replacements = []int{0, 1, 0, 2, 1, 0, 1}
+	case version+1 >= fsm.LastVersion:
+		replacements = []int{0, 1, 0, 2, 0}
 	}
 	for _, i := range replacements {
 		m := r.members[i]
 		r.replace(m, map[string]string{old: binary, binary: old}[m.program])
 		r.works(r.mix())
-		r.lacksFeatures(old, featuresAfter(from.version))
+		r.lacksFeatures(old, featuresAfter(version))
 	}
-	r.hasFeatures(featuresAfter(from.version))
-	if from.version < fsm.LastVersion {
+	r.hasFeatures(featuresAfter(version))
+	if version < fsm.LastVersion {
 		r.refusesToGoBack(old)
 	}
 	r.nothingLost()
@@ -52,6 +63,8 @@ type rollout struct {
 	members []*member
 	any     *api.Client // a client for all nodes
 	leases  []*api.Delivery
+
+	released features // the features that the old version added
 
 	mu      sync.Mutex
 	ids     map[string]string // the ids of the messages in the queue "orders", by key
@@ -174,6 +187,7 @@ func (r *rollout) works(state string) {
 		for _, m := range r.members {
 			r.cycle(m, fmt.Sprintf("%s, %s leads, at %s", state, leader.id, m.id))
 		}
+		r.uses(r.released, "with "+state+" under "+leader.id)
 	}
 	r.ack(state)
 	r.agree(state)
@@ -352,6 +366,11 @@ var featuresOf28 = features{
 		_, err := c.Publish(t.Context(), "events", api.Message{})
 		return err
 	},
+	"subscription": func(t *testing.T, c *api.Client) error {
+		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
+		_, err := c.Subscribe(t.Context(), "events", "features", api.SubscribeOptions{})
+		return err
+	},
 	"channel that publishes": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "publishing", []byte(`{"steps": [{"publish": {"topic": "events"}}]}`))
 		return err
@@ -453,15 +472,21 @@ func (r *rollout) lacksFeatures(old string, added features) {
 	})
 }
 
-// hasFeatures checks that the new features work once all nodes have announced support for them.
-func (r *rollout) hasFeatures(added features) {
+// uses waits until each of the features works.
+func (r *rollout) uses(some features, when string) {
 	r.t.Helper()
-	for feature, use := range added {
-		await.UntilState(r.t, "a "+feature+" when all nodes are upgraded", func() (bool, string) {
+	for feature, use := range some {
+		await.UntilState(r.t, "a "+feature+" "+when, func() (bool, string) {
 			err := use(r.t, r.any)
 			return err == nil, fmt.Sprint(err)
 		})
 	}
+}
+
+// hasFeatures checks that the new features work once all nodes have announced support for them.
+func (r *rollout) hasFeatures(added features) {
+	r.t.Helper()
+	r.uses(added, "when all nodes are upgraded")
 	r.keepsTraces()
 	r.keepsReceipts()
 	r.works("with new features")

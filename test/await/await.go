@@ -40,9 +40,11 @@ func UntilState[State any](t testing.TB, what string, try func() (done bool, sta
 }
 
 // deadline returns the time at which a wait fails. It is early enough for the test to report
-// the failure and clean up before the test binary times out.
-func deadline(t testing.TB) time.Time {
-	end := time.Now().Add(timeout)
+// the failure and clean up before the test binary times out. In the virtual time of testing/synctest,
+// the binary's timeout does not apply.
+func deadline(t testing.TB) (end time.Time) {
+	end = time.Now().Add(timeout)
+	defer func() { _ = recover() }() // Deadline panics in virtual time, and nothing else reveals that a test runs in it.
 	if t, ok := t.(interface{ Deadline() (time.Time, bool) }); ok {
 		if last, bounded := t.Deadline(); bounded && last.Add(-cleanupTime).Before(end) {
 			return last.Add(-cleanupTime)

@@ -5,7 +5,7 @@
 //
 //	schedule.go, generate.go  what happens in a run
 //	steps.go, events.go       the meaning of each step, and the events that a step can wait for
-//	network.go, disk.go       what the nodes use instead of sockets and fsync
+//	disk.go                   what the nodes use instead of fsync; package simnet replaces their sockets
 //	damage.go, smalldisk.go   damaged payload files, and a disk that really fills up
 //	machine.go                starting, stopping and crashing a node
 //	clients.go, ledger.go     the workload, and the safety rules that its results must obey

@@ -19,6 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/internal/seam"
+	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
@@ -101,7 +102,7 @@ func (m *machine) running() *process {
 type process struct {
 	*cluster.Node
 	machine *machine
-	host    *host
+	host    *simnet.Host
 	disk    *disk
 
 	onSmallDisk bool
@@ -121,7 +122,7 @@ func (p *process) alive() bool {
 
 // end cuts the process off from the network and its clients.
 func (p *process) end(powerLoss bool) {
-	p.host.end(powerLoss)
+	p.host.End(powerLoss)
 	p.endOnce.Do(func() { close(p.ended) })
 }
 
@@ -161,9 +162,9 @@ func (m *machine) start() {
 	}
 	m.crash(false) // Clean up the last process, which may have exited by itself.
 	if m.last != nil {
-		m.last.host.reboot()
+		m.last.host.Reboot()
 	}
-	p := &process{machine: m, host: &host{net: m.run.net, name: m.name}, onSmallDisk: m.run.small == m, ended: make(chan struct{})}
+	p := &process{machine: m, host: m.run.net.Host(m.name), onSmallDisk: m.run.small == m, ended: make(chan struct{})}
 	p.disk = &disk{process: p, syncing: newGate(), unsynced: m.unsynced}
 	var err error
 	p.Node, err = cluster.Start(seam.With(context.Background(), p.hooks()), p.config())
@@ -270,7 +271,7 @@ func (m *machine) crash(powerLoss bool) {
 		}()
 	}
 	if powerLoss && m.last != nil {
-		m.last.host.end(true)
+		m.last.host.End(true)
 		m.run.must(losePower(filepath.Join(m.dir, "log"), m.unsynced, m.run.dice))
 		m.unsynced = nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 )
 
 // rule names a guarantee that the simulation checks.
@@ -60,7 +61,7 @@ type run struct {
 	logFile  io.Writer
 	log      *slog.Logger
 	dice     *dice
-	net      *network
+	net      *simnet.Network
 	hub      *discovery.Hub
 	ledger   *ledger
 	fanout   *fanoutLedger
@@ -95,7 +96,7 @@ type violation struct {
 func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick func()) Report {
 	r := &run{
 		Setup: s.Setup, dir: dir, mayMount: mayMount, logFile: logFile, log: slog.New(slog.NewTextHandler(logFile, nil)).With("node", "SCHEDULE"),
-		dice: newDice(s.Seed, 1), net: newNetwork(newDice(s.Seed, 2), s.Link), hub: discovery.NewHub(),
+		dice: newDice(s.Seed, 1), net: simnet.New(newDice(s.Seed, 2).source, s.Link), hub: discovery.NewHub(),
 		failed: make(chan struct{}), report: Report{Events: map[string]int{}},
 	}
 	r.ledger, r.fanout = newLedger(r.violate), newFanoutLedger(r.violate)
@@ -136,7 +137,7 @@ func (r *run) take(step Step, do func()) {
 		// The faults are healed, but nodes may still be reconnecting if an earlier attempt to connect got no
 		// response. Wait until all links are up, so that reconnecting does not count toward the time limit of a
 		// transfer or failover. Do not wait before a backup, which must be complete even while links are down.
-		if r.calm && step.Verb != "backup" && r.net.dialLost.Swap(false) {
+		if r.calm && step.Verb != "backup" && r.net.DialWasLost() {
 			r.eventually(r.linked)
 		}
 		do()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster"
+	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 )
 
 // verb is a kind of [Step], which is one line of a simulation's schedule.
@@ -34,10 +35,10 @@ var verbs = map[string]verb{
 	"power": {"NODES", fault(func(m *machine, _ Step) { m.crash(true) })},
 
 	"isolate": {"NODES", (*run).isolate},
-	"cut":     {"NODES NODES", between((*network).cut)},
-	"refuse":  {"NODES NODES", between((*network).refuse)},
-	"reset":   {"NODES", fault(func(m *machine, _ Step) { m.run.net.reset(m.name) })},
-	"delay":   {"NODES DURATION", fault(func(m *machine, s Step) { m.run.net.slowDown(m.name, s.Duration) })},
+	"cut":     {"NODES NODES", between((*simnet.Network).Cut)},
+	"refuse":  {"NODES NODES", between((*simnet.Network).Refuse)},
+	"reset":   {"NODES", fault(func(m *machine, _ Step) { m.run.net.Reset(m.name) })},
+	"delay":   {"NODES DURATION", fault(delayOutput)},
 
 	"slow-disk":  {"NODES DURATION", condition(func(c *conditions, s Step) { c.fsync = s.Duration })},
 	"slow-apply": {"NODES DURATION", condition(func(c *conditions, s Step) { c.apply = s.Duration })},
@@ -150,16 +151,22 @@ func (r *run) isolate(s Step) {
 		r.blame(a)
 		for _, b := range r.machines {
 			if !slices.Contains(inside, b) {
-				r.net.cut(a.name, b.name)
-				r.net.cut(b.name, a.name)
+				r.net.Isolate(a.name, b.name)
 			}
 		}
 	}
 }
 
+// delayOutput delays whatever a machine sends.
+func delayOutput(m *machine, s Step) {
+	for _, to := range m.run.machines {
+		m.run.net.Delay(m.name, to.name, s.Duration)
+	}
+}
+
 // between returns a function that executes a step of a simulation. That function applies the one-way
 // network fault f from each machine of the step's first target to each machine of its second target.
-func between(f func(n *network, from, to string)) func(*run, Step) {
+func between(f func(n *simnet.Network, from, to string)) func(*run, Step) {
 	return func(r *run, s Step) {
 		for _, from := range r.resolve(s.Targets[0]) {
 			for _, to := range r.resolve(s.Targets[1]) {
@@ -172,7 +179,7 @@ func between(f func(n *network, from, to string)) func(*run, Step) {
 
 // heal ends all faults, and starts the machines that are down.
 func (r *run) heal() {
-	r.net.heal()
+	r.net.Heal()
 	for _, m := range r.machines {
 		m.heal()
 	}

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
@@ -57,9 +58,12 @@ func drain(t *testing.T, c *testCluster, from, to int) {
 	t.Helper()
 	nodes := []*Node{c.leader()}
 	nodes = append(nodes, c.others()...)
-	for i := from; i < to; {
-		n := nodes[i%len(nodes)]
-		r := mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 10, MaxBytes: 1 << 20})
+	for i, turn := from, 0; i < to; turn++ {
+		n := nodes[turn%len(nodes)]
+		r := mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: uint32(min(100, to-i)), MaxBytes: 1 << 20})
+		if len(r.Deliveries) == 0 {
+			time.Sleep(retryPause)
+		}
 		acks := make([]fsm.Command, len(r.Deliveries))
 		for j, d := range r.Deliveries {
 			if d.Payload != payloadOf(i) {
@@ -75,71 +79,73 @@ func drain(t *testing.T, c *testCluster, from, to int) {
 // A backlog on disk is delivered intact, also after a restart and by another leader. The disk
 // space is freed once the messages are gone.
 func TestTheBacklogIsOnTheDisk(t *testing.T) {
-	long(t)
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		inMemory(1<<20)(name, cfg)
-		cfg.tuning.snapshotBytes = 64 << 10
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			inMemory(1<<20)(name, cfg)
+			cfg.tuning.snapshotBytes = 64 << 10
+		})
+		const count = 6000
+		stockBacklog(t, c, count)
+		drain(t, c, 0, 2000)
+		for _, n := range c.nodes {
+			if err := n.snapshots.Take(1, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, name := range c.otherNames("") {
+			c.stop(name)
+			c.start(name)
+		}
+		onDisk(t, c, 1000)
+		drain(t, c, 2000, count)
+		c.settled()
+		for _, n := range c.nodes {
+			await.Until(t, "the disk of "+name(n)+" is free again", func() bool {
+				// The backlog was 5 MiB. The last snapshot may still refer to some of it, because freeing
+				// so little does not justify another snapshot.
+				return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
+			})
+			if err := n.snapshots.Take(1, 1); err != nil {
+				t.Fatal(err)
+			}
+			await.Until(t, "nothing is left on the disk of "+name(n), func() bool {
+				runtime.GC() // A payload file is deleted only when its Go object is garbage collected.
+				left, err := os.ReadDir(filepath.Join(n.cfg.DataDir, storage.BacklogDir))
+				return err == nil && len(left) == 0
+			})
+		}
 	})
-	const count = 6000
-	stockBacklog(t, c, count)
-	drain(t, c, 0, 2000)
-	for _, n := range c.nodes {
-		if err := n.snapshots.Take(1, 1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, name := range c.otherNames("") {
-		c.stop(name)
-		c.start(name)
-	}
-	onDisk(t, c, 1000)
-	drain(t, c, 2000, count)
-	c.settled()
-	for _, n := range c.nodes {
-		await.Until(t, "the disk of "+name(n)+" is free again", func() bool {
-			// The backlog was 5 MiB. The last snapshot may still refer to some of it, because freeing
-			// so little does not justify another snapshot.
-			return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
-		})
-		if err := n.snapshots.Take(1, 1); err != nil {
-			t.Fatal(err)
-		}
-		await.Until(t, "nothing is left on the disk of "+name(n), func() bool {
-			runtime.GC() // A payload file is deleted only when its Go object is garbage collected.
-			left, err := os.ReadDir(filepath.Join(n.cfg.DataDir, storage.BacklogDir))
-			return err == nil && len(left) == 0
-		})
-	}
 }
 
 // A new node receives every payload, although the other nodes' snapshots contain only references to
 // payload files and not the payloads themselves.
 func TestANewNodeGetsTheWholeBacklog(t *testing.T) {
-	long(t)
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		inMemory(1<<20)(name, cfg)
-		cfg.tuning.Segment = 64 << 10
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			inMemory(1<<20)(name, cfg)
+			cfg.tuning.Segment = 64 << 10
+		})
+		const count = 6000
+		stockBacklog(t, c, count)
+		leader := c.leader()
+		saveAndCut(t, leader)
+		metas, err := leader.store.Snapshots.List()
+		if err != nil || metas[0].Size > int64(count*len(payloadOf(0))/2) {
+			t.Fatalf("the snapshot has the backlog in it: %+v, %v", metas[0], err)
+		}
+		d := c.add("d")
+		await.Until(t, "the new node is one of them", func() bool { return d.Ready() == nil })
+		c.settled()
+		if d.replica.Restores() == 0 {
+			t.Error("it was sent no snapshot")
+		}
+		drain(t, c, 0, count)
+		c.stop(name(leader))
+		i := inspect(t, filepath.Join(c.dir, name(leader)))
+		for range i.Replay(0, math.MaxUint64) {
+		}
+		if d := i.Damages(); len(d) > 0 {
+			t.Errorf("damaged: %v", d)
+		}
 	})
-	const count = 6000
-	stockBacklog(t, c, count)
-	leader := c.leader()
-	saveAndCut(t, leader)
-	metas, err := leader.store.Snapshots.List()
-	if err != nil || metas[0].Size > int64(count*len(payloadOf(0))/2) {
-		t.Fatalf("the snapshot has the backlog in it: %+v, %v", metas[0], err)
-	}
-	d := c.add("d")
-	await.Until(t, "the new node is one of them", func() bool { return d.Ready() == nil })
-	c.settled()
-	if d.replica.Restores() == 0 {
-		t.Error("it was sent no snapshot")
-	}
-	drain(t, c, 0, count)
-	c.stop(name(leader))
-	i := inspect(t, filepath.Join(c.dir, name(leader)))
-	for range i.Replay(0, math.MaxUint64) {
-	}
-	if d := i.Damages(); len(d) > 0 {
-		t.Errorf("damaged: %v", d)
-	}
 }

@@ -14,7 +14,10 @@ import (
 func BenchmarkKeyedSend(b *testing.B) {
 	for _, clients := range []int{1, 16, 64, 256} {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {
-			c := newCluster(b, 3, func(_ string, cfg *Config) { cfg.tuning.Segment = defaultTuning().Segment })
+			c := newCluster(b, 3, func(name string, cfg *Config) {
+				overTCP(name, cfg)
+				cfg.tuning.Segment = defaultTuning().Segment
+			})
 			defer c.stopAll()
 			makeQueue(b, c.nodes["a"], "q")
 			nodes := c.others()

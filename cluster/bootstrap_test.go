@@ -26,26 +26,27 @@ func announced(id string, change func(*discovery.Peer)) discovery.Peer {
 // An initial member stops after it has decided to bootstrap, but before Raft starts. After a restart, it
 // must finish the bootstrap.
 func TestBootstrapResumesAfterARestart(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	id, err := storage.LoadIdentity(dir, "a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	id.Founders = []member.ID{id.MemberID()}
-	id.ClusterID = member.ClusterOf(id.Founders)
-	if err := id.Save(dir); err != nil {
-		t.Fatal(err)
-	}
-	n, err := Start(t.Context(), alone(dir, ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Shutdown(context.WithoutCancel(t.Context()))
-	makeQueue(t, n, "q")
-	if n.ClusterID() != id.ClusterID {
-		t.Errorf("cluster %s, want %s", n.ClusterID(), id.ClusterID)
-	}
+	virtual(t, func(t *testing.T) {
+		dir := t.TempDir()
+		id, err := storage.LoadIdentity(dir, "a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		id.Founders = []member.ID{id.MemberID()}
+		id.ClusterID = member.ClusterOf(id.Founders)
+		if err := id.Save(dir); err != nil {
+			t.Fatal(err)
+		}
+		n, err := Start(t.Context(), alone(dir, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Shutdown(context.WithoutCancel(t.Context()))
+		makeQueue(t, n, "q")
+		if n.ClusterID() != id.ClusterID {
+			t.Errorf("cluster %s, want %s", n.ClusterID(), id.ClusterID)
+		}
+	})
 }
 
 // identify writes a data directory that contains only a node's identity.
@@ -63,33 +64,32 @@ func (c *testCluster) identify(name, instance string) *storage.Identity {
 // the quorum needs its vote. Although "b" has no Raft state, it may vote, because it has never voted
 // before.
 func TestALateInitialMemberMayVote(t *testing.T) {
-	t.Parallel()
-	c := newUnstartedCluster(t, 3, nil)
-	var initialMembers []member.ID
-	for _, name := range c.names {
-		initialMembers = append(initialMembers, c.identify(name, member.NewInstance()).MemberID())
-	}
-	a := c.identify("a", initialMembers[0].Instance())
-	a.Founders, a.ClusterID = initialMembers, member.ClusterOf(initialMembers)
-	if err := a.Save(filepath.Join(c.dir, "a")); err != nil {
-		t.Fatal(err)
-	}
-	c.start("a")
-	b := c.start("b")
-	makeQueue(t, b, "q")
-	ready(t, b)
-	c.start("c")
-	c.votersAre(initialMembers...)
+	virtual(t, func(t *testing.T) {
+		c := newUnstartedCluster(t, 3, nil)
+		var initialMembers []member.ID
+		for _, name := range c.names {
+			initialMembers = append(initialMembers, c.identify(name, member.NewInstance()).MemberID())
+		}
+		a := c.identify("a", initialMembers[0].Instance())
+		a.Founders, a.ClusterID = initialMembers, member.ClusterOf(initialMembers)
+		if err := a.Save(filepath.Join(c.dir, "a")); err != nil {
+			t.Fatal(err)
+		}
+		c.start("a")
+		b := c.start("b")
+		makeQueue(t, b, "q")
+		ready(t, b)
+		c.start("c")
+		c.votersAre(initialMembers...)
+	})
 }
 
 // Node "b" restarts with a data directory that contains only its name and instance id, like a copy made
 // before the bootstrap. It may have voted before it lost its state, so it must not vote again.
 func TestAnInitialMemberThatLostItsStateMayNotVote(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for _, away := range []string{"", "c"} {
-		t.Run("without "+away, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, "without "+away, func(t *testing.T) {
 			c := newCluster(t, 3, nil)
 			knows(t, c.nodes["a"], c.nodes["b"])
 			instance := c.nodes["b"].self.Instance()

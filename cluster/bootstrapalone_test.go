@@ -12,8 +12,7 @@ import (
 // already has state.
 func TestAJoiningNodeDoesNotBootstrapAlone(t *testing.T) {
 	t.Parallel()
-	cfg := alone(t.TempDir(), "")
-	cfg.Discovery, cfg.Advertise, cfg.Gossip = nil, "127.0.0.1", discovery.GossipConfig{Listen: "127.0.0.1:0"}
+	cfg := gossiping(t.TempDir(), "a", 0, nil)
 	other := discovery.NewGossip(cfg.Gossip, cfg.Advertise, t.TempDir(), testLogger("x"))
 	if err := other.Start(announced("x", nil)); err != nil {
 		t.Fatal(err)

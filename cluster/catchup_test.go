@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -14,43 +15,47 @@ import (
 // A follower must catch up even if it has missed more data than its network can carry within one request
 // timeout.
 func TestCatchUpWithLargeEntries(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	away := c.otherNames(name(c.leader()))[0]
-	c.stop(away)
-	const entries = 8
-	payload := strings.Repeat("x", peer.MaxAppendBytes)
-	for i := range entries {
-		retryUntilKnown(t, c.leader(away), keyed("q", key(i), payload))
-	}
-	c.fabric.rate.Store(int64(float64(entries*peer.MaxAppendBytes) / c.leader(away).cfg.tuning.rpcTimeout.Seconds() / 2))
-	c.start(away)
-	c.leader()
-	c.settled()
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		away := c.otherNames(name(c.leader()))[0]
+		c.stop(away)
+		const entries = 8
+		payload := strings.Repeat("x", peer.MaxAppendBytes)
+		for i := range entries {
+			retryUntilKnown(t, c.leader(away), keyed("q", key(i), payload))
+		}
+		leader := c.leader(away)
+		c.net.Limit(name(leader), away, int(entries*peer.MaxAppendBytes/leader.cfg.tuning.rpcTimeout.Seconds()/2))
+		c.start(away)
+		c.leader()
+		c.settled()
+	})
 }
 
 // The leader fails while it sends a snapshot. The receiving follower must still vote for the
 // next leader.
 func TestLeaderLostAmidASnapshot(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	leader := c.leader()
-	to := c.others(name(leader))[0]
-	r := leader.raft.Instance()
-	request := &raft.InstallSnapshotRequest{
-		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.self), Addr: []byte(leader.self)},
-		SnapshotVersion: raft.SnapshotVersionMax, Term: r.CurrentTerm(), LastLogIndex: r.LastIndex(), LastLogTerm: r.CurrentTerm(),
-		Configuration: raft.EncodeConfiguration(r.GetConfiguration().Configuration()), ConfigurationIndex: 1, Size: math.MaxInt32,
-	}
-	part, rest := io.Pipe()
-	t.Cleanup(func() { rest.Close() })
-	go leader.transport.InstallSnapshot(raft.ServerID(to.self), raft.ServerAddress(to.self), request, new(raft.InstallSnapshotResponse), part)
-	rest.Write(make([]byte, 1<<20))
-	c.fabric.isolate(name(leader), c.otherNames(name(leader))...)
-	retryUntilKnown(t, c.leader(name(leader)), keyed("q", "k", ""))
-	c.fabric.heal()
-	c.leader()
-	c.settled()
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		leader := c.leader()
+		to := c.others(name(leader))[0]
+		r := leader.raft.Instance()
+		request := &raft.InstallSnapshotRequest{
+			RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(leader.self), Addr: []byte(leader.self)},
+			SnapshotVersion: raft.SnapshotVersionMax, Term: r.CurrentTerm(), LastLogIndex: r.LastIndex(), LastLogTerm: r.CurrentTerm(),
+			Configuration: raft.EncodeConfiguration(r.GetConfiguration().Configuration()), ConfigurationIndex: 1, Size: math.MaxInt32,
+		}
+		part, rest := io.Pipe()
+		t.Cleanup(func() { rest.Close() })
+		go leader.transport.InstallSnapshot(raft.ServerID(to.self), raft.ServerAddress(to.self), request, new(raft.InstallSnapshotResponse), part)
+		rest.Write(make([]byte, 1<<20))
+		time.Sleep(10 * time.Millisecond) // Let that part arrive.
+		c.net.Isolate(name(leader), c.otherNames(name(leader))...)
+		retryUntilKnown(t, c.leader(name(leader)), keyed("q", "k", ""))
+		c.net.Heal()
+		c.leader()
+		c.settled()
+	})
 }

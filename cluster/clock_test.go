@@ -15,65 +15,66 @@ import (
 // must follow the elapsed time, and the operator must get a warning. This holds whichever node leads, even
 // if it has just started.
 func TestAWrongClockBesideADeadNode(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	patch := fsm.Patch{Set: fsm.FieldDedupWindow | fsm.FieldRetention | fsm.FieldLeaseTimeout,
-		To: fsm.Settings{DedupWindowSeconds: 3600, RetentionSeconds: 1800, LeaseTimeoutSeconds: 1}}
-	mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: patch})
-	sent := mustDo(t, c.nodes["a"], keyed("q", "k", ""))
-	c.stop("c")
-	same := func(when string) {
-		t.Helper()
-		for _, n := range c.others() {
-			if r := mustDo(t, n, keyed("q", "k", "")); r.Code != fsm.CodeDuplicate || r.ID != sent.ID {
-				t.Errorf("%s, at %s: the retry: %+v", when, name(n), r)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		patch := fsm.Patch{Set: fsm.FieldDedupWindow | fsm.FieldRetention | fsm.FieldLeaseTimeout,
+			To: fsm.Settings{DedupWindowSeconds: 3600, RetentionSeconds: 1800, LeaseTimeoutSeconds: 1}}
+		mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: patch})
+		sent := mustDo(t, c.nodes["a"], keyed("q", "k", ""))
+		c.stop("c")
+		same := func(when string) {
+			t.Helper()
+			for _, n := range c.others() {
+				if r := mustDo(t, n, keyed("q", "k", "")); r.Code != fsm.CodeDuplicate || r.ID != sent.ID {
+					t.Errorf("%s, at %s: the retry: %+v", when, name(n), r)
+				}
+			}
+			if s := stats(t, c.leader(), "q"); s.Total != 1 {
+				t.Errorf("%s: %d messages", when, s.Total)
 			}
 		}
-		if s := stats(t, c.leader(), "q"); s.Total != 1 {
-			t.Errorf("%s: %d messages", when, s.Total)
+
+		c.stop("b")
+		c.skew["b"].Store(int64(time.Hour))
+		c.start("b")
+		for _, leader := range []string{"b", "a"} {
+			lead(t, c, leader)
+			same(leader + " leads")
 		}
-	}
+		lead(t, c, "b")
+		c.stop("a")
+		c.start("a")
+		lead(t, c, "b")
+		same("after another start of the right one")
 
-	c.stop("b")
-	c.skew["b"].Store(int64(time.Hour))
-	c.start("b")
-	for _, leader := range []string{"b", "a"} {
-		lead(t, c, leader)
-		same(leader + " leads")
-	}
-	lead(t, c, "b")
-	c.stop("a")
-	c.start("a")
-	lead(t, c, "b")
-	same("after another start of the right one")
-
-	if r := mustDo(t, c.nodes["b"], fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Code != fsm.CodeOK {
-		t.Fatalf("receive: %+v", r)
-	}
-	await.Until(t, "the lease ends", func() bool { return stats(t, c.nodes["b"], "q").Visible == 1 })
-	for _, n := range c.others() {
-		o := n.Overview(t.Context())
-		if len(o.Warnings) != 1 || !strings.Contains(o.Warnings[0], "3600.0 s") {
-			t.Errorf("%s warns of %q", name(n), o.Warnings)
+		if r := mustDo(t, c.nodes["b"], fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Code != fsm.CodeOK {
+			t.Fatalf("receive: %+v", r)
 		}
-	}
+		await.Until(t, "the lease ends", func() bool { return stats(t, c.nodes["b"], "q").Visible == 1 })
+		for _, n := range c.others() {
+			o := n.Overview(t.Context())
+			if len(o.Warnings) != 1 || !strings.Contains(o.Warnings[0], "3600.0 s") {
+				t.Errorf("%s warns of %q", name(n), o.Warnings)
+			}
+		}
 
-	c.skew["b"].Store(0)
-	await.Until(t, "the clocks agree again", func() bool { return len(c.nodes["a"].Overview(t.Context()).Warnings) == 0 })
-	same("in the end")
+		c.skew["b"].Store(0)
+		await.Until(t, "the clocks agree again", func() bool { return len(c.nodes["a"].Overview(t.Context()).Warnings) == 0 })
+		same("in the end")
+	})
 }
 
 // A follower whose clock differs from the leader's still reports the leader's time, because leases expire
 // by that time.
 func TestAFollowerReportsTheLeadersTime(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	leader, other := c.leader(), c.others()[0]
-	c.skew[name(other)].Store(int64(3 * time.Second)) // This is too small to count as a wrong clock.
-	await.Until(t, "both know the same time", func() bool {
-		apart := time.Duration(other.NowMs()-leader.NowMs()) * time.Millisecond
-		return apart.Abs() < time.Second
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		leader, other := c.leader(), c.others()[0]
+		c.skew[name(other)].Store(int64(3 * time.Second)) // This is too small to count as a wrong clock.
+		await.Until(t, "both know the same time", func() bool {
+			apart := time.Duration(other.NowMs()-leader.NowMs()) * time.Millisecond
+			return apart.Abs() < time.Second
+		})
 	})
 }
 
@@ -83,7 +84,6 @@ func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 // accepting the send, the cluster must keep the message and its deduplication key for the full hour that
 // the queue's settings require.
 func TestLaggingLogTimeShortensNothing(t *testing.T) {
-	long(t)
 	t.Parallel()
 	const gap = 2 * time.Hour
 	for title, x := range map[string]struct {
@@ -96,8 +96,7 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 		"outage, clocks apart":               {restart: true, errorB: 10 * time.Second},
 		"outage, one clock stood still then": {restart: true, errorB: -gap},
 	} {
-		t.Run(title, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, title, func(t *testing.T) {
 			c := newCluster(t, 3, nil)
 			patch := fsm.Patch{Set: fsm.FieldDedupWindow | fsm.FieldRetention, To: fsm.Settings{DedupWindowSeconds: 3600, RetentionSeconds: 3600}}
 			mustDo(t, c.nodes["a"], fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: patch})
@@ -140,17 +139,18 @@ func TestLaggingLogTimeShortensNothing(t *testing.T) {
 // A restarted follower reports the cluster's log time as soon as it is ready, even if its own clock is
 // wrong.
 func TestARestartedFollowerKnowsTheTime(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.pingInterval = defaultTuning().pingInterval })
-	for _, skew := range []time.Duration{0, time.Hour, -time.Hour} {
-		follower := name(c.others(name(c.leader()))[0])
-		c.stop(follower)
-		c.skew[follower].Store(int64(skew))
-		c.start(follower)
-		await.Until(t, "the follower is ready", func() bool { return c.nodes[follower].Ready() == nil })
-		if apart := time.Since(time.UnixMilli(c.nodes[follower].NowMs())); apart.Abs() > time.Minute {
-			t.Errorf("with a clock that is off by %v, its time is off by %v", skew, apart)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		for _, skew := range []time.Duration{0, time.Hour, -time.Hour} {
+			follower := name(c.others(name(c.leader()))[0])
+			c.stop(follower)
+			c.skew[follower].Store(int64(skew))
+			c.start(follower)
+			await.Until(t, "the follower is ready", func() bool { return c.nodes[follower].Ready() == nil })
+			if apart := time.Since(time.UnixMilli(c.nodes[follower].NowMs())); apart.Abs() > time.Minute {
+				t.Errorf("with a clock that is off by %v, its time is off by %v", skew, apart)
+			}
+			c.skew[follower].Store(0)
 		}
-		c.skew[follower].Store(0)
-	}
+	})
 }

@@ -27,13 +27,12 @@ func ownDisk(cfg *Config, size *atomic.Int64) {
 // the payload files belongs to the deleted queue. One case also restarts the node before the files have
 // been compacted.
 func TestDeletingAQueueOnALowDisk(t *testing.T) {
-	long(t)
+	t.Parallel()
 	for _, tc := range []struct {
 		kept, deleted int
 		restart       bool
 	}{{44_000, 56_000, false}, {70_000, 30_000, true}} {
-		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, fmt.Sprintf("%+v", tc), func(t *testing.T) {
 			var size atomic.Int64
 			size.Store(1 << 40)
 			c := newCluster(t, 1, func(name string, cfg *Config) {
@@ -87,41 +86,43 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 // has applied a new entry. A restarted follower must still be able to compact if the cluster is idle and
 // writes no entries.
 func TestARestartedFollowerCompactsInAnIdleCluster(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.leader(), "q")
-	c.settled()
-	n := c.followers()[0]
-	await.Until(t, "the follower takes a snapshot", func() bool { return n.snapshots.Compact() == nil })
-	c.stop(name(n))
-	n = c.start(name(n))
-	await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.Compact() == nil })
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.leader(), "q")
+		c.settled()
+		n := c.followers()[0]
+		await.Until(t, "the follower takes a snapshot", func() bool { return n.snapshots.Compact() == nil })
+		c.stop(name(n))
+		n = c.start(name(n))
+		await.Until(t, "it takes another after a restart", func() bool { return n.Ready() == nil && n.snapshots.Compact() == nil })
+	})
 }
 
 // On a nearly full disk, a node removes the log entries that it kept for an absent member. It must do
 // so without waiting for another write.
 func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
-	t.Parallel()
-	var size atomic.Int64
-	size.Store(1 << 40)
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		inMemory(512<<10)(name, cfg)
-		ownDisk(cfg, &size)
-	})
-	makeQueue(t, c.leader(), "q")
-	c.stop(c.otherNames(name(c.leader()))[0])
-	for i := range 100 {
-		retryUntilKnown(t, c.leader(), keyed("q", key(i), strings.Repeat("x", 100_000)))
-	}
-	n := c.leader()
-	if err := n.snapshots.Compact(); err != nil {
-		t.Fatal(err)
-	}
-	if bytes := diskTaken(n.store.Log.Path); bytes < 9<<20 {
-		t.Fatalf("a large disk keeps only %d bytes of log for the absent member", bytes)
-	}
-	size.Store(24 << 20)
-	await.Until(t, "the log is cut and sends are accepted", func() bool {
-		return diskTaken(n.store.Log.Path) < 2<<20 && n.capacity.Full() == nil
+	virtual(t, func(t *testing.T) {
+		var size atomic.Int64
+		size.Store(1 << 40)
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			inMemory(512<<10)(name, cfg)
+			ownDisk(cfg, &size)
+		})
+		makeQueue(t, c.leader(), "q")
+		c.stop(c.otherNames(name(c.leader()))[0])
+		for i := range 100 {
+			retryUntilKnown(t, c.leader(), keyed("q", key(i), strings.Repeat("x", 100_000)))
+		}
+		n := c.leader()
+		if err := n.snapshots.Compact(); err != nil {
+			t.Fatal(err)
+		}
+		if bytes := diskTaken(n.store.Log.Path); bytes < 9<<20 {
+			t.Fatalf("a large disk keeps only %d bytes of log for the absent member", bytes)
+		}
+		size.Store(24 << 20)
+		await.Until(t, "the log is cut and sends are accepted", func() bool {
+			return diskTaken(n.store.Log.Path) < 2<<20 && n.capacity.Full() == nil
+		})
 	})
 }

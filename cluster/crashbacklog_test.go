@@ -43,9 +43,7 @@ func onRoot(root string, scrubRate int64) func(string, *Config) {
 
 // backlogLife runs three nodes and records their disk operations. The nodes share one disk, so that a
 // crash point is a power cut for all of them.
-func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
-	dir := t.TempDir()
-	d = mountRecorded(t, dir)
+func backlogLife(t *testing.T, d *recordedDisk, dir string) (episodes []episode) {
 	c := newCluster(t, 3, onRoot(dir, -1))
 	dataDir, sent := filepath.Join(dir, worker), 0
 	record := func(e episode, do func()) {
@@ -122,7 +120,7 @@ func backlogLife(t *testing.T) (d *recordedDisk, episodes []episode) {
 		t.Fatal("the worker caught up without fetching payloads")
 	}
 	c.stopAll()
-	return d, episodes
+	return episodes
 }
 
 // crashesDuring returns, in random order, the points at which the node could crash during e, which is a
@@ -215,7 +213,11 @@ func (e episode) checkRecovery(t *testing.T, root string) {
 // repairs damaged payloads, or receives a backlog from the others.
 func TestCrashPointsOfTheBacklog(t *testing.T) {
 	long(t)
-	d, episodes := backlogLife(t)
+	dir := t.TempDir()
+	d := mountRecorded(t, dir)
+	var episodes []episode
+	inBubble(t, func(t *testing.T) { episodes = backlogLife(t, d, dir) })
+	t.Parallel() // The recording is complete.
 	all, restarts := os.Getenv("CRASHPOINTS") == "all", 2
 	if all {
 		restarts = 30
@@ -239,7 +241,7 @@ func TestCrashPointsOfTheBacklog(t *testing.T) {
 			if err := d.leave(c, root); err != nil { // Recreate the crashed directory, because opening it may have changed it.
 				t.Fatal(err)
 			}
-			t.Run(fmt.Sprint(e.name, " ", c), func(t *testing.T) { e.checkRecovery(t, root) })
+			t.Run(fmt.Sprint(e.name, " ", c), func(t *testing.T) { inBubble(t, func(t *testing.T) { e.checkRecovery(t, root) }) })
 		}
 	}
 }

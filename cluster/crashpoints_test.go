@@ -182,9 +182,7 @@ func survives(dir string, held uint64, vote []byte) error {
 // crashedLife records the disk operations of one node in a three-node cluster. The node
 // bootstraps, leads, fills segments, takes snapshots, truncates its log, installs another
 // leader's snapshot, sees a member removed and restarts several times.
-func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
-	dir := t.TempDir()
-	d = mountRecorded(t, dir)
+func crashedLife(t *testing.T, d *recordedDisk, dir string) (said []applied) {
 	c := newCluster(t, 3, func(name string, cfg *Config) {
 		cfg.tuning.Segment = crashSegment
 		if name == "a" {
@@ -212,13 +210,13 @@ func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 	send(a)
 	say()
 
-	c.fabric.isolate("a", "b", "c")
+	c.net.Isolate("a", "b", "c")
 	for range 3 { // No other node receives these entries.
 		a.raft.Instance().Apply(fsm.AppendBatch(nil, fsm.Batch{NowMs: 1}), time.Second)
 	}
 	other := c.leader("a")
 	send(other)
-	c.fabric.heal()
+	c.net.Heal()
 	c.leader()
 	say()
 
@@ -239,7 +237,7 @@ func crashedLife(t *testing.T) (d *recordedDisk, said []applied) {
 	saveAndCut(t, a)
 	say()
 	c.stopAll()
-	return d, said
+	return said
 }
 
 // applied records which entry a node had applied after a number of disk operations.
@@ -272,7 +270,11 @@ func (d *recordedDisk) moments(t *testing.T, sample int) []crashPoint {
 // open, contain everything that the node acknowledged, and accept more writes.
 func TestCrashPoints(t *testing.T) {
 	long(t)
-	d, said := crashedLife(t)
+	dir := t.TempDir()
+	d := mountRecorded(t, dir)
+	var said []applied
+	inBubble(t, func(t *testing.T) { said = crashedLife(t, d, dir) })
+	t.Parallel() // The recording is complete.
 	root := filepath.Join(ramDir(t), "disk")
 	for _, c := range d.moments(t, 700) {
 		if err := d.leave(crashPoint{ops: c.ops}, root); err != nil {
@@ -300,68 +302,73 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 	long(t)
 	dir := t.TempDir()
 	d := mountRecorded(t, dir)
-	start := func(dir string, left any) *Node {
-		cfg := alone(dir, "")
-		cfg.tuning.Segment, cfg.tuning.heartbeat, cfg.tuning.lease = crashSegment, 20*time.Millisecond, 20*time.Millisecond
-		cfg.Expect = 1
-		inMemory(256<<10)("a", &cfg)
-		n, err := Start(t.Context(), cfg)
-		if err != nil {
-			t.Fatalf("%v: %v", left, err)
+	inBubble(t, func(t *testing.T) {
+		start := func(dir string, left any) *Node {
+			cfg := alone(dir, "")
+			cfg.tuning.Segment = crashSegment
+			cfg.Expect = 1
+			inMemory(256<<10)("a", &cfg)
+			n, err := Start(t.Context(), cfg)
+			if err != nil {
+				t.Fatalf("%v: %v", left, err)
+			}
+			await.Until(t, fmt.Sprint(left, ": it leads"), func() bool { return n.raft.Serving() })
+			return n
 		}
-		await.Until(t, fmt.Sprint(left, ": it leads"), func() bool { return n.raft.Serving() })
-		return n
-	}
-	end := func(n *Node) {
-		if err := n.Shutdown(within(t)); err != nil {
-			t.Error(err)
+		end := func(n *Node) {
+			if err := n.Shutdown(within(t)); err != nil {
+				t.Error(err)
+			}
 		}
-	}
-	payload := func(i int) string { return strings.Repeat(key(i), 60<<10/len(key(i))) }
-	var answered []int // for each key, the number of disk operations when its send was acknowledged
-	for range 2 {
-		n := start(filepath.Join(dir, "a"), "at first")
-		if len(answered) == 0 {
-			makeQueue(t, n, "q")
+		payload := func(i int) string { return strings.Repeat(key(i), 60<<10/len(key(i))) }
+		var answered []int // for each key, the number of disk operations when its send was acknowledged
+		for range 2 {
+			n := start(filepath.Join(dir, "a"), "at first")
+			if len(answered) == 0 {
+				makeQueue(t, n, "q")
+			}
+			for range 6 {
+				mustDo(t, n, keyed("q", key(len(answered)), payload(len(answered))))
+				answered = append(answered, d.done())
+			}
+			saveAndCut(t, n)
+			end(n)
 		}
-		for range 6 {
-			mustDo(t, n, keyed("q", key(len(answered)), payload(len(answered))))
-			answered = append(answered, d.done())
-		}
-		saveAndCut(t, n)
-		end(n)
-	}
 
-	root := filepath.Join(ramDir(t), "disk")
-	for _, c := range d.moments(t, 150) {
-		if err := d.leave(c, root); err != nil {
-			t.Fatal(err)
-		}
-		n := start(filepath.Join(root, "a"), c)
-		for i, ops := range answered {
-			if ops > c.ops {
-				break
+		root := filepath.Join(ramDir(t), "disk")
+		for _, c := range d.moments(t, 150) {
+			if err := d.leave(c, root); err != nil {
+				t.Fatal(err)
 			}
-			if r := mustDo(t, n, keyed("q", key(i), "")); r.Code != fsm.CodeDuplicate {
-				t.Errorf("%v: send %d was answered, and is %+v", c, i, r)
+			n := start(filepath.Join(root, "a"), c)
+			for i, ops := range answered {
+				if ops > c.ops {
+					break
+				}
+				if r := mustDo(t, n, keyed("q", key(i), "")); r.Code != fsm.CodeDuplicate {
+					t.Errorf("%v: send %d was answered, and is %+v", c, i, r)
+				}
+				if r := mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Payload != payload(i) {
+					t.Errorf("%v: message %d was answered, and is %.30q", c, i, r.Payload)
+				}
 			}
-			if r := mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"}); r.Payload != payload(i) {
-				t.Errorf("%v: message %d was answered, and is %.30q", c, i, r.Payload)
+			if r := mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "another"}); r.Code != fsm.CodeOK {
+				t.Errorf("%v: a new queue: %+v", c, r)
 			}
+			end(n)
 		}
-		if r := mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "another"}); r.Code != fsm.CodeOK {
-			t.Errorf("%v: a new queue: %+v", c, r)
-		}
-		end(n)
-	}
+	})
 }
 
 // A restore that crashes leaves either a complete data directory or none.
 func TestCrashPointsOfARestore(t *testing.T) {
 	long(t)
-	n := newCluster(t, 1, nil).nodes["a"]
-	makeQueue(t, n, "q")
-	_, m := backedUp(t, n, nil)
+	var m *fsm.Machine
+	inBubble(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil).nodes["a"]
+		makeQueue(t, n, "q")
+		_, m = backedUp(t, n, nil)
+	})
 	dir := t.TempDir()
 	d := mountRecorded(t, dir)
 	cluster, _, err := storage.Restoration{NodeID: "a", DataDir: filepath.Join(dir, "a")}.Restore(m)

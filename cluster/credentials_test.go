@@ -87,6 +87,7 @@ func TestEncryptedPeers(t *testing.T) {
 		if issued[name] == nil {
 			issued[name] = ca.issue(name)
 		}
+		overTCP(name, cfg)
 		cfg.Credentials = issued[name]
 	})
 	makeQueue(t, c.nodes["a"], "q")

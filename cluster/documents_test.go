@@ -9,59 +9,61 @@ import (
 )
 
 func TestEveryNodeSignalsAChangedDocument(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	c.settled()
-	heard := make(map[string]<-chan struct{})
-	for _, n := range c.others() {
-		documents, changed := n.Documents(fsm.ChannelDocument)
-		if len(documents) != 0 || n.Alone() {
-			t.Errorf("%s: %d documents, alone %v", name(n), len(documents), n.Alone())
-		}
-		heard[name(n)] = changed
-	}
-	r := mustDo(t, c.nodes["b"], fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
-	for _, n := range c.others() {
-		await.Until(t, name(n)+" has the document", func() bool {
-			select {
-			case <-heard[name(n)]:
-			case <-time.After(testTimeout):
-				t.Fatalf("%s did not hear of the change", name(n))
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		c.settled()
+		heard := make(map[string]<-chan struct{})
+		for _, n := range c.others() {
+			documents, changed := n.Documents(fsm.ChannelDocument)
+			if len(documents) != 0 || n.Alone() {
+				t.Errorf("%s: %d documents, alone %v", name(n), len(documents), n.Alone())
 			}
-			var documents []fsm.DocumentInfo
-			documents, heard[name(n)] = n.Documents(fsm.ChannelDocument)
-			return len(documents) == 1 && documents[0].Version == r.Version
-		})
-	}
+			heard[name(n)] = changed
+		}
+		r := mustDo(t, c.nodes["b"], fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
+		for _, n := range c.others() {
+			await.Until(t, name(n)+" has the document", func() bool {
+				select {
+				case <-heard[name(n)]:
+				case <-time.After(testTimeout):
+					t.Fatalf("%s did not hear of the change", name(n))
+				}
+				var documents []fsm.DocumentInfo
+				documents, heard[name(n)] = n.Documents(fsm.ChannelDocument)
+				return len(documents) == 1 && documents[0].Version == r.Version
+			})
+		}
+	})
 }
 
 // A message that arrives through a channel wakes a long poll, as any other message does. A channel stores
 // the message with OpClaimAndSend, which also records its deduplication key as processed.
 func TestAClaimedSendWakesAWaitingReceive(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	if !n.Alone() {
-		t.Error("a single node is not alone")
-	}
-	makeQueue(t, n, "q")
-	mustDo(t, n, fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
-	got := make(chan fsm.Result, 1)
-	go func() {
-		r, err := receive(within(t), n, "q")
-		if err != nil {
-			t.Error(err)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		if !n.Alone() {
+			t.Error("a single node is not alone")
 		}
-		got <- r
-	}()
-	waiting(t, fixed(n), "q", 1)
-	mustDo(t, n, fsm.Command{Op: fsm.OpClaimAndSend, Queue: "q", Name: "in", Key: fsm.FingerprintOf("k"), WindowSeconds: 60, MaxKeys: 10, Payload: "x"})
-	select {
-	case r := <-got:
-		if r.Payload != "x" {
-			t.Errorf("received %+v", r)
+		makeQueue(t, n, "q")
+		mustDo(t, n, fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: "{}"})
+		got := make(chan fsm.Result, 1)
+		go func() {
+			r, err := receive(within(t), n, "q")
+			if err != nil {
+				t.Error(err)
+			}
+			got <- r
+		}()
+		waiting(t, fixed(n), "q", 1)
+		mustDo(t, n, fsm.Command{Op: fsm.OpClaimAndSend, Queue: "q", Name: "in", Key: fsm.FingerprintOf("k"), WindowSeconds: 60, MaxKeys: 10, Payload: "x"})
+		select {
+		case r := <-got:
+			if r.Payload != "x" {
+				t.Errorf("received %+v", r)
+			}
+		case <-time.After(testTimeout / 2):
+			t.Error("the receive was not woken")
 		}
-	case <-time.After(testTimeout / 2):
-		t.Error("the receive was not woken")
-	}
+	})
 }

@@ -100,11 +100,12 @@ func positions(data []byte, choice *rand.Rand) (at []int) {
 // refuse to open and name the file, or return the same contents as before.
 func TestEveryCorruptedByteIsDetectedOrHarmless(t *testing.T) {
 	long(t)
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	choice := rand.New(rand.NewPCG(seed, 0))
-	for _, store := range []string{storage.WAL, storage.Bolt} {
-		whole, dir := usedDir(t, store, 4<<10), filepath.Join(ramDir(t), "a")
+	for store, whole := range dataDirs(t, 4<<10) {
+		dir := filepath.Join(ramDir(t), "a")
 		fresh := func() {
 			t.Helper()
 			if err := os.RemoveAll(dir); err != nil {

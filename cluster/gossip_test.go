@@ -14,6 +14,17 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
+// gossiping configures a node that uses gossip and sockets. It keeps the production election timeouts, so the
+// test must tolerate an election at any time.
+func gossiping(dir, id string, expect int, join []string) Config {
+	cfg := alone(filepath.Join(dir, id), "")
+	overTCP(id, &cfg)
+	cfg.tuning.heartbeat, cfg.tuning.lease = defaultTuning().heartbeat, defaultTuning().lease
+	cfg.NodeID, cfg.Discovery, cfg.Expect, cfg.Logger = id, nil, expect, testLogger(id)
+	cfg.Gossip, cfg.Advertise = discovery.GossipConfig{Listen: "127.0.0.1:0", Join: join}, "127.0.0.1"
+	return cfg
+}
+
 // The nodes find each other by gossip while their gossip ports receive random data. One node
 // then moves to another address, and another loses its directory.
 func TestGossip(t *testing.T) {
@@ -24,12 +35,7 @@ func TestGossip(t *testing.T) {
 	var seed string
 	start := func(id string, join ...string) {
 		t.Helper()
-		cfg := alone(filepath.Join(dir, id), "")
-		cfg.NodeID, cfg.Discovery, cfg.Expect, cfg.Logger = id, nil, 3, testLogger(id)
-		cfg.Gossip = discovery.GossipConfig{Listen: "127.0.0.1:0", Join: join}
-		cfg.Advertise = "127.0.0.1"
-		cfg.tuning.heartbeat, cfg.tuning.lease = defaultTuning().heartbeat, defaultTuning().lease
-		n, err := Start(t.Context(), cfg)
+		n, err := Start(t.Context(), gossiping(dir, id, 3, join))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -46,8 +52,8 @@ func TestGossip(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		sendGarbage(t, gossipAddress(id))
 	}
-	makeQueue(t, nodes["b"], "q")
-	mustDo(t, nodes["c"], keyed("q", "k", ""))
+	awaitQueue(t, nodes["b"], "q")
+	mustRetry(t, nodes["c"], "k")
 
 	// Node a, through which the other nodes joined, restarts with new ports and no join address. It finds the
 	// other nodes at the addresses that it has saved.

@@ -18,12 +18,10 @@ import (
 //   - The backlog is deleted. The follower must catch up through the leader's snapshot, although no client
 //     writes to the cluster after the deletion.
 func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
-	long(t)
 	t.Parallel()
 	const backlogBytes = 400 << 10 // This is too little to make a snapshot due.
 	for name, needed := range map[string]bool{"the backlog is deleted": false, "the other follower stops": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			sizes := map[string]*atomic.Int64{"a": {}, "b": {}, "c": {}}
 			c := newCluster(t, 3, func(name string, cfg *Config) {
 				sizes[name].Store(1 << 40)

@@ -17,7 +17,7 @@ import (
 // the cluster keeps working.
 func TestHostilePeerPort(t *testing.T) {
 	long(t)
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, overTCP)
 	makeQueue(t, c.nodes["a"], "q")
 	target := c.nodes["a"]
 	address := target.peerAddress()
@@ -73,20 +73,21 @@ func TestHostilePeerPort(t *testing.T) {
 
 // A node of one cluster connects to a node of another.
 func TestNodesOfOtherClustersAreRejected(t *testing.T) {
-	t.Parallel()
-	one, two := newCluster(t, 1, nil), newCluster(t, 1, nil)
-	a, b := one.nodes["a"], two.nodes["a"]
-	d := *a.dialer
-	d.Network, d.Lookup = peer.TCP{}, two.hub.Service().Address
-	for _, kind := range []peer.Kind{peer.KindRaft, peer.KindLink} {
-		if conn, err := d.Dial(a.ClusterID(), kind, b.self, testTimeout); err == nil {
-			conn.Close()
-			t.Errorf("kind %d: a node of another cluster was let in", kind)
+	virtual(t, func(t *testing.T) {
+		one, two := newCluster(t, 1, nil), newCluster(t, 1, nil)
+		a, b := one.nodes["a"], two.nodes["a"]
+		d := *a.dialer
+		d.Network, d.Lookup = two.net.Host("stranger"), two.hub.Service().Address
+		for _, kind := range []peer.Kind{peer.KindRaft, peer.KindLink} {
+			if conn, err := d.Dial(a.ClusterID(), kind, b.self, testTimeout); err == nil {
+				conn.Close()
+				t.Errorf("kind %d: a node of another cluster was let in", kind)
+			}
 		}
-	}
-	conn, err := d.Dial(b.ClusterID(), peer.KindLink, b.self, testTimeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	conn.Close()
+		conn, err := d.Dial(b.ClusterID(), peer.KindLink, b.self, testTimeout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Close()
+	})
 }

@@ -60,7 +60,7 @@ func payloads(entries []storage.LogEntry) (all []string) {
 func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
-		t.Run(store, func(t *testing.T) {
+		runVirtual(t, store, func(t *testing.T) {
 			c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.LogStore, cfg.tuning.Segment = store, 8<<10 })
 			n := c.nodes["a"]
 			makeQueue(t, n, "q")
@@ -113,53 +113,55 @@ func mapsEqual(a, b map[string]string) bool { return fmt.Sprint(a) == fmt.Sprint
 
 // The test replays a log whose first entries have been replaced by a snapshot.
 func TestInspectReplaysFromASnapshot(t *testing.T) {
-	t.Parallel()
-	i := inspect(t, dataDir(t, storage.WAL))
-	first, last := i.Bounds()
-	if first <= 1 || len(i.Snapshots) != 1 {
-		t.Fatalf("the log has entries %d to %d, and there are %d snapshots", first, last, len(i.Snapshots))
-	}
-	at := i.Snapshots[0].Index
-	for e := range i.Replay(0, math.MaxUint64) {
-		if e.Replayed != (e.Index > at) || (e.Kind == storage.EntryBatch && e.Index > at) != (e.Results != nil) {
-			t.Errorf("entry %d, with a snapshot of %d: %+v", e.Index, at, e)
+	virtual(t, func(t *testing.T) {
+		i := inspect(t, dataDir(t, storage.WAL))
+		first, last := i.Bounds()
+		if first <= 1 || len(i.Snapshots) != 1 {
+			t.Fatalf("the log has entries %d to %d, and there are %d snapshots", first, last, len(i.Snapshots))
 		}
-	}
-	if entries := slices.Collect(i.Replay(last, last)); len(entries) != 1 || !entries[0].Replayed {
-		t.Errorf("the last entry alone: %+v", entries)
-	}
-	if d := i.Damages(); len(d) > 0 {
-		t.Errorf("damaged: %v", d)
-	}
+		at := i.Snapshots[0].Index
+		for e := range i.Replay(0, math.MaxUint64) {
+			if e.Replayed != (e.Index > at) || (e.Kind == storage.EntryBatch && e.Index > at) != (e.Results != nil) {
+				t.Errorf("entry %d, with a snapshot of %d: %+v", e.Index, at, e)
+			}
+		}
+		if entries := slices.Collect(i.Replay(last, last)); len(entries) != 1 || !entries[0].Replayed {
+			t.Errorf("the last entry alone: %+v", entries)
+		}
+		if d := i.Damages(); len(d) > 0 {
+			t.Errorf("damaged: %v", d)
+		}
+	})
 }
 
 // The test makes a node's snapshot differ from the state that its log produces. The inspection must report
 // the mismatch.
 func TestInspectReportsAMismatchedSnapshot(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	odd := n.replica.LogTimeMs() + 1
-	mustDo(t, n, keyed("q", "k", "payload"))
-	n.replica.Corrupt(fsm.Batch{NowMs: odd + 1000})
-	if err := n.raft.Instance().Snapshot().Error(); err != nil {
-		t.Fatal(err)
-	}
-	c.stop("a")
-	i := inspect(t, filepath.Join(c.dir, "a"))
-	for range i.Replay(0, math.MaxUint64) {
-	}
-	if d := i.Damages(); len(d) != 1 || !strings.Contains(d[0].Path, "state.bin") || !strings.Contains(d[0].What, "digest") {
-		t.Errorf("damaged: %v", d)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		odd := n.replica.LogTimeMs() + 1
+		mustDo(t, n, keyed("q", "k", "payload"))
+		n.replica.Corrupt(fsm.Batch{NowMs: odd + 1000})
+		if err := n.raft.Instance().Snapshot().Error(); err != nil {
+			t.Fatal(err)
+		}
+		c.stop("a")
+		i := inspect(t, filepath.Join(c.dir, "a"))
+		for range i.Replay(0, math.MaxUint64) {
+		}
+		if d := i.Damages(); len(d) != 1 || !strings.Contains(d[0].Path, "state.bin") || !strings.Contains(d[0].What, "digest") {
+			t.Errorf("damaged: %v", d)
+		}
+	})
 }
 
 // The test causes every kind of damage that stops a node, except damage to its votes. The inspection must
 // report each kind of damage and read whatever is intact.
 func TestInspectReportsDamage(t *testing.T) {
 	t.Parallel()
-	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
+	whole := dataDirs(t, 1<<20)
 	survive := map[string]int{ // how many of the 8 sends stay readable; in unlisted cases it must be fewer than 8
 		"bit in an entry": 7, "bit in an entry, bolt": 7, "bit in the last entry": 7,
 		"page in the list of log files overwritten": 8, "identity missing": 8, "identity garbled": 8,
@@ -169,11 +171,8 @@ func TestInspectReportsDamage(t *testing.T) {
 		if strings.Contains(d.name, "votes") {
 			continue
 		}
-		t.Run(d.name, func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "a")
-			if err := os.CopyFS(dir, os.DirFS(whole[d.store])); err != nil {
-				t.Fatal(err)
-			}
+		runVirtual(t, d.name, func(t *testing.T) {
+			dir := copyDir(t, whole[d.store])
 			d.do(t, dir)
 			i := inspect(t, dir)
 			entries := slices.Collect(i.Replay(0, math.MaxUint64))
@@ -191,28 +190,29 @@ func TestInspectReportsDamage(t *testing.T) {
 }
 
 func TestInspectRefuses(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	if _, err := storage.Inspect(dir); err == nil || !strings.Contains(err.Error(), "not the data directory") {
-		t.Errorf("an empty directory: %v", err)
-	}
-	if _, err := storage.Inspect(filepath.Join(dir, "none")); err == nil || !strings.Contains(err.Error(), "none") {
-		t.Errorf("no directory: %v", err)
-	}
-	n, err := Start(t.Context(), alone(dir, ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := storage.Inspect(dir); err == nil || !strings.Contains(err.Error(), "a node is running") {
-		t.Errorf("a node's directory while it runs: %v", err)
-	}
-	if err := n.Shutdown(within(t)); err != nil {
-		t.Fatal(err)
-	}
-	i := inspect(t, dir)
-	if _, err := Start(t.Context(), alone(dir, "")); err == nil {
-		t.Error("a node started on a directory that is being read")
-	}
-	inspect(t, dir) // Two inspections may be open at once.
-	i.Close()
+	virtual(t, func(t *testing.T) {
+		dir := t.TempDir()
+		if _, err := storage.Inspect(dir); err == nil || !strings.Contains(err.Error(), "not the data directory") {
+			t.Errorf("an empty directory: %v", err)
+		}
+		if _, err := storage.Inspect(filepath.Join(dir, "none")); err == nil || !strings.Contains(err.Error(), "none") {
+			t.Errorf("no directory: %v", err)
+		}
+		n, err := Start(t.Context(), alone(dir, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := storage.Inspect(dir); err == nil || !strings.Contains(err.Error(), "a node is running") {
+			t.Errorf("a node's directory while it runs: %v", err)
+		}
+		if err := n.Shutdown(within(t)); err != nil {
+			t.Fatal(err)
+		}
+		i := inspect(t, dir)
+		if _, err := Start(t.Context(), alone(dir, "")); err == nil {
+			t.Error("a node started on a directory that is being read")
+		}
+		inspect(t, dir) // Two inspections may be open at once.
+		i.Close()
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -85,57 +86,60 @@ func (n *Node) pass(ctx context.Context, queue string) error {
 // Removing a large queue takes one entry, causes no errors for other clients, and leaves every
 // node in the same state.
 func TestALargeQueueIsRemovedWhileOthersWork(t *testing.T) {
-	long(t)
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "other")
-	makeQueue(t, c.nodes["a"], "large")
-	c.fill("large", 100_000, 0)
-	if s := stats(t, c.nodes["b"], "large"); s.Total != 100_000 {
-		t.Fatalf("%d messages", s.Total)
-	}
-	stop, through := make(chan struct{}), make(chan int64)
-	go func() { through <- c.work("other", stop) }()
-	if r := mustDo(t, c.nodes["c"], fsm.Command{Op: fsm.OpDeleteQueue, Queue: "large"}); r.Code != fsm.CodeOK {
-		t.Errorf("remove: %+v", r)
-	}
-	makeQueue(t, c.nodes["a"], "large")
-	if s := stats(t, c.nodes["b"], "large"); s.Total != 0 || s.Totals.Added != 0 {
-		t.Errorf("the queue made again has %+v", s)
-	}
-	close(stop)
-	if n := <-through; n == 0 {
-		t.Error("nobody else worked")
-	}
-	c.settled()
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "other")
+		makeQueue(t, c.nodes["a"], "large")
+		c.fill("large", 100_000, 0)
+		if s := stats(t, c.nodes["b"], "large"); s.Total != 100_000 {
+			t.Fatalf("%d messages", s.Total)
+		}
+		stop, through := make(chan struct{}), make(chan int64)
+		go func() { through <- c.work("other", stop) }()
+		if r := mustDo(t, c.nodes["c"], fsm.Command{Op: fsm.OpDeleteQueue, Queue: "large"}); r.Code != fsm.CodeOK {
+			t.Errorf("remove: %+v", r)
+		}
+		makeQueue(t, c.nodes["a"], "large")
+		if s := stats(t, c.nodes["b"], "large"); s.Total != 0 || s.Totals.Added != 0 {
+			t.Errorf("the queue made again has %+v", s)
+		}
+		close(stop)
+		if n := <-through; n == 0 {
+			t.Error("nobody else worked")
+		}
+		c.settled()
+	})
 }
 
 // Many delayed messages become visible at the same moment, and every waiting receive is woken.
 func TestManyFallDueWhileOthersWork(t *testing.T) {
-	long(t)
-	const due, waiting = 20_000, 300
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "other")
-	makeQueue(t, c.nodes["a"], "due")
-	c.fill("due", due, 5)
-	stop, through := make(chan struct{}), make(chan int64)
-	go func() { through <- c.work("other", stop) }()
-	var receiving sync.WaitGroup
-	for i := range waiting {
-		receiving.Go(func() {
-			n := c.nodes[c.names[i%len(c.names)]]
-			if r, err := receive(within(t), n, "due"); err != nil || r.Code != fsm.CodeOK {
-				t.Errorf("receive %d: %+v, %v", i, r, err)
-			}
+	virtual(t, func(t *testing.T) {
+		const due, waiting = 20_000, 300
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "other")
+		makeQueue(t, c.nodes["a"], "due")
+		c.fill("due", due, 5)
+		c.delayLinks(10 * time.Millisecond)
+		stop, through := make(chan struct{}), make(chan int64)
+		go func() { through <- c.work("other", stop) }()
+		var receiving sync.WaitGroup
+		for i := range waiting {
+			receiving.Go(func() {
+				n := c.nodes[c.names[i%len(c.names)]]
+				if r, err := receive(within(t), n, "due"); err != nil || r.Code != fsm.CodeOK {
+					t.Errorf("receive %d: %+v, %v", i, r, err)
+				}
+			})
+		}
+		receiving.Wait()
+		await.Until(t, "all are visible", func() bool {
+			s := stats(t, c.nodes["b"], "due")
+			return s.Visible+s.Pending == due && s.Pending <= waiting
 		})
-	}
-	receiving.Wait()
-	await.Until(t, "all are visible", func() bool {
-		s := stats(t, c.nodes["b"], "due")
-		return s.Visible+s.Pending == due && s.Pending <= waiting
+		close(stop)
+		if n := <-through; n == 0 {
+			t.Error("nobody else worked")
+		}
+		c.settled()
 	})
-	close(stop)
-	if n := <-through; n == 0 {
-		t.Error("nobody else worked")
-	}
-	c.settled()
 }

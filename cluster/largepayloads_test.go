@@ -12,23 +12,24 @@ import (
 // much disk space as it frees in the log, so their log entries must not count as space that a snapshot
 // frees. Once the messages are deleted, those entries must count.
 func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
-	t.Parallel()
-	const sent = replica.MinRewriteBytes + 8<<20
-	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 1<<40, 32<<20 })
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	payload := strings.Repeat("x", 1<<20)
-	for range sent >> 20 {
-		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
-	}
-	if g := n.snapshots.Measure(); g.Bytes > sent/10 || !g.Any {
-		t.Errorf("with all payloads in memory, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
-	}
-	if g := schedulerWithoutMinimum(n).Measure(); g.Limit < sent {
-		t.Errorf("a snapshot that writes %d bytes is due when it frees %d", sent, g.Limit)
-	}
-	mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
-	if g := n.snapshots.Measure(); g.Bytes < sent {
-		t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
-	}
+	virtual(t, func(t *testing.T) {
+		const sent = replica.MinRewriteBytes + 8<<20
+		c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 1<<40, 32<<20 })
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		payload := strings.Repeat("x", 1<<20)
+		for range sent >> 20 {
+			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
+		}
+		if g := n.snapshots.Measure(); g.Bytes > sent/10 || !g.Any {
+			t.Errorf("with all payloads in memory, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
+		}
+		if g := schedulerWithoutMinimum(n).Measure(); g.Limit < sent {
+			t.Errorf("a snapshot that writes %d bytes is due when it frees %d", sent, g.Limit)
+		}
+		mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+		if g := n.snapshots.Measure(); g.Bytes < sent {
+			t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
+		}
+	})
 }

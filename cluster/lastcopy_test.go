@@ -62,53 +62,52 @@ func suspectAll(n *Node) {
 // still has its log entry. A node that has the entry must keep it until the repair, even if no node has
 // noticed the damage yet.
 func TestTheLogSuppliesAPayloadThatNoFileHas(t *testing.T) {
-	t.Parallel()
-	for _, size := range []int{1, 3} {
-		c := newCluster(t, size, smallMemory)
-		stockBacklog(t, c, 400)
-		moveAll(t, c.leader(), "q", "parked")
-		c.settled()
-		holder := c.leader()
-		if size > 1 {
-			holder = c.followers()[0]
+	virtual(t, func(t *testing.T) {
+		for _, size := range []int{1, 3} {
+			c := newCluster(t, size, smallMemory)
+			stockBacklog(t, c, 400)
+			moveAll(t, c.leader(), "q", "parked")
+			c.settled()
+			holder := c.leader()
+			if size > 1 {
+				holder = c.followers()[0]
+			}
+			for _, n := range c.others(name(holder)) {
+				saveAndCut(t, n)
+			}
+			for _, n := range c.nodes {
+				flipPayload(t, n, 0)
+				flipPayload(t, n, 1)
+			}
+			if size > 1 {
+				await.Until(t, "a message is delivered", func() bool {
+					r, err := c.leader().Receive(within(t), fsm.DefaultSpool, "parked")
+					if r.Payload != "" && r.Payload != payloadOf(0) {
+						t.Fatalf("the first delivery is %.30q", r.Payload)
+					}
+					return err == nil && r.Code == fsm.CodeOK
+				})
+			}
+			cutAllLogs(t, c)
+			for _, n := range c.nodes {
+				suspectAll(n)
+				awaitComplete(t, n)
+			}
+			cutAllLogs(t, c)
+			if first, err := holder.store.Log.FirstIndex(); err != nil || first+8 < holder.replica.AppliedIndex() {
+				t.Errorf("after the repair, the log still begins with entry %d: %v", first, err)
+			}
+			c.stopAll()
 		}
-		for _, n := range c.others(name(holder)) {
-			saveAndCut(t, n)
-		}
-		for _, n := range c.nodes {
-			flipPayload(t, n, 0)
-			flipPayload(t, n, 1)
-		}
-		if size > 1 {
-			await.Until(t, "a message is delivered", func() bool {
-				r, err := c.leader().Receive(within(t), fsm.DefaultSpool, "parked")
-				if r.Payload != "" && r.Payload != payloadOf(0) {
-					t.Fatalf("the first delivery is %.30q", r.Payload)
-				}
-				return err == nil && r.Code == fsm.CodeOK
-			})
-		}
-		cutAllLogs(t, c)
-		for _, n := range c.nodes {
-			suspectAll(n)
-			awaitComplete(t, n)
-		}
-		cutAllLogs(t, c)
-		if first, err := holder.store.Log.FirstIndex(); err != nil || first+8 < holder.replica.AppliedIndex() {
-			t.Errorf("after the repair, the log still begins with entry %d: %v", first, err)
-		}
-		c.stopAll()
-	}
+	})
 }
 
 // At startup, a node keeps the log entries before a damaged segment, because they may have the
 // last copy of a payload. It removes them after the repair.
 func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for what, fromEnd := range map[string]int{"the last segment": 1, "a sealed segment": 2} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, what, func(t *testing.T) {
 			c := newCluster(t, 1, smallMemory)
 			stockBacklog(t, c, 400)
 			n := c.leader()
@@ -143,32 +142,33 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 // A message that was marked as failed because its payload was lost can be recovered once any node has a
 // copy of the payload again.
 func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, smallMemory)
-	stockBacklog(t, c, 400)
-	cutAllLogs(t, c)
-	file := firstFile(t, c.followers()[0])
-	good, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.nodes {
-		flipPayload(t, n, 0)
-	}
-	await.Until(t, "the message has failed", func() bool {
-		receiveOne(t, c.leader())
-		return stats(t, c.leader(), "q").Failed == 1
-	})
-	if err := os.WriteFile(file, good, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.nodes {
-		awaitComplete(t, n)
-	}
-	mustDo(t, c.leader(), fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "recover", JobOrder: &fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateFailed}})
-	await.Until(t, "the message is delivered", func() bool {
-		r, _ := c.leader().ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, 1<<20)
-		return slices.ContainsFunc(r.Deliveries, func(d fsm.Delivery) bool { return d.Payload == payloadOf(0) })
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, smallMemory)
+		stockBacklog(t, c, 400)
+		cutAllLogs(t, c)
+		file := firstFile(t, c.followers()[0])
+		good, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.nodes {
+			flipPayload(t, n, 0)
+		}
+		await.Until(t, "the message has failed", func() bool {
+			receiveOne(t, c.leader())
+			return stats(t, c.leader(), "q").Failed == 1
+		})
+		if err := os.WriteFile(file, good, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range c.nodes {
+			awaitComplete(t, n)
+		}
+		mustDo(t, c.leader(), fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "recover", JobOrder: &fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateFailed}})
+		await.Until(t, "the message is delivered", func() bool {
+			r, _ := c.leader().ReceiveMany(within(t), fsm.DefaultSpool, "q", 100, 1<<20)
+			return slices.ContainsFunc(r.Deliveries, func(d fsm.Delivery) bool { return d.Payload == payloadOf(0) })
+		})
 	})
 }
 
@@ -176,15 +176,13 @@ func TestAMessageThatFailedAsLostIsRecovered(t *testing.T) {
 // holds whether the copy is in the node's log or in a payload file, and even if the message has since
 // moved to another queue.
 func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for what, test := range map[string]struct{ inSnapshot, moved, upgraded bool }{
 		"in its log": {}, "in its log, and moved": {moved: true}, "in a file, and moved": {inSnapshot: true, moved: true},
 		"in its log, and moved during an upgrade": {moved: true, upgraded: true},
 		"in a file, and moved during an upgrade":  {inSnapshot: true, moved: true, upgraded: true},
 	} {
-		t.Run(what, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, what, func(t *testing.T) {
 			config := smallMemory
 			if test.upgraded {
 				config = withOldVoter
@@ -235,34 +233,31 @@ func TestAReturningNodeKeepsTheLastCopy(t *testing.T) {
 // A missing payload file blocks only its own messages, even if the quorum depends on a follower
 // that needs a snapshot.
 func TestAMissingFileStopsOnlyItsMessages(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := newCluster(t, 3, smallMemory)
-	leader, followers := c.leader(), c.followers()
-	c.stop(name(followers[0]))
-	stockBacklog(t, c, 400)
-	cutAllLogs(t, c)
-	file := firstFile(t, leader)
-	c.stopAll()
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
-	c.start(name(leader))
-	c.start(name(followers[0]))
-	makeQueue(t, c.leader(), "other")
-	c.start(name(followers[1]))
-	for _, n := range c.nodes {
-		awaitComplete(t, n)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, smallMemory)
+		leader, followers := c.leader(), c.followers()
+		c.stop(name(followers[0]))
+		stockBacklog(t, c, 400)
+		cutAllLogs(t, c)
+		file := firstFile(t, leader)
+		c.stopAll()
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+		c.start(name(leader))
+		c.start(name(followers[0]))
+		makeQueue(t, c.leader(), "other")
+		c.start(name(followers[1]))
+		for _, n := range c.nodes {
+			awaitComplete(t, n)
+		}
+	})
 }
 
 // behindOldVoter returns a stopped cluster with a backlog. The voter "c" runs an earlier log version and
 // needs a snapshot. The function also returns the file in which node "a" stores the first payload.
 func behindOldVoter(t *testing.T) (c *testCluster, file string) {
-	c = newCluster(t, 3, func(name string, cfg *Config) {
-		withOldVoter(name, cfg)
-		withoutTimeouts(cfg)
-	})
+	c = newCluster(t, 3, withOldVoter)
 	await.Until(t, "the cluster has adopted the old version", func() bool { return c.nodes["a"].Rules() == fsm.PayloadRepair })
 	c.stop("c")
 	stockBacklog(t, c, 400)
@@ -273,59 +268,58 @@ func behindOldVoter(t *testing.T) (c *testCluster, file string) {
 	return c, file
 }
 
-// awaitWrites waits until a node can create a queue, however often the leader changes before that.
-func awaitWrites(t *testing.T, n *Node) {
+// awaitQueue waits until a node has created a queue with a deduplication window, however often the leader
+// changes before that.
+func awaitQueue(t *testing.T, n *Node, queue string) {
 	t.Helper()
 	await.UntilState(t, "a write succeeds", func() (bool, error) {
-		_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
+		_, err := n.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: withDedupWindow})
 		return err == nil, err
 	})
 }
 
 func TestAnOldVoterCompletesAQuorumDespiteADamagedPayload(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c, file := behindOldVoter(t)
-	flip(t, file, []byte(payloadOf(0)))
-	c.start("c")
-	awaitWrites(t, c.start("a"))
+	virtual(t, func(t *testing.T) {
+		c, file := behindOldVoter(t)
+		flip(t, file, []byte(payloadOf(0)))
+		c.start("c")
+		awaitQueue(t, c.start("a"), "other")
+	})
 }
 
 // Node "c" runs an earlier release and needs a snapshot. The leader lacks payloads, so it cannot send the
 // whole state. While "b" is down, it may not send "c" an outline (a snapshot without payloads) either, so
 // writes fail. The status and the errors must name "c", and upgrading it ends the outage.
 func TestAStrandedVoterIsNamed(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c, file := behindOldVoter(t)
-	if err := os.Remove(file); err != nil {
-		t.Fatal(err)
-	}
-	const advice = "Upgrade c"
-	a := c.start("a")
-	c.start("c")
-	await.UntilState(t, "a write is rejected with the cause", func() (bool, error) {
-		_, err := a.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
-		return errors.Is(err, fsm.ErrNotApplied) && strings.Contains(err.Error(), advice), err
+	virtual(t, func(t *testing.T) {
+		c, file := behindOldVoter(t)
+		if err := os.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+		const advice = "Upgrade c"
+		a := c.start("a")
+		c.start("c")
+		await.UntilState(t, "a write is rejected with the cause", func() (bool, error) {
+			_, err := a.Do(within(t), &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
+			return errors.Is(err, fsm.ErrNotApplied) && strings.Contains(err.Error(), advice), err
+		})
+		await.Until(t, "the status has the cause", func() bool {
+			return strings.Contains(strings.Join(a.Overview(within(t)).Warnings, ""), advice)
+		})
+		c.stop("c")
+		c.change = smallMemory
+		c.start("c")
+		awaitQueue(t, a, "other")
 	})
-	await.Until(t, "the status has the cause", func() bool {
-		return strings.Contains(strings.Join(a.Overview(within(t)).Warnings, ""), advice)
-	})
-	c.stop("c")
-	c.change = smallMemory
-	c.start("c")
-	awaitWrites(t, a)
 }
 
 // A voter that runs a release before log version [fsm.PayloadIdentity] normally gets a snapshot with all
 // payloads, not an outline (a snapshot without them). The leader cannot ask an unreachable voter for its
 // release, so it must assume an old one until the cluster has upgraded to that version.
 func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for version, want := range map[fsm.Version]bool{fsm.PayloadRepair: false, fsm.PayloadIdentity: true} {
-		t.Run(fmt.Sprint(version), func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, fmt.Sprint(version), func(t *testing.T) {
 			c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.version = version })
 			leader := c.leader()
 			away := c.others(name(leader))[0]
@@ -341,24 +335,25 @@ func TestAnUnreachableVoterIsOldOnlyBeforeAdoption(t *testing.T) {
 
 // A backup finds the payload of a message that was moved after the backup began.
 func TestABackupFindsAPayloadThatHasMoved(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, smallMemory)
-	stockBacklog(t, c, 400)
-	n := c.followers()[0]
-	backup, err := n.Backup(within(t))
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipPayload(t, n, 0)
-	moveAll(t, c.leader(), "q", "parked")
-	c.settled()
-	var data bytes.Buffer
-	if _, err := backup.WriteTo(&data); err != nil {
-		t.Fatal(err)
-	}
-	if _, lost, err := snapshot.Scan(&data, nil); err != nil || len(lost) > 0 {
-		t.Errorf("the backup lacks %v, %v", lost, err)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, smallMemory)
+		stockBacklog(t, c, 400)
+		n := c.followers()[0]
+		backup, err := n.Backup(within(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		flipPayload(t, n, 0)
+		moveAll(t, c.leader(), "q", "parked")
+		c.settled()
+		var data bytes.Buffer
+		if _, err := backup.WriteTo(&data); err != nil {
+			t.Fatal(err)
+		}
+		if _, lost, err := snapshot.Scan(&data, nil); err != nil || len(lost) > 0 {
+			t.Errorf("the backup lacks %v, %v", lost, err)
+		}
+	})
 }
 
 // fullSnapshotStore simulates a disk without any free space.
@@ -371,54 +366,55 @@ func (fullSnapshotStore) Create(raft.SnapshotVersion, uint64, uint64, raft.Confi
 // A node with a full disk cannot store the leader's snapshot. It must still use the snapshot to free
 // space: if a message is no longer in the snapshot, the node deletes its own copy of the payload.
 func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
-	t.Parallel()
-	if !storage.IsNoSpace(syscall.ENOSPC) {
-		t.Skip("this system reports a full disk with another error")
-	}
-	c := newCluster(t, 3, smallMemory)
-	stockBacklog(t, c, 1000)
-	c.settled()
-	full := c.followers()[0]
-	saveAndCut(t, full)
-	c.stop(name(full))
-	drain(t, c, 0, 500)
-	c.stop(name(c.followers()[0]))
-	var image *fsm.Image
-	for _, n := range c.nodes {
-		image = n.replica.Shared().Image()
-	}
-	var whole bytes.Buffer
-	if err := snapshot.Write(&whole, image); err != nil {
-		t.Fatal(err)
-	}
-	c.stopAll()
-	full = c.start(name(full))
-	offer := func(index uint64, data []byte) (freed int) {
-		sink, err := full.replica.ReceiveInto(fullSnapshotStore{}, full.store.Log).Create(1, index, 1, raft.Configuration{}, 1, full.transport)
-		if err != nil {
+	virtual(t, func(t *testing.T) {
+		if !storage.IsNoSpace(syscall.ENOSPC) {
+			t.Skip("this system reports a full disk with another error")
+		}
+		c := newCluster(t, 3, smallMemory)
+		stockBacklog(t, c, 1000)
+		c.settled()
+		full := c.followers()[0]
+		saveAndCut(t, full)
+		c.stop(name(full))
+		drain(t, c, 0, 500)
+		c.stop(name(c.followers()[0]))
+		var image *fsm.Image
+		for _, n := range c.nodes {
+			image = n.replica.Shared().Image()
+		}
+		var whole bytes.Buffer
+		if err := snapshot.Write(&whole, image); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := sink.Write(data); err != nil {
-			t.Fatal(err)
+		c.stopAll()
+		full = c.start(name(full))
+		offer := func(index uint64, data []byte) (freed int) {
+			sink, err := full.replica.ReceiveInto(fullSnapshotStore{}, full.store.Log).Create(1, index, 1, raft.Configuration{}, 1, full.transport)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := sink.Write(data); err != nil {
+				t.Fatal(err)
+			}
+			if sink.Close() == nil {
+				t.Fatal("a full disk stored the snapshot")
+			}
+			return unreadable(full)
 		}
-		if sink.Close() == nil {
-			t.Fatal("a full disk stored the snapshot")
+		if freed := offer(image.Header().Index, whole.Bytes()[:whole.Len()/2]); freed > 0 {
+			t.Errorf("half a snapshot freed %d payloads", freed)
 		}
-		return unreadable(full)
-	}
-	if freed := offer(image.Header().Index, whole.Bytes()[:whole.Len()/2]); freed > 0 {
-		t.Errorf("half a snapshot freed %d payloads", freed)
-	}
-	if freed := offer(1, whole.Bytes()); freed > 0 {
-		t.Errorf("a snapshot that is older than the state freed %d payloads", freed)
-	}
-	if freed := offer(image.Header().Index, whole.Bytes()); freed < 300 {
-		t.Errorf("500 messages are gone, and %d payloads were freed", freed)
-	}
-	var from fsm.PlaceReader
-	for s := range full.replica.Shared().Image().Stored() {
-		if _, err := from.Check(&s.Placed); err != nil && s.ID.Message > 500 {
-			t.Fatalf("message %s is still needed: %v", s.ID, err)
+		if freed := offer(1, whole.Bytes()); freed > 0 {
+			t.Errorf("a snapshot that is older than the state freed %d payloads", freed)
 		}
-	}
+		if freed := offer(image.Header().Index, whole.Bytes()); freed < 300 {
+			t.Errorf("500 messages are gone, and %d payloads were freed", freed)
+		}
+		var from fsm.PlaceReader
+		for s := range full.replica.Shared().Image().Stored() {
+			if _, err := from.Check(&s.Placed); err != nil && s.ID.Message > 500 {
+				t.Fatalf("message %s is still needed: %v", s.ID, err)
+			}
+		}
+	})
 }

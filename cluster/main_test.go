@@ -13,17 +13,16 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-// parallelTests is the minimum number of tests that run at a time. It may exceed the number of cores,
-// because these tests mostly wait. A test that needs seconds of CPU time under the race detector must not
-// call t.Parallel, because it would take CPU time from the Raft leaders of the other tests.
-const parallelTests = 4
-
 // TestMain fails if a test leaves a node's goroutine running.
 func TestMain(m *testing.M) {
 	if some := make([]byte, 32<<20); syscall.Mlock(some) == nil { // Test whether this process is allowed to lock memory.
 		storage.BoltLocked = syscall.Munlock(some) == nil
 	}
-	_ = flag.Set("test.parallel", fmt.Sprint(max(parallelTests, runtime.GOMAXPROCS(0)))) // The command line overrides this.
+	// Keep the tests' files in memory if there is space, because an fsync takes real time even in virtual time.
+	flag.Parse()
+	if free, _, err := storage.DiskSpace("/dev/shm"); err == nil && free > 2<<30 && flag.Lookup("test.bench").Value.String() == "" {
+		os.Setenv("TMPDIR", "/dev/shm")
+	}
 	code := m.Run()
 	if left := leftovers(); code == 0 && left != "" {
 		fmt.Fprintln(os.Stderr, "goroutines left behind:\n"+left)
@@ -49,8 +48,7 @@ func leftovers() (left string) {
 	return left
 }
 
-// long skips a test in short mode. Use it if the test waits for several elections or timeouts, or needs
-// seconds of CPU time.
+// long skips a test in short mode. Use it if the test needs seconds of real time.
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -46,72 +46,75 @@ func gathered(t *testing.T, n *Node) map[string]float64 {
 
 // The age of messages must keep growing while no client sends or receives.
 func TestMessagesGrowOldWithoutTraffic(t *testing.T) {
-	t.Parallel()
-	n := newCluster(t, 1, nil).nodes["a"]
-	makeQueue(t, n, "q")
-	mustDo(t, n, keyed("q", "k", "x"))
-	await.Until(t, "the message has waited", func() bool {
-		now := gathered(t, n)
-		return now["spool_waiting_seconds default"] > 0.1 && now["queue_oldest_message_age_seconds q default"] > 0.1
+	virtual(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil).nodes["a"]
+		makeQueue(t, n, "q")
+		mustDo(t, n, keyed("q", "k", "x"))
+		await.Until(t, "the message has waited", func() bool {
+			now := gathered(t, n)
+			return now["spool_waiting_seconds default"] > 0.1 && now["queue_oldest_message_age_seconds q default"] > 0.1
+		})
 	})
 }
 
 func TestCollectors(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	mustDo(t, n, keyed("q", "k", "x"))
-	mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
-	mustDo(t, n, fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2}})
-	mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "held", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}})
-	for n.replica.AppliedIndex() < replica.HashEvery {
-		if _, err := n.batcher.CatchUp(); err != nil {
-			t.Fatal(err)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		mustDo(t, n, keyed("q", "k", "x"))
+		mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: "q"})
+		mustDo(t, n, fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 2}})
+		mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: "held", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}})
+		for n.replica.AppliedIndex() < replica.HashEvery {
+			if _, err := n.batcher.CatchUp(); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	hash, _ := n.replica.HashAt(replica.HashEvery)
-	got := gathered(t, n)
-	for id, want := range map[string]float64{
-		"raft_is_leader": 1, "raft_leader_known": 1, "disk_full": 0, "cluster_split": 0, "state_divergences_total": 0, "queues_omitted": 0,
-		"member_reachable a": 1, "member_lag_entries a": 0, "voters_may_fail": 0,
-		"queue_messages q default pending": 1, "queue_messages q default visible": 0, "queue_dedup_keys q default": 1,
-		"queue_paused q default": 0, "queue_paused held default": 1,
-		"spool_messages default pending": 1, "spool_messages default failed": 0, "spool_waiting_seconds default": 0, "spool_used_ratio messages default": 0.5,
-		"state_hash_index": replica.HashEvery, "state_hash_high": float64(hash >> 32), "state_hash_low": float64(uint32(hash)),
-	} {
-		if v, ok := got[id]; !ok || v != want {
-			t.Errorf("%s is %v (reported: %v), want %v", id, v, ok, want)
+		hash, _ := n.replica.HashAt(replica.HashEvery)
+		got := gathered(t, n)
+		for id, want := range map[string]float64{
+			"raft_is_leader": 1, "raft_leader_known": 1, "disk_full": 0, "cluster_split": 0, "state_divergences_total": 0, "queues_omitted": 0,
+			"member_reachable a": 1, "member_lag_entries a": 0, "voters_may_fail": 0,
+			"queue_messages q default pending": 1, "queue_messages q default visible": 0, "queue_dedup_keys q default": 1,
+			"queue_paused q default": 0, "queue_paused held default": 1,
+			"spool_messages default pending": 1, "spool_messages default failed": 0, "spool_waiting_seconds default": 0, "spool_used_ratio messages default": 0.5,
+			"state_hash_index": replica.HashEvery, "state_hash_high": float64(hash >> 32), "state_hash_low": float64(uint32(hash)),
+		} {
+			if v, ok := got[id]; !ok || v != want {
+				t.Errorf("%s is %v (reported: %v), want %v", id, v, ok, want)
+			}
 		}
-	}
-	for _, id := range []string{"raft_term", "raft_applied_index", "log_fsync_seconds", "raft_commit_seconds", "raft_batch_commands", "disk_free_bytes", "log_bytes"} {
-		if got[id] < 1 {
-			t.Errorf("%s is %v", id, got[id])
+		for _, id := range []string{"raft_term", "raft_applied_index", "log_fsync_seconds", "raft_commit_seconds", "raft_batch_commands", "disk_free_bytes", "log_bytes"} {
+			if got[id] < 1 {
+				t.Errorf("%s is %v", id, got[id])
+			}
 		}
-	}
+	})
 }
 
 // Every node's metric counts every duplicate send, whichever node received the send. A restarted node must
 // not count a duplicate twice.
 func TestDedupHitsOfTheCluster(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	counted := func(want map[string]float64) {
-		t.Helper()
-		c.settled()
-		for name, n := range c.nodes {
-			hits := func() float64 { return counterValue(t, n.metrics.dedupHits.WithLabelValues(fsm.DefaultSpool)) }
-			if await.Until(t, "the last is counted", func() bool { return hits() >= want[name] }); hits() != want[name] {
-				t.Errorf("%s counts %v hits, want %v", name, hits(), want[name])
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		counted := func(want map[string]float64) {
+			t.Helper()
+			c.settled()
+			for name, n := range c.nodes {
+				hits := func() float64 { return counterValue(t, n.metrics.dedupHits.WithLabelValues(fsm.DefaultSpool)) }
+				if await.Until(t, "the last is counted", func() bool { return hits() >= want[name] }); hits() != want[name] {
+					t.Errorf("%s counts %v hits, want %v", name, hits(), want[name])
+				}
 			}
 		}
-	}
-	makeQueue(t, c.leader(), "q")
-	for _, n := range c.nodes {
-		mustDo(t, n, keyed("q", "k", "x"))
-	}
-	counted(map[string]float64{"a": 2, "b": 2, "c": 2})
-	c.stop("a")
-	mustDo(t, c.start("a"), keyed("q", "k", "x"))
-	counted(map[string]float64{"a": 1, "b": 3, "c": 3})
+		makeQueue(t, c.leader(), "q")
+		for _, n := range c.nodes {
+			mustDo(t, n, keyed("q", "k", "x"))
+		}
+		counted(map[string]float64{"a": 2, "b": 2, "c": 2})
+		c.stop("a")
+		mustDo(t, c.start("a"), keyed("q", "k", "x"))
+		counted(map[string]float64{"a": 1, "b": 3, "c": 3})
+	})
 }

@@ -83,7 +83,7 @@ func (c *noticingCluster) answerAheadOfTheLeader() (sent fsm.Result, release fun
 	<-c.disks["b"].gate
 	<-c.disks["c"].gate
 	index, outcome := c.sendAtB()
-	c.fabric.cut("b", "a")
+	c.net.Cut("b", "a")
 	c.disks["b"].gate <- nil
 	o := <-outcome
 	if applied := c.nodes["a"].replica.AppliedIndex(); o.Err != nil || o.Result.Code != fsm.CodeOK || applied >= index {
@@ -111,8 +111,7 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 			}
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		runVirtual(t, name, func(t *testing.T) {
 			c := newNoticingCluster(t)
 			a := c.nodes["a"]
 			sent, release := c.answerAheadOfTheLeader()
@@ -127,107 +126,112 @@ func TestTheLeaderKnowsWhatAFollowerHasAnswered(t *testing.T) {
 			})
 			release()
 			await.Until(t, "the request has ended", checked.Load)
-			c.fabric.heal()
+			c.net.Heal()
 		})
 	}
 }
 
 func TestAFollowersAnswerSurvivesTheLeader(t *testing.T) {
-	t.Parallel()
-	c := newNoticingCluster(t)
-	c.fabric.cut("a", "c") // Only b gets the entry.
-	sent, release := c.answerAheadOfTheLeader()
-	c.fabric.isolate("a", "b", "c")
-	release()
-	if r := retryUntilKnown(t, c.leader("a"), keyed("q", "k", "x")); r.Code != fsm.CodeDuplicate || r.ID != sent.ID {
-		t.Errorf("the next leader answers %+v to a retry of message %v", r, sent.ID)
-	}
-	c.fabric.heal()
-	c.settled()
+	virtual(t, func(t *testing.T) {
+		c := newNoticingCluster(t)
+		c.net.Cut("a", "c") // Only b gets the entry.
+		sent, release := c.answerAheadOfTheLeader()
+		c.net.Isolate("a", "b", "c")
+		release()
+		if r := retryUntilKnown(t, c.leader("a"), keyed("q", "k", "x")); r.Code != fsm.CodeDuplicate || r.ID != sent.ID {
+			t.Errorf("the next leader answers %+v to a retry of message %v", r, sent.ID)
+		}
+		c.net.Heal()
+		c.settled()
+	})
 }
 
 func TestAFollowerAnswersOnlyAfterTheLeadersFsync(t *testing.T) {
-	t.Parallel()
-	c := newNoticingCluster(t)
-	<-c.disks["a"].gate
-	index, outcome := c.sendAtB()
-	await.Until(t, "a majority has the entry", func() bool { return c.nodes["a"].raft.CommitIndex() >= index })
-	if got := c.nodes["a"].lastNoticed(); got >= index || len(outcome) > 0 {
-		t.Errorf("entry %d of %d was noticed, and %d sends were answered", got, index, len(outcome))
-	}
-	c.disks["a"].gate <- nil
-	if o := <-outcome; o.Err != nil {
-		t.Error(o.Err)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newNoticingCluster(t)
+		<-c.disks["a"].gate
+		index, outcome := c.sendAtB()
+		await.Until(t, "a majority has the entry", func() bool { return c.nodes["a"].raft.CommitIndex() >= index })
+		if got := c.nodes["a"].lastNoticed(); got >= index || len(outcome) > 0 {
+			t.Errorf("entry %d of %d was noticed, and %d sends were answered", got, index, len(outcome))
+		}
+		c.disks["a"].gate <- nil
+		if o := <-outcome; o.Err != nil {
+			t.Error(o.Err)
+		}
+	})
 }
 
 func TestFollowersWithFullDisksHoldUpNoRead(t *testing.T) {
-	t.Parallel()
-	c := newNoticingCluster(t)
-	c.logs["b"].full.Store(true)
-	c.logs["c"].full.Store(true)
-	index, outcome := c.sendAtB()
-	await.Until(t, "both followers have rejected the entry twice", func() bool {
-		return c.logs["b"].refused.Load() > 1 && c.logs["c"].refused.Load() > 1
+	virtual(t, func(t *testing.T) {
+		c := newNoticingCluster(t)
+		c.logs["b"].full.Store(true)
+		c.logs["c"].full.Store(true)
+		index, outcome := c.sendAtB()
+		await.Until(t, "both followers have rejected the entry twice", func() bool {
+			return c.logs["b"].refused.Load() > 1 && c.logs["c"].refused.Load() > 1
+		})
+		if got := c.nodes["a"].lastNoticed(); got >= index {
+			t.Errorf("reads wait for entry %d, which nobody could store", got)
+		} else if s := stats(t, c.nodes["a"], "q"); s.Total != 0 {
+			t.Errorf("%d messages", s.Total)
+		}
+		c.logs["b"].full.Store(false)
+		if o := <-outcome; o.Err != nil && !errors.Is(o.Err, fsm.ErrUnknown) {
+			t.Error(o.Err)
+		}
 	})
-	if got := c.nodes["a"].lastNoticed(); got >= index {
-		t.Errorf("reads wait for entry %d, which nobody could store", got)
-	} else if s := stats(t, c.nodes["a"], "q"); s.Total != 0 {
-		t.Errorf("%d messages", s.Total)
-	}
-	c.logs["b"].full.Store(false)
-	if o := <-outcome; o.Err != nil && !errors.Is(o.Err, fsm.ErrUnknown) {
-		t.Error(o.Err)
-	}
 }
 
 // Before a read, the leader waits until it has applied every entry that a follower may have applied.
 // Here the last such entry is a configuration change, which the state machine never sees. The read
 // must not wait for it forever.
 func TestAMembershipChangeHoldsUpNoRead(t *testing.T) {
-	t.Parallel()
-	c := newNoticingCluster(t)
-	a, b := c.nodes["a"], c.nodes["b"]
-	change := a.raft.Instance().AddVoter(raft.ServerID(b.self), raft.ServerAddress(b.self), 0, 0)
-	if err := change.Error(); err != nil {
-		t.Fatal(err)
-	}
-	for _, follower := range []string{"b", "c"} {
-		await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
-		c.logs[follower].full.Store(true)
-	}
-	// Node "b" will reject the next entry, because its disk is full. Delay that until the leader has sent its
-	// commit notice, which tells "b" that the entry is committed as soon as "b" has stored it.
-	c.logs["b"].pause.Lock()
-	index, outcome := c.sendAtB()
-	await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
-	c.logs["b"].pause.Unlock()
-	await.Until(t, "the notice is retracted", func() bool { return a.lastNoticed() < index })
-	if got := a.noticed.Pending(); got != 0 {
-		t.Errorf("reads wait for entry %d, and the configuration is entry %d", got, change.Index())
-	} else if s := stats(t, a, "q"); s.Total != 0 {
-		t.Errorf("%d messages", s.Total)
-	}
-	c.logs["b"].full.Store(false)
-	<-outcome
+	virtual(t, func(t *testing.T) {
+		c := newNoticingCluster(t)
+		a, b := c.nodes["a"], c.nodes["b"]
+		change := a.raft.Instance().AddVoter(raft.ServerID(b.self), raft.ServerAddress(b.self), 0, 0)
+		if err := change.Error(); err != nil {
+			t.Fatal(err)
+		}
+		for _, follower := range []string{"b", "c"} {
+			await.Until(t, follower+" has committed the configuration", func() bool { return c.nodes[follower].raft.CommitIndex() >= change.Index() })
+			c.logs[follower].full.Store(true)
+		}
+		// Node "b" will reject the next entry, because its disk is full. Delay that until the leader has sent its
+		// commit notice, which tells "b" that the entry is committed as soon as "b" has stored it.
+		reject := c.logs["b"].pause.hold(t)
+		index, outcome := c.sendAtB()
+		await.Until(t, "the entry is noticed", func() bool { return a.lastNoticed() >= index && c.logs["c"].refused.Load() > 1 })
+		reject()
+		await.Until(t, "the notice is retracted", func() bool { return a.lastNoticed() < index })
+		if got := a.noticed.Pending(); got != 0 {
+			t.Errorf("reads wait for entry %d, and the configuration is entry %d", got, change.Index())
+		} else if s := stats(t, a, "q"); s.Total != 0 {
+			t.Errorf("%d messages", s.Total)
+		}
+		c.logs["b"].full.Store(false)
+		<-outcome
+	})
 }
 
 // A commit notice tells a follower early that an entry is committed. The leader sends one only after it
 // has fsynced the entry. Here that fsync fails while the replication pipelines to both followers are
 // waiting to send their notices.
 func TestALeaderStopsWhoseFsyncFailsBeforeANotice(t *testing.T) {
-	t.Parallel()
-	c := newNoticingCluster(t)
-	a := c.nodes["a"]
-	<-c.disks["a"].gate
-	index, outcome := c.sendAtB()
-	await.Until(t, "both followers have the entry", func() bool {
-		return c.nodes["b"].raft.Instance().LastIndex() >= index && c.nodes["c"].raft.Instance().LastIndex() >= index
+	virtual(t, func(t *testing.T) {
+		c := newNoticingCluster(t)
+		a := c.nodes["a"]
+		<-c.disks["a"].gate
+		index, outcome := c.sendAtB()
+		await.Until(t, "both followers have the entry", func() bool {
+			return c.nodes["b"].raft.Instance().LastIndex() >= index && c.nodes["c"].raft.Instance().LastIndex() >= index
+		})
+		c.disks["a"].gate <- syscall.EIO
+		mustFailWith(t, a, "log", "rejects writes")
+		c.stop("a")
+		if o := <-outcome; !errors.Is(o.Err, fsm.ErrUnknown) {
+			t.Errorf("answered %+v", o)
+		}
 	})
-	c.disks["a"].gate <- syscall.EIO
-	mustFailWith(t, a, "log", "rejects writes")
-	c.stop("a")
-	if o := <-outcome; !errors.Is(o.Err, fsm.ErrUnknown) {
-		t.Errorf("answered %+v", o)
-	}
 }

@@ -80,104 +80,107 @@ func stallFollowers(disks map[string]*gatedFS) (release func()) {
 // deduplication window of their keys has passed. During the stall, a retry cannot tell a sender whether
 // its message is stored. A retry after the commit must therefore still be recognized as a duplicate.
 func TestKeysOfAllEntriesInFlightSurviveAnOutage(t *testing.T) {
-	t.Parallel()
-	c, disks := newGatedCluster(t)
-	a := c.nodes["a"]
-	mustDo(t, a, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 2}}})
-	c.settled()
-	o := c.overlapAt(t, a)
-	release := stallFollowers(disks)
-	o.send(0, 1, 0)
-	o.send(100, 2, 0)
-	o.send(fsm.MaxOverlapMs-100, 3, 0)
-	o.send(3000, 3, 1)
-	for i := range o.results {
-		cmd := keyed("q", key(i), "x")
-		if r, err := a.attempt(within(t), &cmd); err != nil || r.Code != fsm.CodeDedupInFlight {
-			t.Errorf("retry %d during the outage: %+v, %v", i, r, err)
+	virtual(t, func(t *testing.T) {
+		c, disks := newGatedCluster(t)
+		a := c.nodes["a"]
+		mustDo(t, a, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 2}}})
+		c.settled()
+		o := c.overlapAt(t, a)
+		release := stallFollowers(disks)
+		o.send(0, 1, 0)
+		o.send(100, 2, 0)
+		o.send(fsm.MaxOverlapMs-100, 3, 0)
+		o.send(3000, 3, 1)
+		for i := range o.results {
+			cmd := keyed("q", key(i), "x")
+			if r, err := a.attempt(within(t), &cmd); err != nil || r.Code != fsm.CodeDedupInFlight {
+				t.Errorf("retry %d during the outage: %+v, %v", i, r, err)
+			}
 		}
-	}
-	release()
-	for i, result := range o.results {
-		if err := <-result; err != nil {
-			t.Errorf("send %d: %v", i, err)
+		release()
+		for i, result := range o.results {
+			if err := <-result; err != nil {
+				t.Errorf("send %d: %v", i, err)
+			}
 		}
-	}
-	for i := range o.results {
-		if r := mustDo(t, a, keyed("q", key(i), "x")); r.Code != fsm.CodeDuplicate {
-			t.Errorf("retry %d after the outage: %+v", i, r)
+		for i := range o.results {
+			if r := mustDo(t, a, keyed("q", key(i), "x")); r.Code != fsm.CodeDuplicate {
+				t.Errorf("retry %d after the outage: %+v", i, r)
+			}
 		}
-	}
-	c.settled()
+		c.settled()
+	})
 }
 
 // TestLeadershipLostWithSeveralEntriesInFlight expects an unknown outcome for each entry in flight. Only
 // the command that was still queued, and so is in no log, may be reported as not applied.
 func TestLeadershipLostWithSeveralEntriesInFlight(t *testing.T) {
-	t.Parallel()
-	c, disks := newGatedCluster(t)
-	a := c.nodes["a"]
-	c.settled()
-	o := c.overlapAt(t, a)
-	release := stallFollowers(disks)
-	const inFlight = 3
-	for i := range inFlight {
-		o.send(10, i+1, 0)
-	}
-	o.send(fsm.MaxOverlapMs, inFlight, 1)
-	c.fabric.isolate("a", "b", "c")
-	release()
-	for i, result := range o.results {
-		want := fsm.ErrUnknown
-		if i == inFlight {
-			want = fsm.ErrNotApplied
+	virtual(t, func(t *testing.T) {
+		c, disks := newGatedCluster(t)
+		a := c.nodes["a"]
+		c.settled()
+		o := c.overlapAt(t, a)
+		release := stallFollowers(disks)
+		const inFlight = 3
+		for i := range inFlight {
+			o.send(10, i+1, 0)
 		}
-		if err := <-result; !errors.Is(err, want) {
-			t.Errorf("send %d: %v, want %v", i, err, want)
+		o.send(fsm.MaxOverlapMs, inFlight, 1)
+		c.net.Isolate("a", "b", "c")
+		release()
+		for i, result := range o.results {
+			want := fsm.ErrUnknown
+			if i == inFlight {
+				want = fsm.ErrNotApplied
+			}
+			if err := <-result; !errors.Is(err, want) {
+				t.Errorf("send %d: %v, want %v", i, err, want)
+			}
 		}
-	}
-	await.Until(t, "nothing is in flight", a.batcher.Idle)
-	c.leader("a")
-	c.fabric.heal()
-	for i := range o.results {
-		if r := retryUntilKnown(t, c.leader(), keyed("q", key(i), "x")); r.Code != fsm.CodeOK && r.Code != fsm.CodeDuplicate {
-			t.Errorf("retry %d: %+v", i, r)
+		await.Until(t, "nothing is in flight", a.batcher.Idle)
+		c.leader("a")
+		c.net.Heal()
+		for i := range o.results {
+			if r := retryUntilKnown(t, c.leader(), keyed("q", key(i), "x")); r.Code != fsm.CodeOK && r.Code != fsm.CodeDuplicate {
+				t.Errorf("retry %d: %+v", i, r)
+			}
 		}
-	}
-	if s := stats(t, a, "q"); s.Total != inFlight+1 {
-		t.Errorf("%d messages, want %d", s.Total, inFlight+1)
-	}
-	c.settled()
+		if s := stats(t, a, "q"); s.Total != inFlight+1 {
+			t.Errorf("%d messages, want %d", s.Total, inFlight+1)
+		}
+		c.settled()
+	})
 }
 
 // TestAnEntryWaitsForTheFsyncOfTheOneBefore hangs the leader's fsync, and checks that the next entry is
 // not written meanwhile. After a power cut, the log can recover only if its last write is the only torn
 // one.
 func TestAnEntryWaitsForTheFsyncOfTheOneBefore(t *testing.T) {
-	t.Parallel()
-	c, disks := newGatedCluster(t)
-	a := c.nodes["a"]
-	c.settled()
-	index, first := hold(t, c, disks["a"])
-	second := make(chan error, 1)
-	go func() {
-		_, err := a.batcher.CatchUp() // Use CatchUp, because it proposes its entry without waiting for the batcher's entries in flight.
-		second <- err
-	}()
-	await.Until(t, "both followers have the first entry", func() bool {
-		return c.nodes["b"].raft.Instance().LastIndex() >= index && c.nodes["c"].raft.Instance().LastIndex() >= index
-	})
-	if last, err := a.store.Log.LastIndex(); err != nil || last != index {
-		t.Errorf("the log ends with entry %d, want %d: %v", last, index, err)
-	}
-	for name, n := range c.nodes {
-		if got := n.replica.AppliedIndex(); got >= index {
-			t.Errorf("%s has applied %d before the leader has fsynced %d", name, got, index)
+	virtual(t, func(t *testing.T) {
+		c, disks := newGatedCluster(t)
+		a := c.nodes["a"]
+		c.settled()
+		index, first := hold(t, c, disks["a"])
+		second := make(chan error, 1)
+		go func() {
+			_, err := a.batcher.CatchUp() // Use CatchUp, because it proposes its entry without waiting for the batcher's entries in flight.
+			second <- err
+		}()
+		await.Until(t, "both followers have the first entry", func() bool {
+			return c.nodes["b"].raft.Instance().LastIndex() >= index && c.nodes["c"].raft.Instance().LastIndex() >= index
+		})
+		if last, err := a.store.Log.LastIndex(); err != nil || last != index {
+			t.Errorf("the log ends with entry %d, want %d: %v", last, index, err)
 		}
-	}
-	disks["a"].gate <- nil
-	if err := errors.Join(<-first, <-second); err != nil {
-		t.Error(err)
-	}
-	c.settled()
+		for name, n := range c.nodes {
+			if got := n.replica.AppliedIndex(); got >= index {
+				t.Errorf("%s has applied %d before the leader has fsynced %d", name, got, index)
+			}
+		}
+		disks["a"].gate <- nil
+		if err := errors.Join(<-first, <-second); err != nil {
+			t.Error(err)
+		}
+		c.settled()
+	})
 }

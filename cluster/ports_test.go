@@ -11,10 +11,11 @@ import (
 // node has been started without that option, it ignores the option at all later starts, because other
 // nodes may have joined it.
 func TestPrivateNode(t *testing.T) {
+	t.Parallel()
 	for _, made := range []bool{true, false} {
 		dir, private := t.TempDir(), true
 		for _, now := range []bool{made, true, false, true} {
-			n, err := Start(t.Context(), Config{NodeID: "a", DataDir: dir, PeerListen: "127.0.0.2:0", Private: now, Discovery: discovery.NewHub().Service()})
+			n, err := Start(t.Context(), Config{NodeID: "a", DataDir: dir, PeerListen: "127.0.0.2:0", Private: now, SegmentBytes: 1 << 20, Discovery: discovery.NewHub().Service()})
 			if err != nil {
 				t.Fatal(err)
 			}

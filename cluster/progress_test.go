@@ -15,44 +15,44 @@ import (
 // follower adds the stuck one to the overview if the leader runs an earlier release that does not report
 // it.
 func TestAStuckFollowerIsKnownAtOnce(t *testing.T) {
-	long(t)
-	t.Parallel()
-	log := new(refusingLog)
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		if cfg.tuning.version = reportsProgress - 1; name == "c" {
-			cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
-				log.LogStore = s
-				return log
+	virtual(t, func(t *testing.T) {
+		log := new(refusingLog)
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			if cfg.tuning.version = reportsProgress - 1; name == "c" {
+				cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
+					log.LogStore = s
+					return log
+				}
+			}
+		})
+		lead(t, c, "a")
+		c.settled()
+		log.full.Store(true)
+		makeQueue(t, c.nodes["a"], "q")
+		c.stop("a")
+		c.stop("b")
+		c.start("a")
+		c.start("b")
+		leader := c.leader("c")
+		follower := c.others("c", name(leader))[0]
+		await.Until(t, "both have applied the log and heard from c", func() bool {
+			_, leaderKnows := leader.mesh.View(c.nodes["c"].self)
+			_, followerKnows := follower.mesh.View(c.nodes["c"].self)
+			return leaderKnows && followerKnows && follower.Ready() == nil
+		})
+		for _, n := range []*Node{leader, follower} {
+			if due, applied := n.dueIndex(time.Time{}), c.nodes["c"].replica.AppliedIndex(); due <= applied {
+				t.Errorf("without samples, entry %d is due at %s, which c has applied", due, name(n))
 			}
 		}
-	})
-	lead(t, c, "a")
-	c.settled()
-	log.full.Store(true)
-	makeQueue(t, c.nodes["a"], "q")
-	c.stop("a")
-	c.stop("b")
-	c.start("a")
-	c.start("b")
-	leader := c.leader("c")
-	follower := c.others("c", name(leader))[0]
-	await.Until(t, "both have applied the log and heard from c", func() bool {
-		_, leaderKnows := leader.mesh.View(c.nodes["c"].self)
-		_, followerKnows := follower.mesh.View(c.nodes["c"].self)
-		return leaderKnows && followerKnows && follower.Ready() == nil
-	})
-	for _, n := range []*Node{leader, follower} {
-		if due, applied := n.dueIndex(time.Time{}), c.nodes["c"].replica.AppliedIndex(); due <= applied {
-			t.Errorf("without samples, entry %d is due at %s, which c has applied", due, name(n))
-		}
-	}
-	await.Until(t, "the follower completes an old leader's overview", func() bool {
-		o := leader.ownView()
-		for i := range o.Members {
-			o.Members[i].Behind, o.Members[i].BehindDetail = "", ""
-		}
-		o.countVoters(true)
-		follower.addProgress(t.Context(), &o)
-		return o.Well == 2 && o.MayFail == 0 && o.Members[2].BehindDetail == "it cannot write to its log: "+syscall.ENOSPC.Error()
+		await.Until(t, "the follower completes an old leader's overview", func() bool {
+			o := leader.ownView()
+			for i := range o.Members {
+				o.Members[i].Behind, o.Members[i].BehindDetail = "", ""
+			}
+			o.countVoters(true)
+			follower.addProgress(t.Context(), &o)
+			return o.Well == 2 && o.MayFail == 0 && o.Members[2].BehindDetail == "it cannot write to its log: "+syscall.ENOSPC.Error()
+		})
 	})
 }

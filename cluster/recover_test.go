@@ -43,10 +43,9 @@ func (c *testCluster) startOn(node, dir string) *Node {
 // Two of three nodes are lost, and the cluster is recovered from the third with all its data.
 // The other two then return, first with their old directories and then with empty ones.
 func TestRecover(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
-		t.Run(store, func(t *testing.T) {
+		runVirtual(t, store, func(t *testing.T) {
 			c := newCluster(t, 3, func(_ string, cfg *Config) {
 				cfg.tuning.snapshotBytes = 64 << 10
 				cfg.LogStore = store
@@ -140,45 +139,46 @@ func TestRecover(t *testing.T) {
 }
 
 func TestExamineRefuses(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	dir := filepath.Join(c.dir, "a")
-	refused := func(what, dir, want string) {
-		t.Helper()
-		if r, err := storage.Examine(dir); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, %v", what, r, err)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		dir := filepath.Join(c.dir, "a")
+		refused := func(what, dir, want string) {
+			t.Helper()
+			if r, err := storage.Examine(dir); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, %v", what, r, err)
+			}
 		}
-	}
-	refused("a node that runs", dir, "stop the node first")
-	c.stop("a")
-	refused("nothing", filepath.Join(c.dir, "nothing"), "not a readable directory")
+		refused("a node that runs", dir, "stop the node first")
+		c.stop("a")
+		refused("nothing", filepath.Join(c.dir, "nothing"), "not a readable directory")
 
-	fresh := t.TempDir()
-	cfg := c.config("b")
-	cfg.DataDir, cfg.Discovery, cfg.Expect, cfg.Clock = fresh, discovery.NewHub().Service(), 2, nil
-	n, err := Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.Shutdown(context.WithoutCancel(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	refused("a node of no cluster", fresh, "never received any")
+		fresh := t.TempDir()
+		cfg := c.config("b")
+		cfg.DataDir, cfg.Discovery, cfg.Expect, cfg.Clock = fresh, discovery.NewHub().Service(), 2, nil
+		n, err := Start(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Shutdown(context.WithoutCancel(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		refused("a node of no cluster", fresh, "never received any")
 
-	r := examined(t, dir)
-	if err := os.MkdirAll(filepath.Join(c.dir, "full", "x"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := r.Recover(filepath.Join(c.dir, "full")); err == nil || !strings.Contains(err.Error(), "not empty") {
-		t.Errorf("into a directory that is not empty: %v", err)
-	}
-	r.Close()
-	if err := os.Truncate(filepath.Join(dir, storage.IdentityFile), 3); err != nil {
-		t.Fatal(err)
-	}
-	refused("damage", dir, "damaged")
-	if _, err := os.Stat(filepath.Join(c.dir, "full.tmp")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("something was left behind: %v", err)
-	}
+		r := examined(t, dir)
+		if err := os.MkdirAll(filepath.Join(c.dir, "full", "x"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := r.Recover(filepath.Join(c.dir, "full")); err == nil || !strings.Contains(err.Error(), "not empty") {
+			t.Errorf("into a directory that is not empty: %v", err)
+		}
+		r.Close()
+		if err := os.Truncate(filepath.Join(dir, storage.IdentityFile), 3); err != nil {
+			t.Fatal(err)
+		}
+		refused("damage", dir, "damaged")
+		if _, err := os.Stat(filepath.Join(c.dir, "full.tmp")); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("something was left behind: %v", err)
+		}
+	})
 }

@@ -15,7 +15,6 @@ import (
 
 // A running node replaces its damaged files, so that it can later restart or be recovered.
 func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
-	long(t)
 	t.Parallel()
 	const segmentBytes, segments, snapshots = 16 << 10, "log/*.wal", storage.SnapshotsDir + "/*/state.bin"
 	inSealed := "in a sealed segment" + strings.Repeat(".", segmentBytes)
@@ -51,8 +50,7 @@ func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 		"the log is deleted":             {storage.WAL, segments, "in the last segment", remove("..")},
 	} {
 		for then, later := range map[string][]string{"idle": nil, "busy": {"after the new snapshot"}} {
-			t.Run(name+"/"+then, func(t *testing.T) {
-				t.Parallel()
+			runVirtual(t, name+"/"+then, func(t *testing.T) {
 				byItself := name == "the log is deleted" // This case waits for the background scrubber. The other cases call Scrub directly.
 				c := newCluster(t, 1, func(_ string, cfg *Config) {
 					cfg.LogStore, cfg.tuning.Segment, cfg.ScrubRate = damage.store, segmentBytes, -1

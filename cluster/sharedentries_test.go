@@ -18,11 +18,11 @@ import (
 func TestPayloadsAreRarelyCopied(t *testing.T) {
 	long(t)
 	const size, senders, each = 64 << 10, 12, 50
-	c := newCluster(t, 3, func(_ string, cfg *Config) {
+	c := newCluster(t, 3, func(name string, cfg *Config) {
 		// Disable scrubbing, the background check of stored files. Its allocations grow with the elapsed time, so
 		// they would distort the result on a busy machine.
 		cfg.tuning.Segment, cfg.ScrubRate = 32<<20, -1
-		withoutTimeouts(cfg)
+		overTCP(name, cfg) // The simulated network would add a copy.
 	})
 	makeQueue(t, c.nodes["a"], "warm")
 	payload := func(n int) string { return strings.Repeat(fmt.Sprintf("%08d", n), size/8) }

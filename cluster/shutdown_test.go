@@ -1,16 +1,12 @@
 package cluster
 
 import (
-	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // votesAsked returns a channel of the vote requests that the given nodes receive.
@@ -28,74 +24,52 @@ func votesAsked(of []*Node) <-chan raft.Observation {
 // The leader shuts down while clients send. No client gets an unknown outcome, and leadership
 // moves by a transfer instead of a timeout.
 func TestShutdownHandsOver(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	old := c.leader()
-	asked := votesAsked(c.others(name(old)))
-	var wg sync.WaitGroup
-	var sent atomic.Int64
-	stop := make(chan struct{})
-	for w, n := range c.others(name(old)) {
-		wg.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				cmd := keyed("q", name(n)+key(w*100000+i), "")
-				r, err := n.Do(context.Background(), &cmd)
-				if err != nil || r.Code != fsm.CodeOK {
-					t.Errorf("send: %+v, %v", r, err)
-					return
-				}
-				sent.Add(1)
-			}
-		})
-	}
-	await.Until(t, "sends flow", func() bool { return sent.Load() > 20 })
-	c.stop(name(old))
-	next := c.leader()
-	after := sent.Load()
-	await.Until(t, "sends flow again", func() bool { return sent.Load() > after+20 })
-	close(stop)
-	wg.Wait()
-	if vote := (<-asked).Data.(raft.RequestVoteRequest); !vote.LeadershipTransfer {
-		t.Error("the lead was not handed over: the others had to miss the leader first")
-	}
-	cmd := keyed("q", "k", "")
-	if _, err := old.Do(t.Context(), &cmd); !errors.Is(err, fsm.ErrClosed) {
-		t.Errorf("a stopped node answered %v", err)
-	}
-	if _, err := old.Receive(t.Context(), fsm.DefaultSpool, "q"); !errors.Is(err, fsm.ErrClosed) {
-		t.Errorf("a stopped node answered %v", err)
-	}
-	if old.Ready() == nil {
-		t.Error("a stopped node is ready")
-	}
-	if s := stats(t, next, "q"); s.Total != uint64(sent.Load()) {
-		t.Errorf("%d messages, %d were sent", s.Total, sent.Load())
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		old := c.leader()
+		asked := votesAsked(c.others(name(old)))
+		stop := c.load(c.others(name(old)))
+		c.stop(name(old))
+		next := c.leader()
+		sent := stop()
+		if vote := (<-asked).Data.(raft.RequestVoteRequest); !vote.LeadershipTransfer {
+			t.Error("the lead was not handed over: the others had to miss the leader first")
+		}
+		cmd := keyed("q", "k", "")
+		if _, err := old.Do(t.Context(), &cmd); !errors.Is(err, fsm.ErrClosed) {
+			t.Errorf("a stopped node answered %v", err)
+		}
+		if _, err := old.Receive(t.Context(), fsm.DefaultSpool, "q"); !errors.Is(err, fsm.ErrClosed) {
+			t.Errorf("a stopped node answered %v", err)
+		}
+		if old.Ready() == nil {
+			t.Error("a stopped node is ready")
+		}
+		if s := stats(t, next, "q"); s.Total != uint64(sent) {
+			t.Errorf("%d messages, %d were sent", s.Total, sent)
+		}
+	})
 }
 
 // A shutdown ends the receives that are waiting at the node.
 func TestShutdownEndsWaits(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	leader := c.leader()
-	for _, n := range c.others() {
-		if n == leader {
-			continue
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		leader := c.leader()
+		for _, n := range c.others() {
+			if n == leader {
+				continue
+			}
+			ch := receiving(t.Context(), n, "q")
+			waiting(t, fixed(leader), "q", 1)
+			c.stop(name(n))
+			if got := <-ch; !errors.Is(got.err, fsm.ErrClosed) {
+				t.Errorf("%s: %+v, %v", name(n), got.r, got.err)
+			}
+			c.start(name(n))
+			c.leader()
 		}
-		ch := receiving(t.Context(), n, "q")
-		waiting(t, fixed(leader), "q", 1)
-		c.stop(name(n))
-		if got := <-ch; !errors.Is(got.err, fsm.ErrClosed) {
-			t.Errorf("%s: %+v, %v", name(n), got.r, got.err)
-		}
-		c.start(name(n))
-		c.leader()
-	}
+	})
 }

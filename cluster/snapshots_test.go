@@ -38,6 +38,7 @@ func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sen
 			mustDo(t, leader, keyed("q", key(sent), payload))
 			sent++
 		}
+		time.Sleep(time.Second / 2) // A node checks only once a second whether a snapshot is due.
 		first, err := leader.store.Log.FirstIndex()
 		if err != nil {
 			t.Fatal(err)
@@ -50,9 +51,9 @@ func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sen
 // TestLaggingFollowerInstallsASnapshot keeps a node stopped until the other nodes have removed the log
 // entries that it needs.
 func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
-	long(t)
+	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
-		t.Run(store, func(t *testing.T) {
+		runVirtual(t, store, func(t *testing.T) {
 			c := newCluster(t, 3, func(_ string, cfg *Config) {
 				cfg.LogStore, cfg.tuning.snapshotBytes, cfg.tuning.Segment = store, 64<<10, 64<<10
 			})
@@ -87,59 +88,60 @@ func TestLaggingFollowerInstallsASnapshot(t *testing.T) {
 
 // A leader whose snapshot is damaged takes a new one for a follower that needs it.
 func TestALeaderWithADamagedSnapshot(t *testing.T) {
-	long(t)
-	t.Parallel()
-	c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 64<<10, 64<<10 })
-	leader, behind, _ := leaveBehind(t, c)
-	metas, err := leader.store.Snapshots.List()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range metas {
-		flip(t, filepath.Join(leader.store.Snapshots.Dir, m.ID, "state.bin"), []byte("xxxx"))
-	}
-	c.start(behind)
-	c.leader()
-	c.settled()
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 64<<10, 64<<10 })
+		leader, behind, _ := leaveBehind(t, c)
+		metas, err := leader.store.Snapshots.List()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range metas {
+			flip(t, filepath.Join(leader.store.Snapshots.Dir, m.ID, "state.bin"), []byte("xxxx"))
+		}
+		c.start(behind)
+		c.leader()
+		c.settled()
+	})
 }
 
 // The leader's snapshot arrives while the node is writing its own. The node's own snapshot must then fail
 // with ErrOutdated, or Raft would treat it as the newest.
 func TestASnapshotIsOvertaken(t *testing.T) {
-	t.Parallel()
-	n := newCluster(t, 1, nil).nodes["a"]
-	makeQueue(t, n, "q")
-	var sent bytes.Buffer
-	image, err := n.replica.Image()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := snapshot.Write(&sent, image); err != nil {
-		t.Fatal(err)
-	}
-	persist := func(meanwhile func()) error {
-		own, err := n.replica.Snapshot()
+	virtual(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil).nodes["a"]
+		makeQueue(t, n, "q")
+		var sent bytes.Buffer
+		image, err := n.replica.Image()
 		if err != nil {
 			t.Fatal(err)
 		}
-		meanwhile()
-		sink, err := raft.NewDiscardSnapshotStore().Create(1, 1, 1, raft.Configuration{}, 1, nil)
-		if err != nil {
+		if err := snapshot.Write(&sent, image); err != nil {
 			t.Fatal(err)
 		}
-		return own.Persist(sink)
-	}
-	if err := persist(func() {}); err != nil {
-		t.Error(err)
-	}
-	err = persist(func() {
-		if err := n.replica.Restore(io.NopCloser(&sent)); err != nil {
-			t.Fatal(err)
+		persist := func(meanwhile func()) error {
+			own, err := n.replica.Snapshot()
+			if err != nil {
+				t.Fatal(err)
+			}
+			meanwhile()
+			sink, err := raft.NewDiscardSnapshotStore().Create(1, 1, 1, raft.Configuration{}, 1, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return own.Persist(sink)
+		}
+		if err := persist(func() {}); err != nil {
+			t.Error(err)
+		}
+		err = persist(func() {
+			if err := n.replica.Restore(io.NopCloser(&sent)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if !errors.Is(err, replica.ErrOutdated) {
+			t.Errorf("it becomes the newest: %v", err)
 		}
 	})
-	if !errors.Is(err, replica.ErrOutdated) {
-		t.Errorf("it becomes the newest: %v", err)
-	}
 }
 
 // noState is a Raft state machine that stores nothing.
@@ -155,7 +157,7 @@ func (noState) Restore(r io.ReadCloser) error       { return r.Close() }
 func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{storage.WAL, storage.Bolt} {
-		t.Run(store, func(t *testing.T) {
+		runVirtual(t, store, func(t *testing.T) {
 			cfg := alone(t.TempDir(), store)
 			_, leader := raft.NewInmemTransportWithTimeout("L", testTimeout)
 			_, own := raft.NewInmemTransportWithTimeout("F", testTimeout)
@@ -210,94 +212,97 @@ func TestASnapshotInPlaceOfAStaleLog(t *testing.T) {
 // A leader may send a snapshot to a follower that has already acknowledged later entries. The
 // follower must keep them.
 func TestASnapshotKeepsLaterMatchingEntries(t *testing.T) {
-	t.Parallel()
-	s := openTestStorage(t, alone(t.TempDir(), ""))
-	defer s.end()
-	if err := s.Log.StoreLogs(someEntries(1, 12)); err != nil {
-		t.Fatal(err)
-	}
-	s.Log.Replaced(&raft.SnapshotMeta{Index: 10, Term: 1})
-	if err := s.Log.DeleteRange(1, 12); err != nil {
-		t.Fatal(err)
-	}
-	if last, err := s.Log.LastIndex(); last != 12 {
-		t.Errorf("the log ends with %d, %v", last, err)
-	}
+	virtual(t, func(t *testing.T) {
+		s := openTestStorage(t, alone(t.TempDir(), ""))
+		defer s.end()
+		if err := s.Log.StoreLogs(someEntries(1, 12)); err != nil {
+			t.Fatal(err)
+		}
+		s.Log.Replaced(&raft.SnapshotMeta{Index: 10, Term: 1})
+		if err := s.Log.DeleteRange(1, 12); err != nil {
+			t.Fatal(err)
+		}
+		if last, err := s.Log.LastIndex(); last != 12 {
+			t.Errorf("the log ends with %d, %v", last, err)
+		}
+	})
 }
 
 // The test writes far more log entries than a node retains, so snapshots must keep the log's size bounded.
 func TestSnapshotsBoundTheLog(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.SnapshotBytes = 128 << 10 })
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	handle := func(r fsm.Result) fsm.Token {
-		return fsm.Token{Sort: fsm.Handle, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}
-	}
-	payload := strings.Repeat("x", 4000)
-	await.Until(t, "the log is cut twice", func() bool {
-		r := mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
-		mustDo(t, n, fsm.Command{Op: fsm.OpDiscard, Token: handle(r)})
-		first, err := n.store.Log.FirstIndex()
-		if err != nil {
-			t.Fatal(err)
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.SnapshotBytes = 128 << 10 })
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		handle := func(r fsm.Result) fsm.Token {
+			return fsm.Token{Sort: fsm.Handle, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}
 		}
-		metas, err := n.store.Snapshots.List()
-		return err == nil && len(metas) == 1 && first > 1
+		payload := strings.Repeat("x", 4000)
+		await.Until(t, "the log is cut twice", func() bool {
+			r := mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
+			mustDo(t, n, fsm.Command{Op: fsm.OpDiscard, Token: handle(r)})
+			first, err := n.store.Log.FirstIndex()
+			if err != nil {
+				t.Fatal(err)
+			}
+			metas, err := n.store.Snapshots.List()
+			return err == nil && len(metas) == 1 && first > 1
+		})
 	})
 }
 
 // The log must keep the entries that arrive while a follower installs a snapshot. Otherwise the
 // follower would need one snapshot after another.
 func TestASnapshotLeavesEnoughOfTheLog(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	const sends = 4 * snapshotter.MinTrailing
-	for range sends {
-		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: "x"})
-	}
-	bytes := n.store.Log.Bytes.Load()
-	if err := n.snapshots.Take(bytes/2, snapshotter.MinTrailing); err != nil {
-		t.Fatal(err)
-	}
-	first, err := n.store.Log.FirstIndex()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if kept := n.Status().LastIndex - first + 1; kept < sends/2 || kept > sends*3/4 {
-		t.Errorf("%d entries are left of more than %d, want half", kept, sends)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		const sends = 4 * snapshotter.MinTrailing
+		for range sends {
+			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: "x"})
+		}
+		bytes := n.store.Log.Bytes.Load()
+		if err := n.snapshots.Take(bytes/2, snapshotter.MinTrailing); err != nil {
+			t.Fatal(err)
+		}
+		first, err := n.store.Log.FirstIndex()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kept := n.Status().LastIndex - first + 1; kept < sends/2 || kept > sends*3/4 {
+			t.Errorf("%d entries are left of more than %d, want half", kept, sends)
+		}
+	})
 }
 
 // The test changes one node's state without going through Raft. That node must stop itself, because its
 // state differs from that of the quorum.
 func TestDivergenceIsNoticed(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, nil)
-	makeQueue(t, c.nodes["a"], "q")
-	c.settled()
-	odd := c.nodes["b"]
-	odd.replica.Corrupt(fsm.Batch{NowMs: odd.replica.LogTimeMs() + 1})
-	await.Until(t, "somebody notices", func() bool {
-		for _, n := range c.others() {
-			if counterValue(t, n.metrics.divergences) > 0 {
-				return true
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		c.settled()
+		odd := c.nodes["b"]
+		odd.replica.Corrupt(fsm.Batch{NowMs: odd.replica.LogTimeMs() + 1})
+		await.Until(t, "somebody notices", func() bool {
+			for _, n := range c.others() {
+				if counterValue(t, n.metrics.divergences) > 0 {
+					return true
+				}
 			}
-		}
-		return false
+			return false
+		})
+		ends(t, odd, storage.RetiredOdd)
 	})
-	ends(t, odd, storage.RetiredOdd)
 }
 
 // A leader transfers leadership if its clock is ahead or behind. Log time must not jump, so
 // that no lease, deduplication window or message expires early.
 func TestLeaderWithABadClock(t *testing.T) {
-	long(t)
 	t.Parallel()
 	for _, off := range []time.Duration{time.Hour, -time.Hour} {
-		t.Run(off.String(), func(t *testing.T) {
+		runVirtual(t, off.String(), func(t *testing.T) {
 			c := newCluster(t, 3, nil)
 			makeQueue(t, c.nodes["a"], "q")
 			old := c.leader()
@@ -320,16 +325,17 @@ func TestLeaderWithABadClock(t *testing.T) {
 // for hours. If log time lagged, a new deduplication key would get an old timestamp, and would expire
 // early once log time caught up.
 func TestLoneNodeFollowsItsClock(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	c.skew["a"].Store(int64(8 * time.Hour))
-	want := n.cfg.Clock().UnixMilli()
-	mustDo(t, n, keyed("q", "k", ""))
-	if now := n.Status().NowMs; now < want {
-		t.Errorf("log time is %d ms behind", want-now)
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		c.skew["a"].Store(int64(8 * time.Hour))
+		want := n.cfg.Clock().UnixMilli()
+		mustDo(t, n, keyed("q", "k", ""))
+		if now := n.Status().NowMs; now < want {
+			t.Errorf("log time is %d ms behind", want-now)
+		}
+	})
 }
 
 // steadily notes the current log time of n, and returns a function that checks a node's log time against
@@ -347,18 +353,19 @@ func steadily(t *testing.T, n *Node) func(*Node) {
 
 // The power fails while an old snapshot is being deleted.
 func TestSnapshotHalfRemoved(t *testing.T) {
-	t.Parallel()
-	dir := dataDir(t, storage.WAL)
-	old := filepath.Join(dir, storage.SnapshotsDir, "1-1-1")
-	if err := os.Mkdir(old, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	n, err := Start(t.Context(), alone(dir, ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.Shutdown(within(t))
-	if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("what is left of it stays: %v", err)
-	}
+	virtual(t, func(t *testing.T) {
+		dir := dataDir(t, storage.WAL)
+		old := filepath.Join(dir, storage.SnapshotsDir, "1-1-1")
+		if err := os.Mkdir(old, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		n, err := Start(t.Context(), alone(dir, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.Shutdown(within(t))
+		if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("what is left of it stays: %v", err)
+		}
+	})
 }

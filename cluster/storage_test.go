@@ -15,6 +15,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -129,13 +130,10 @@ var damages = []damage{
 // The node must refuse to start on that copy.
 func TestDamagedFilesAreRefused(t *testing.T) {
 	t.Parallel()
-	whole := map[string]string{storage.WAL: dataDir(t, storage.WAL), storage.Bolt: dataDir(t, storage.Bolt)}
+	whole := dataDirs(t, 1<<20)
 	for _, d := range damages {
-		t.Run(d.name, func(t *testing.T) {
-			dir := filepath.Join(t.TempDir(), "a")
-			if err := os.CopyFS(dir, os.DirFS(whole[d.store])); err != nil {
-				t.Fatal(err)
-			}
+		runVirtual(t, d.name, func(t *testing.T) {
+			dir := copyDir(t, whole[d.store])
 			d.do(t, dir)
 			n, err := Start(t.Context(), alone(dir, d.store))
 			if err == nil {
@@ -147,9 +145,9 @@ func TestDamagedFilesAreRefused(t *testing.T) {
 			}
 		})
 	}
-	t.Run("whole", func(t *testing.T) {
+	runVirtual(t, "whole", func(t *testing.T) {
 		for store, dir := range whole {
-			n, err := Start(t.Context(), alone(dir, store))
+			n, err := Start(t.Context(), alone(copyDir(t, dir), store))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,7 +158,7 @@ func TestDamagedFilesAreRefused(t *testing.T) {
 
 func alone(dir, store string) Config {
 	cfg := Config{NodeID: "a", DataDir: dir, PeerListen: "127.0.0.1:0", Discovery: discovery.NewHub().Service(), LogStore: store, tuning: defaultTuning(), Logger: testLogger("a")}
-	cfg.tuning.heartbeat, cfg.tuning.lease = 200*time.Millisecond, 200*time.Millisecond
+	cfg.Network = newNetwork().Host("a")
 	cfg.tuning.minFreeBytes, cfg.tuning.Segment = 0, 1<<20
 	return cfg
 }
@@ -168,54 +166,56 @@ func alone(dir, store string) Config {
 // If the snapshot covers a damaged log entry, the log store reports the entry as missing. Raft then sends
 // a follower the snapshot instead of that entry.
 func TestDamageBehindTheSnapshot(t *testing.T) {
-	t.Parallel()
-	dir := dataDir(t, storage.WAL)
-	flip(t, one(t, dir+"/log/*.wal"), []byte("payload number 2"))
-	s := openTestStorage(t, alone(dir, storage.WAL))
-	defer s.end()
-	first, err := s.Log.FirstIndex()
-	if err != nil || first > s.Newest.Index {
-		t.Fatalf("nothing is behind the snapshot of %d: %d, %v", s.Newest.Index, first, err)
-	}
-	missing := make(chan int, 1)
-	go func() { // Use a goroutine, because GetLog never returns if the store treats the damage as fatal.
-		n := 0
-		for i := first; i <= s.Newest.Index; i++ {
-			if errors.Is(s.Log.GetLog(i, new(raft.Log)), raft.ErrLogNotFound) {
-				n++
+	virtual(t, func(t *testing.T) {
+		dir := dataDir(t, storage.WAL)
+		flip(t, one(t, dir+"/log/*.wal"), []byte("payload number 2"))
+		s := openTestStorage(t, alone(dir, storage.WAL))
+		defer s.end()
+		first, err := s.Log.FirstIndex()
+		if err != nil || first > s.Newest.Index {
+			t.Fatalf("nothing is behind the snapshot of %d: %d, %v", s.Newest.Index, first, err)
+		}
+		missing := make(chan int, 1)
+		go func() { // Use a goroutine, because GetLog never returns if the store treats the damage as fatal.
+			n := 0
+			for i := first; i <= s.Newest.Index; i++ {
+				if errors.Is(s.Log.GetLog(i, new(raft.Log)), raft.ErrLogNotFound) {
+					n++
+				}
 			}
+			missing <- n
+		}()
+		select {
+		case n := <-missing:
+			if n != 1 {
+				t.Errorf("%d entries are missing, want 1", n)
+			}
+		case err := <-s.failed:
+			t.Errorf("the node fails: %v", err)
 		}
-		missing <- n
-	}()
-	select {
-	case n := <-missing:
-		if n != 1 {
-			t.Errorf("%d entries are missing, want 1", n)
-		}
-	case err := <-s.failed:
-		t.Errorf("the node fails: %v", err)
-	}
+	})
 }
 
 // Earlier releases left a gap in the indexes of the log when they installed a snapshot. The Bolt store
 // drops the entries before the gap at startup, because they may never have been committed.
 func TestBoltKeepsNothingBeforeAGap(t *testing.T) {
-	t.Parallel()
-	cfg := alone(t.TempDir(), storage.Bolt)
-	s := openTestStorage(t, cfg)
-	sink, err := s.Snapshots.Create(1, 22, 1, raft.Configuration{}, 1, new(raft.InmemTransport))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.Log.StoreLogs(someEntries(1, 5)), s.Log.StoreLogs(someEntries(21, 25)), sink.Close()); err != nil {
-		t.Fatal(err)
-	}
-	s.end()
-	s = openTestStorage(t, cfg)
-	defer s.end()
-	if first, err := s.Log.FirstIndex(); first != 21 || s.Held != 25 || err != nil || !s.Cache.IsMonotonic() {
-		t.Errorf("the log has entries %d to %d (%v), and Raft empties it at a snapshot: %v", first, s.Held, err, s.Cache.IsMonotonic())
-	}
+	virtual(t, func(t *testing.T) {
+		cfg := alone(t.TempDir(), storage.Bolt)
+		s := openTestStorage(t, cfg)
+		sink, err := s.Snapshots.Create(1, 22, 1, raft.Configuration{}, 1, new(raft.InmemTransport))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(s.Log.StoreLogs(someEntries(1, 5)), s.Log.StoreLogs(someEntries(21, 25)), sink.Close()); err != nil {
+			t.Fatal(err)
+		}
+		s.end()
+		s = openTestStorage(t, cfg)
+		defer s.end()
+		if first, err := s.Log.FirstIndex(); first != 21 || s.Held != 25 || err != nil || !s.Cache.IsMonotonic() {
+			t.Errorf("the log has entries %d to %d (%v), and Raft empties it at a snapshot: %v", first, s.Held, err, s.Cache.IsMonotonic())
+		}
+	})
 }
 
 // testStorage is a data directory that is open without a node.
@@ -270,6 +270,15 @@ func (s *testStorage) end() {
 // entries before and after it.
 func dataDir(t *testing.T, store string) string { return usedDir(t, store, 1<<20) }
 
+// dataDirs returns a [usedDir] for each log store. Call it outside virtual time.
+func dataDirs(t *testing.T, segment int) map[string]string {
+	dirs := make(map[string]string)
+	for _, store := range []string{storage.WAL, storage.Bolt} {
+		inBubble(t, func(inner *testing.T) { dirs[store] = copyDir(t, usedDir(inner, store, segment)) })
+	}
+	return dirs
+}
+
 // usedDir creates the data directory of a stopped node that has a snapshot, and log entries before and
 // after it. The segment argument is the size of the log's segments.
 func usedDir(t *testing.T, store string, segment int) string {
@@ -290,111 +299,115 @@ func usedDir(t *testing.T, store string, segment int) string {
 }
 
 func TestDataDirectoryIsUsedOnce(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	n, err := Start(t.Context(), alone(dir, ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Start(t.Context(), alone(dir, "")); err == nil || !strings.Contains(err.Error(), dir) {
-		t.Errorf("a second process: %v", err)
-	}
-	n.Shutdown(within(t))
-	other := alone(dir, "")
-	other.NodeID = "b"
-	if _, err := Start(t.Context(), other); err == nil || !strings.Contains(err.Error(), `"a"`) {
-		t.Errorf("another node: %v", err)
-	}
-	if _, err := Start(t.Context(), alone(dir, storage.Bolt)); err == nil || !strings.Contains(err.Error(), storage.WAL) {
-		t.Errorf("another log store: %v", err)
-	}
+	virtual(t, func(t *testing.T) {
+		dir := t.TempDir()
+		n, err := Start(t.Context(), alone(dir, ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Start(t.Context(), alone(dir, "")); err == nil || !strings.Contains(err.Error(), dir) {
+			t.Errorf("a second process: %v", err)
+		}
+		n.Shutdown(within(t))
+		other := alone(dir, "")
+		other.NodeID = "b"
+		if _, err := Start(t.Context(), other); err == nil || !strings.Contains(err.Error(), `"a"`) {
+			t.Errorf("another node: %v", err)
+		}
+		if _, err := Start(t.Context(), alone(dir, storage.Bolt)); err == nil || !strings.Contains(err.Error(), storage.WAL) {
+			t.Errorf("another log store: %v", err)
+		}
+	})
 }
 
 // hangingLog is a log store whose writes can hang.
 type hangingLog struct {
 	storage.LogStore
-	gate chan struct{} // holds a token while the disk responds
+	*gate
 }
 
 func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
-	h.gate <- <-h.gate
+	h.pass()
 	return h.LogStore.StoreLogs(logs)
+}
+
+// newHangingCluster starts three nodes, each with a gate that stalls the writes to its log.
+func newHangingCluster(t *testing.T, change func(string, *Config)) (*testCluster, map[string]*gate) {
+	disks := map[string]*gate{"a": {}, "b": {}, "c": {}}
+	return newCluster(t, 3, func(name string, cfg *Config) {
+		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return &hangingLog{s, disks[name]} }
+		if change != nil {
+			change(name, cfg)
+		}
+	}), disks
+}
+
+// tolerateHangs keeps a node from reacting to a disk that hangs.
+func tolerateHangs(_ string, cfg *Config) {
+	cfg.tuning.StoreSlow, cfg.tuning.StoreDead = testTimeout, 2*testTimeout
 }
 
 // The leader's disk hangs, and the other nodes elect a new leader. The old leader either stops
 // or, if its disk recovers, continues.
 func TestHangingDisk(t *testing.T) {
-	long(t)
-	t.Parallel()
-	disks := make(map[string]*hangingLog)
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = 500*time.Millisecond, testTimeout
-		if name == "a" {
-			cfg.tuning.StoreDead = 5 * time.Second
+	virtual(t, func(t *testing.T) {
+		c, disks := newHangingCluster(t, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		lead(t, c, "b")
+		resume := disks["b"].hold(t)
+		hung := c.nodes["b"]
+		cmd := keyed("q", "k", "")
+		ctx := within(t)
+		go hung.attempt(ctx, &cmd)
+		await.Until(t, "another node leads", func() bool { l := c.leader("b"); return l != hung })
+		retryUntilKnown(t, c.leader("b"), keyed("q", "k", ""))
+		resume()
+		c.leader()
+		if r := retryUntilKnown(t, hung, keyed("q", "k", "")); r.Code != fsm.CodeDuplicate {
+			t.Errorf("retry: %+v", r)
 		}
-		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
-			disks[name] = &hangingLog{s, make(chan struct{}, 1)}
-			disks[name].gate <- struct{}{}
-			return disks[name]
+		c.settled()
+
+		lead(t, c, "a")
+		disks["a"].hold(t)
+		cmd2 := keyed("q", "k2", "")
+		go c.nodes["a"].attempt(ctx, &cmd2)
+		select {
+		case err := <-c.nodes["a"].Failed():
+			if !strings.Contains(err.Error(), "disk") {
+				t.Errorf("failed with %v", err)
+			}
+		case <-ctx.Done():
+			t.Error("a node whose disk hangs goes on")
+		}
+		if _, err := c.nodes["a"].Do(ctx, &cmd2); !errors.Is(err, fsm.ErrClosed) {
+			t.Errorf("a failed node answered %v", err)
 		}
 	})
-	makeQueue(t, c.nodes["a"], "q")
-	lead(t, c, "b")
-	<-disks["b"].gate
-	hung := c.nodes["b"]
-	cmd := keyed("q", "k", "")
-	ctx := within(t)
-	go hung.attempt(ctx, &cmd)
-	await.Until(t, "another node leads", func() bool { l := c.leader("b"); return l != hung })
-	retryUntilKnown(t, c.leader("b"), keyed("q", "k", ""))
-	disks["b"].gate <- struct{}{}
-	c.leader()
-	if r := retryUntilKnown(t, hung, keyed("q", "k", "")); r.Code != fsm.CodeDuplicate {
-		t.Errorf("retry: %+v", r)
-	}
-	c.settled()
-
-	lead(t, c, "a")
-	<-disks["a"].gate
-	cmd2 := keyed("q", "k2", "")
-	go c.nodes["a"].attempt(ctx, &cmd2)
-	select {
-	case err := <-c.nodes["a"].Failed():
-		if !strings.Contains(err.Error(), "disk") {
-			t.Errorf("failed with %v", err)
-		}
-	case <-ctx.Done():
-		t.Error("a node whose disk hangs goes on")
-	}
-	if _, err := c.nodes["a"].Do(ctx, &cmd2); !errors.Is(err, fsm.ErrClosed) {
-		t.Errorf("a failed node answered %v", err)
-	}
-	disks["a"].gate <- struct{}{}
 }
 
 // An idle leader notices that its disk hangs, and makes another node take over.
 func TestHangingDiskWithoutWrites(t *testing.T) {
-	t.Parallel()
-	disks := make(map[string]chan struct{}) // Each channel holds one value. The test takes that value out to make the node's disk probe hang.
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		gate := make(chan struct{}, 1)
-		gate <- struct{}{}
-		disks[name] = gate
-		cfg.tuning.StoreSlow, cfg.tuning.StoreDead = time.Second, 2*testTimeout
-		cfg.tuning.ProbeDisk = func(*os.File) error {
-			gate <- <-gate
-			return nil
+	virtual(t, func(t *testing.T) {
+		disks := map[string]*gate{"a": {}, "b": {}, "c": {}}
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			cfg.tuning.ProbeDisk = func(*os.File) error { disks[name].pass(); return nil }
+		})
+		leader := c.leader()
+		votes := votesAsked(c.others(name(leader)))
+		resume := disks[name(leader)].hold(t)
+		c.leader(name(leader))
+		if vote := (<-votes).Data.(raft.RequestVoteRequest); !vote.LeadershipTransfer {
+			t.Error("the others had to miss the leader first")
 		}
+		resume()
+		c.leader()
 	})
-	leader := c.leader()
-	votes := votesAsked(c.others(name(leader)))
-	<-disks[name(leader)]
-	c.leader(name(leader))
-	if vote := (<-votes).Data.(raft.RequestVoteRequest); !vote.LeadershipTransfer {
-		t.Error("the others had to miss the leader first")
-	}
-	disks[name(leader)] <- struct{}{}
-	c.leader()
+}
+
+// handOver makes a leader transfer leadership to the named node, however unfit that node is.
+func handOver(t *testing.T, leader *Node, to string) error {
+	return leader.leader.HandOver(t.Context(), func(id member.ID, _ mesh.View) bool { return id.Node() == to })
 }
 
 // lead makes a node the leader.
@@ -406,7 +419,7 @@ func lead(t *testing.T, c *testCluster, name string) {
 		if l == to {
 			return true
 		}
-		l.raft.Instance().LeadershipTransferToServer(raft.ServerID(to.self), raft.ServerAddress(to.self)).Error()
+		_ = handOver(t, l, name) // The next round repeats a failed transfer.
 		return false
 	})
 }
@@ -415,95 +428,96 @@ func lead(t *testing.T, c *testCluster, name string) {
 // voter has space. Once two disks are full, the cluster rejects sends, because commits would soon stop.
 // Once all three are full, it rejects all writes.
 func TestFullDiskLeader(t *testing.T) {
-	t.Parallel()
-	var free sync.Map
-	c := newCluster(t, 3, func(name string, cfg *Config) {
-		free.Store(name, uint64(1<<30))
-		cfg.tuning.peerTimeout = testTimeout // Use a long timeout, because no node crashes here and a busy machine could make a node look silent.
-		cfg.tuning.minFreeBytes = 1 << 20
-		cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
-			v, _ := free.Load(name)
-			return v.(uint64), 0, nil
-		}
-	})
-	makeQueue(t, c.nodes["a"], "q")
-	filled := make(map[string]bool)
-	// withRoom waits until the leader is a node with free space. It must wait because an election may briefly
-	// make a full node the leader again.
-	withRoom := func() (leader *Node) {
-		await.Until(t, "a node with room leads", func() bool {
-			leader = c.leader()
-			return !filled[name(leader)]
-		})
-		return leader
-	}
-	fill := func() *Node {
-		full := withRoom()
-		filled[name(full)] = true
-		free.Store(name(full), uint64(1<<10))
-		full.disk.Check()
-		return full
-	}
-	for i := range 2 {
-		await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.Successor(mesh.HasDiskSpace) != "" })
-		fill()
-		for _, n := range c.others() { // Do not wait for the leadership transfer: these checks must pass even while the full node is still the leader.
-			if i == 0 {
-				retryUntilKnown(t, n, keyed("q", name(n)+key(i), ""))
-			} else if full := refusedFor(t, n); !filled[full.Name] || full.On != fsm.OnDisk {
-				t.Errorf("%s refuses a send for %+v", name(n), full)
+	virtual(t, func(t *testing.T) {
+		var free sync.Map
+		c := newCluster(t, 3, func(name string, cfg *Config) {
+			free.Store(name, uint64(1<<30))
+			cfg.tuning.minFreeBytes = 1 << 20
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
+				v, _ := free.Load(name)
+				return v.(uint64), 0, nil
 			}
-			retryUntilKnown(t, n, fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout}})
+		})
+		makeQueue(t, c.nodes["a"], "q")
+		filled := make(map[string]bool)
+		// withRoom waits until the leader is a node with free space. It must wait because an election may briefly
+		// make a full node the leader again.
+		withRoom := func() (leader *Node) {
+			await.Until(t, "a node with room leads", func() bool {
+				leader = c.leader()
+				return !filled[name(leader)]
+			})
+			return leader
 		}
-	}
-	last := fill()
-	receive := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}
-	if _, err := last.Do(within(t), &receive); !errors.Is(err, fsm.ErrNotApplied) {
-		t.Errorf("nobody has room: %v", err)
-	}
-	delete(filled, name(last))
-	for name := range filled {
-		free.Store(name, uint64(1<<30))
-		c.nodes[name].disk.Check()
-	}
-	await.Until(t, "a node with room leads again", func() bool { return c.leader() != last })
-	taken(t, last, keyed("q", "refused", ""))
-	c.settled()
+		fill := func() *Node {
+			full := withRoom()
+			filled[name(full)] = true
+			free.Store(name(full), uint64(1<<10))
+			full.disk.Check()
+			return full
+		}
+		for i := range 2 {
+			await.Until(t, "the leader knows who has room", func() bool { return withRoom().leader.Successor(mesh.HasDiskSpace) != "" })
+			fill()
+			for _, n := range c.others() { // Do not wait for the leadership transfer: these checks must pass even while the full node is still the leader.
+				if i == 0 {
+					retryUntilKnown(t, n, keyed("q", name(n)+key(i), ""))
+				} else if full := refusedFor(t, n); !filled[full.Name] || full.On != fsm.OnDisk {
+					t.Errorf("%s refuses a send for %+v", name(n), full)
+				}
+				retryUntilKnown(t, n, fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldLeaseTimeout}})
+			}
+		}
+		last := fill()
+		receive := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}
+		if _, err := last.Do(within(t), &receive); !errors.Is(err, fsm.ErrNotApplied) {
+			t.Errorf("nobody has room: %v", err)
+		}
+		delete(filled, name(last))
+		for name := range filled {
+			free.Store(name, uint64(1<<30))
+			c.nodes[name].disk.Check()
+		}
+		await.Until(t, "a node with room leads again", func() bool { return c.leader() != last })
+		taken(t, last, keyed("q", "refused", ""))
+		c.settled()
+	})
 }
 
 // A node rejects writes while its disk is nearly full, and accepts them again afterwards.
 func TestFullDisk(t *testing.T) {
-	t.Parallel()
-	free := make(chan uint64, 1)
-	free <- 1 << 30
-	c := newCluster(t, 1, func(_ string, cfg *Config) {
-		cfg.tuning.minFreeBytes = 1 << 20
-		cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
-			v := <-free
-			free <- v
-			return v, 0, nil
+	virtual(t, func(t *testing.T) {
+		free := make(chan uint64, 1)
+		free <- 1 << 30
+		c := newCluster(t, 1, func(_ string, cfg *Config) {
+			cfg.tuning.minFreeBytes = 1 << 20
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) {
+				v := <-free
+				free <- v
+				return v, 0, nil
+			}
+		})
+		n := c.nodes["a"]
+		makeQueue(t, n, "q")
+		<-free
+		free <- 1 << 10
+		n.disk.Check()
+		if full := refusedFor(t, n); full.On != fsm.OnDisk {
+			t.Errorf("a send is refused for %+v", full)
 		}
+		remove := fsm.Command{Op: fsm.OpDeleteQueue, Spool: fsm.DefaultSpool, Queue: "q"}
+		if _, err := n.Do(within(t), &remove); !errors.Is(err, fsm.ErrNotApplied) {
+			t.Errorf("a change on a full disk: %v", err)
+		}
+		if o := n.Overview(t.Context()); o.Healthy || o.Well != 0 {
+			t.Errorf("a cluster without disk space says that it is well: %+v", o)
+		}
+		if s := stats(t, n, "q"); s.Total != 0 {
+			t.Errorf("a refused send left %d messages", s.Total)
+		}
+		<-free
+		free <- 1 << 30
+		n.disk.Check()
+		taken(t, n, keyed("q", "k", ""))
 	})
-	n := c.nodes["a"]
-	makeQueue(t, n, "q")
-	<-free
-	free <- 1 << 10
-	n.disk.Check()
-	if full := refusedFor(t, n); full.On != fsm.OnDisk {
-		t.Errorf("a send is refused for %+v", full)
-	}
-	remove := fsm.Command{Op: fsm.OpDeleteQueue, Spool: fsm.DefaultSpool, Queue: "q"}
-	if _, err := n.Do(within(t), &remove); !errors.Is(err, fsm.ErrNotApplied) {
-		t.Errorf("a change on a full disk: %v", err)
-	}
-	if o := n.Overview(t.Context()); o.Healthy || o.Well != 0 {
-		t.Errorf("a cluster without disk space says that it is well: %+v", o)
-	}
-	if s := stats(t, n, "q"); s.Total != 0 {
-		t.Errorf("a refused send left %d messages", s.Total)
-	}
-	<-free
-	free <- 1 << 30
-	n.disk.Check()
-	taken(t, n, keyed("q", "k", ""))
 }

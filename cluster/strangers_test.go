@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,10 +16,7 @@ func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 	dir := t.TempDir()
 	start := func(id string, expect int, join ...string) *Node {
 		t.Helper()
-		cfg := alone(filepath.Join(dir, id), "")
-		cfg.NodeID, cfg.Discovery, cfg.Expect, cfg.Logger = id, nil, expect, testLogger(id)
-		cfg.Gossip, cfg.Advertise = discovery.GossipConfig{Listen: "127.0.0.1:0", Join: join}, "127.0.0.1"
-		n, err := Start(t.Context(), cfg)
+		n, err := Start(t.Context(), gossiping(dir, id, expect, join))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,21 +54,22 @@ func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 // Two operators have each recovered a different node, which creates two clusters. A node must warn if it
 // discovers a node of the other cluster that has the same name.
 func TestAMemberOfAnotherCluster(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
-	n := c.nodes["a"]
-	told := func() bool {
-		return strings.Contains(strings.Join(n.Overview(t.Context()).Warnings, ""), "a of the cluster other")
-	}
-	if told() {
-		t.Error("it warns of nobody")
-	}
-	other := c.hub.Service()
-	if err := other.Start(announced("a", func(p *discovery.Peer) { p.ClusterID = "other" })); err != nil {
-		t.Fatal(err)
-	}
-	defer other.Close()
-	if !told() {
-		t.Error("it does not say that another cluster has a node of its name")
-	}
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n := c.nodes["a"]
+		told := func() bool {
+			return strings.Contains(strings.Join(n.Overview(t.Context()).Warnings, ""), "a of the cluster other")
+		}
+		if told() {
+			t.Error("it warns of nobody")
+		}
+		other := c.hub.Service()
+		if err := other.Start(announced("a", func(p *discovery.Peer) { p.ClusterID = "other" })); err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		if !told() {
+			t.Error("it does not say that another cluster has a node of its name")
+		}
+	})
 }

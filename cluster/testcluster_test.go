@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -24,7 +25,7 @@ const testTimeout = 30 * time.Second
 // testCluster is a cluster whose nodes all run in this process.
 type testCluster struct {
 	t      testing.TB
-	fabric *fabric
+	net    *simnet.Network
 	hub    *discovery.Hub
 	dir    string
 	names  []string
@@ -47,7 +48,7 @@ func newCluster(t testing.TB, n int, change func(string, *Config)) *testCluster 
 // newUnstartedCluster returns a cluster whose nodes have not been started.
 func newUnstartedCluster(t testing.TB, n int, change func(string, *Config)) *testCluster {
 	c := &testCluster{
-		t: t, fabric: newFabric(), hub: discovery.NewHub(), dir: t.TempDir(),
+		t: t, net: newNetwork(), hub: discovery.NewHub(), dir: t.TempDir(),
 		nodes: make(map[string]*Node), skew: make(map[string]*atomic.Int64), change: change,
 	}
 	for i := range n {
@@ -59,8 +60,8 @@ func newUnstartedCluster(t testing.TB, n int, change func(string, *Config)) *tes
 	return c
 }
 
-// elect starts an election as soon as all nodes have bootstrapped and connected to each other. Otherwise
-// each test would have to wait for the long election timeout.
+// elect starts an election as soon as all nodes have bootstrapped and connected to each other. The first
+// node thus becomes the leader, and no test waits for an election timeout.
 func (c *testCluster) elect() {
 	c.t.Helper()
 	await.Until(c.t, "all have founded the cluster and hear of each other", func() bool {
@@ -76,9 +77,6 @@ func (c *testCluster) elect() {
 		}
 		return true
 	})
-	if len(c.names) == 1 {
-		return // A single node already has a short timeout.
-	}
 	r := c.nodes[c.names[0]].raft.Instance()
 	config := r.ReloadableConfig()
 	config.HeartbeatTimeout-- // Raft checks for a leader at once when its timeout is lowered.
@@ -99,31 +97,16 @@ func (c *testCluster) config(name string) Config {
 	skew := c.skew[name]
 	cfg := Config{
 		NodeID: name, DataDir: filepath.Join(c.dir, name), PeerListen: "127.0.0.1:0", Discovery: c.hub.Service(),
-		Network: c.fabric.node(name), Expect: len(c.names), Logger: testLogger(name),
+		Network: c.net.Host(name), Expect: len(c.names), Logger: testLogger(name),
 		Clock:  func() time.Time { return time.Now().Add(time.Duration(skew.Load())) },
 		tuning: defaultTuning(),
 	}
-	// The timeouts are long, so that a busy machine does not look like a lost leader.
-	cfg.tuning.heartbeat, cfg.tuning.lease = 2*time.Second, 1500*time.Millisecond
-	if len(c.names) == 1 { // A single node cannot lose leadership.
-		cfg.tuning.heartbeat, cfg.tuning.lease = 100*time.Millisecond, 100*time.Millisecond
-	}
-	cfg.tuning.rpcTimeout, cfg.tuning.pingInterval, cfg.tuning.peerTimeout = time.Second, 100*time.Millisecond, 2*time.Second
-	cfg.tuning.goneAfter, cfg.tuning.promoteAfter = 2*time.Second, 300*time.Millisecond
-	cfg.tuning.leaderWait, cfg.tuning.confirmTimeout = testTimeout/2, time.Second
 	cfg.tuning.minFreeBytes, cfg.tuning.Segment = 0, 1<<20
 	cfg.tuning.adjustBatcher = c.allowOverlap(name)
 	if c.change != nil {
 		c.change(name, &cfg)
 	}
 	return cfg
-}
-
-// withoutTimeouts makes the timeouts so long that a pause of the whole process causes no election and no
-// repeated request. Use it only in tests that keep their first leader.
-func withoutTimeouts(cfg *Config) {
-	t := &cfg.tuning
-	t.heartbeat, t.lease, t.rpcTimeout, t.peerTimeout, t.confirmTimeout = testTimeout, testTimeout/2, testTimeout, testTimeout, testTimeout
 }
 
 func (c *testCluster) start(name string) *Node {
@@ -154,24 +137,14 @@ func (c *testCluster) stop(name string) {
 	}
 }
 
-// stopAll stops all nodes concurrently. If they stopped one at a time, each stopping leader would transfer
-// leadership and wait for its successor.
+// stopAll stops the leader last, so that it does not try to transfer leadership to a node that is stopping.
 func (c *testCluster) stopAll() {
-	done := make(chan string)
-	nodes := c.nodes
-	c.nodes = make(map[string]*Node)
-	for name, n := range nodes {
-		go func() {
-			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
-			defer cancel()
-			if err := n.Shutdown(ctx); err != nil {
-				c.t.Errorf("stop %s: %v", name, err)
+	for _, leaders := range []bool{false, true} {
+		for name, n := range c.nodes {
+			if leaders || !n.raft.IsLeader() {
+				c.stop(name)
 			}
-			done <- name
-		}()
-	}
-	for range nodes {
-		<-done
+		}
 	}
 }
 
@@ -213,6 +186,16 @@ func (c *testCluster) others(without ...string) (ns []*Node) {
 	return ns
 }
 
+// delayLinks delays all traffic. Clients that send as fast as they can then cost less CPU time for each
+// second of virtual time.
+func (c *testCluster) delayLinks(by time.Duration) {
+	for _, from := range c.names {
+		for _, to := range c.names {
+			c.net.Delay(from, to, by)
+		}
+	}
+}
+
 func name(n *Node) string { return n.cfg.NodeID }
 
 func (c *testCluster) otherNames(than string) (names []string) {
@@ -242,11 +225,12 @@ func mustDo(t testing.TB, n *Node, cmd fsm.Command) fsm.Result {
 	return r
 }
 
+var withDedupWindow = fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
+
 // makeQueue creates a queue with a deduplication window.
 func makeQueue(t testing.TB, n *Node, queue string) {
 	t.Helper()
-	patch := fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}
-	if r := mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: queue, Patch: patch}); r.Code != fsm.CodeOK {
+	if r := mustDo(t, n, fsm.Command{Op: fsm.OpCreateQueue, Queue: queue, Patch: withDedupWindow}); r.Code != fsm.CodeOK {
 		t.Fatalf("create queue: code %d", r.Code)
 	}
 }

@@ -10,14 +10,14 @@ import (
 const (
 	timeout          = 3 * time.Minute // generous, because the machine may be heavily loaded
 	cleanupTime      = time.Minute
-	pollInterval     = 2 * time.Millisecond  // the polling interval of Until
-	slowPollInterval = 20 * time.Millisecond // the polling interval of UntilState
+	pollInterval     = 2 * time.Millisecond  // the first polling interval of Until
+	slowPollInterval = 20 * time.Millisecond // the polling interval of UntilState, and of Until in a long wait
 )
 
 // Until waits until ok returns true, and fails the test if that takes too long.
 func Until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := deadline(t); !ok(); time.Sleep(pollInterval) {
+	for begun, end := time.Now(), deadline(t); !ok(); time.Sleep(min(pollInterval+time.Since(begun)/20, slowPollInterval)) {
 		if time.Now().After(end) {
 			t.Fatalf("timed out waiting for: %s", what)
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // onFullDisk mounts a file system of half a megabyte at dir and runs the program. It returns the
@@ -79,8 +78,9 @@ func TestBackupAndRestore(t *testing.T) {
 		!strings.Contains(r.stdout, "  web-shop  send of the spools default\n") || !strings.Contains(r.stdout, "spoolraft serve --node-id n1 --data "+dir) {
 		t.Fatalf("restore: %+v", r)
 	}
-	m := &member{t: t, id: "n1", data: dir, http: parts.FreeAddress(t)}
-	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+	m := newMember(t, "n1")
+	m.data = dir
+	m.start()
 	m.awaitReady()
 	restored := []string{"SPOOLER_API=http://" + m.http + "/v1", "SPOOLER_KEY=any"}
 	if r := runCLI(t, restored, "key", "list"); !strings.Contains(r.stdout, "web-shop") {

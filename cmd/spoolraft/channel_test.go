@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // A channel may call its own cluster only if --channel-allow lists the cluster's address. Without that
@@ -20,12 +18,13 @@ func TestAChannelCallsItsOwnCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	for allowed, status := range map[string]int{"": http.StatusBadGateway, "127.0.0.1": http.StatusOK} {
-		m := &member{t: t, id: "n1", data: filepath.Join(t.TempDir(), "n1"), http: parts.FreeAddress(t)}
-		args := []string{"serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key"}
+		m := newMember(t, "n1")
+		m.env = []string{"SPOOLRAFT_SECRET_OWN=any"}
+		var args []string
 		if allowed != "" {
 			args = append(args, "--channel-allow", allowed)
 		}
-		m.proc = launch(t, []string{"SPOOLRAFT_SECRET_OWN=any"}, args...)
+		m.start(args...)
 		m.awaitReady()
 		if a, err := m.call("PUT", "/v1/channels/own", `{"steps":[{"http":{"url":"http://127.0.0.1/","headers":{"Authorization":"Bearer any"}}}]}`); err != nil || a.status != http.StatusBadRequest {
 			t.Errorf("a secret that is written out: %d %s %v", a.status, a.body, err)
@@ -45,8 +44,8 @@ func TestAChannelCallsItsOwnCluster(t *testing.T) {
 func TestAGracefulShutdownFinishesASlowDelivery(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	m := &member{t: t, id: "n1", data: filepath.Join(t.TempDir(), "n1"), http: parts.FreeAddress(t)}
-	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+	m := newMember(t, "n1")
+	m.start()
 	running, finish := make(chan struct{}), make(chan struct{})
 	step := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
 		close(running)
@@ -81,5 +80,5 @@ func TestAGracefulShutdownFinishesASlowDelivery(t *testing.T) {
 	if err := <-delivered; err != nil {
 		t.Errorf("the delivery gives %v", err)
 	}
-	await.Until(t, "the node exits", func() bool { return !m.proc.running() })
+	await.Until(t, "the node exits", func() bool { return !m.proc.Running() })
 }

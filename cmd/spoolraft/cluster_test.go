@@ -49,7 +49,7 @@ func TestDevRemove(t *testing.T) {
 	await.UntilState(t, "both say that they were removed", func() (bool, string) {
 		return strings.Count(p.stderr.String(), "was removed from the cluster") == 2, p.stderr.String()
 	})
-	if !p.running() {
+	if !p.Running() {
 		t.Error("dev ended")
 	}
 }

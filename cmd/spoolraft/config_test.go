@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // An invalid configuration gives one clear line on standard error and exit code 2.
@@ -89,13 +88,7 @@ func TestServePortInUse(t *testing.T) {
 	}
 	defer l.Close()
 	for _, flag := range []string{"--http", "--peer", "--gossip"} {
-		addresses := map[string]string{"--http": parts.FreeAddress(t), "--peer": parts.FreeAddress(t), "--gossip": parts.FreeAddress(t)}
-		addresses[flag] = l.Addr().String()
-		args := []string{"serve", "--node-id", "n1", "--data", t.TempDir(), "--insecure-any-key", "--log-level", "error"}
-		for name, address := range addresses {
-			args = append(args, name, address)
-		}
-		r := runCLI(t, nil, args...)
+		r := runCLI(t, nil, newMember(t, "n1").args("--insecure-any-key", "--log-level", "error", flag, l.Addr().String())...)
 		if r.code != 1 || strings.Count(r.stderr, "\n") != 1 || !strings.Contains(r.stderr, l.Addr().String()) || !strings.Contains(r.stderr, "in use") {
 			t.Errorf("%s in use: %+v", flag, r)
 		}
@@ -105,17 +98,16 @@ func TestServePortInUse(t *testing.T) {
 // TestHealthcheck checks a node that is not ready, and then one that has stopped.
 func TestHealthcheck(t *testing.T) {
 	needsProcesses(t)
-	address := parts.FreeAddress(t)
-	m := &member{t: t, id: "n1", data: t.TempDir(), http: address}
+	m := newMember(t, "n1")
 	newAddresses(t, []*member{m})
-	m.start()
-	env := []string{"SPOOLRAFT_HTTP=" + address}
+	m.start("--expect", "3")
+	env := []string{"SPOOLRAFT_HTTP=" + m.http}
 	await.UntilState(t, "it answers that it waits for two more", func() (bool, string) {
 		r := runCLI(t, env, "healthcheck")
 		return r.code == 1 && strings.Contains(r.stderr, "not ready"), r.stderr
 	})
-	m.proc.kill()
-	if r := runCLI(t, nil, "healthcheck", "--http", address); r.code != 1 || !strings.Contains(r.stderr, "does not respond") {
+	m.proc.Kill()
+	if r := runCLI(t, nil, "healthcheck", "--http", m.http); r.code != 1 || !strings.Contains(r.stderr, "does not respond") {
 		t.Errorf("no node: %+v", r)
 	}
 }

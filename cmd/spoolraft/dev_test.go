@@ -20,7 +20,7 @@ func devStarted(t *testing.T, env []string, args ...string) *process {
 	env = append([]string{"TMPDIR=" + t.TempDir()}, env...) // If the process is killed, it leaves its data in TMPDIR.
 	p := launch(t, env, append([]string{"dev", "--listen", "127.0.0.1:0"}, args...)...)
 	await.UntilState(t, "dev is ready", func() (bool, string) {
-		if !p.running() {
+		if !p.Running() {
 			t.Fatalf("dev ended: %s", p.stderr)
 		}
 		return strings.Contains(p.stdout.String(), "stored once"), p.stdout.String()
@@ -125,7 +125,7 @@ func TestDevKeepsData(t *testing.T) {
 	if r := runCLI(t, env(p), "send", "jobs", "kept"); r.code != 0 {
 		t.Fatalf("send: %+v", r)
 	}
-	p.kill()
+	p.Kill()
 	p = devStarted(t, nil, "--nodes", "3", "--data", data)
 	if r := runCLI(t, env(p), "recv", "jobs", "--ack", "--raw"); r.code != 0 || r.stdout != "kept" {
 		t.Errorf("recv after the restart: %+v", r)

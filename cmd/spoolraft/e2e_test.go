@@ -37,7 +37,7 @@ func TestCluster(t *testing.T) {
 
 	t.Log("the leader is killed, a survivor takes a send, the old leader comes back")
 	old := leader(t, members)
-	old.proc.kill()
+	old.proc.Kill()
 	for _, m := range members {
 		if m != old {
 			key := "without-leader-at-" + m.id
@@ -66,7 +66,7 @@ func TestCluster(t *testing.T) {
 
 	t.Log("all are killed and start again from disk")
 	for _, m := range members {
-		m.proc.kill()
+		m.proc.Kill()
 	}
 	startAll(t, members)
 	checkAll()
@@ -78,7 +78,7 @@ func TestCluster(t *testing.T) {
 	members[1].awaitReady()
 	checkAll()
 	for _, m := range members {
-		m.proc.kill()
+		m.proc.Kill()
 	}
 	newAddresses(t, members)
 	startAll(t, members)

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // exports returns the environment variables that "spoolraft dev" prints for the CLI.
@@ -104,20 +103,19 @@ func TestFaultsAreOffByDefault(t *testing.T) {
 		t.Errorf("dev speaks of faults: %s", p.stdout)
 	}
 	for _, asked := range []bool{false, true} {
-		args := []string{"serve", "--node-id", "n1", "--data", t.TempDir(), "--insecure-any-key"}
-		address := parts.FreeAddress(t)
-		args = append(args, "--http", address, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t))
+		m := newMember(t, "n1")
+		var args []string
 		if asked {
 			args = append(args, "--faults")
 		}
-		p := launch(t, nil, args...)
-		env := []string{"SPOOLER_API=http://" + address, "SPOOLER_KEY=k"}
+		m.start(args...)
+		env := []string{"SPOOLER_API=http://" + m.http, "SPOOLER_KEY=k"}
 		want := map[bool]int{false: 4, true: 0}[asked]
 		await.UntilState(t, "serve answers about faults", func() (bool, string) {
 			r := runCLI(t, env, "faults", "list")
 			return r.code == want, r.stderr
 		})
-		if warned := strings.Contains(p.stderr.String(), `"level":"WARN","msg":"fault injection is on`); warned != asked {
+		if warned := strings.Contains(m.proc.stderr.String(), `"level":"WARN","msg":"fault injection is on`); warned != asked {
 			t.Errorf("faults asked for: %v, warned of: %v", asked, warned)
 		}
 	}

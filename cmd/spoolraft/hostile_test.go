@@ -30,7 +30,7 @@ func TestGarbage(t *testing.T) {
 		}
 	}
 	for _, m := range members {
-		if !m.proc.running() {
+		if !m.proc.Running() {
 			t.Fatalf("%s has ended", m.id)
 		}
 		m.awaitReady()

@@ -17,7 +17,6 @@ import (
 
 	api "github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // testKafkaPositions disrupts Kafka topics and the cluster, for example by recreating or truncating a
@@ -88,14 +87,13 @@ func testKafkaPositions(t *testing.T) {
 func (r *kafkaRig) restore(t *testing.T, backup string) {
 	t.Helper()
 	for _, m := range r.nodes {
-		m.proc.kill()
+		m.proc.Kill()
 	}
-	m := &member{t: t, id: "r1", data: filepath.Join(t.TempDir(), "r1"), http: parts.FreeAddress(t)}
+	m := newMember(t, "r1")
 	if ran := runCLI(t, nil, "restore", backup, "--node-id", m.id, "--data", m.data); ran.code != 0 {
 		t.Fatalf("restore: %+v", ran)
 	}
-	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http,
-		"--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+	m.start()
 	m.awaitReady()
 	var err error
 	if r.queues, err = api.New(api.Config{Nodes: []string{"http://" + m.http}, Key: "any"}); err != nil {

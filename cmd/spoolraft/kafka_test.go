@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -254,10 +255,10 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 	paused := n%2 == 1
 	if paused {
 		broker.Kill()
-		node.proc.pause()
+		node.proc.Signal(r, syscall.SIGSTOP)
 	} else {
 		broker.Stop()
-		node.proc.kill()
+		node.proc.Kill()
 	}
 	awaitProgress := func() {
 		for _, e := range topics {
@@ -272,7 +273,7 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 	}
 	awaitProgress()
 	if paused {
-		node.proc.resume()
+		node.proc.Signal(r, syscall.SIGCONT)
 	} else {
 		node.start()
 	}

@@ -297,10 +297,10 @@ const maxClients = 50
 func TestLimits(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	m := &member{t: t, id: "n1", data: filepath.Join(t.TempDir(), "n1"), http: parts.FreeAddress(t)}
+	m := newMember(t, "n1")
 	// The node is built without the race detector, which would make the largest inputs several times slower.
-	m.proc = launchFrom(t, parts.Build(t), nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t),
-		"--gossip", parts.FreeAddress(t), "--insecure-any-key", "--memory=256MiB", "--max-connections", strconv.Itoa(maxClients))
+	m.program = parts.Build(t)
+	m.start("--memory=256MiB", "--max-connections", strconv.Itoa(maxClients))
 	m.awaitReady()
 	m.put(queuePath, `{"dedupWindowSeconds":3600}`)
 	m.put("/v1/spools/default/queues/settings", "")
@@ -427,9 +427,8 @@ func (m *member) count(l statedLimit, before int, nth func(n int) request) {
 func starts(t *testing.T, l statedLimit, with func(t *testing.T, n int) []string) {
 	t.Helper()
 	node := func(n int) (*process, string) {
-		http := parts.FreeAddress(t)
-		args := []string{"serve", "--node-id", "n1", "--data", t.TempDir(), "--http", http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t)}
-		return launch(t, nil, append(args, with(t, n)...)...), http
+		m := newMember(t, "n1")
+		return launch(t, nil, m.args(with(t, n)...)...), m.http
 	}
 	_, http := node(l.most)
 	await.UntilState(t, l.input+" at the limit", func() (bool, string) {

@@ -54,7 +54,7 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 	}
 	members[0].sendUntilStored("the cluster has capacity again")
 	for _, m := range members {
-		if !m.proc.running() {
+		if !m.proc.Running() {
 			t.Errorf("%s has died", m.id)
 		}
 	}

@@ -28,11 +28,12 @@ const (
 
 // process is a running program.
 type process struct {
+	*parts.Process
 	t      testing.TB
 	cmd    *exec.Cmd
 	stdout *lines
 	stderr *lines
-	ended  chan struct{} // closed when the process has exited
+	ended  <-chan struct{} // closed when the process has exited
 }
 
 // lines collects output and can be read while it grows.
@@ -63,59 +64,24 @@ func launch(t testing.TB, env []string, args ...string) *process {
 // launchFrom is like launch, but runs the given binary.
 func launchFrom(t testing.TB, program string, env []string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, cmd: exec.Command(program, args...), stdout: &lines{}, stderr: &lines{}, ended: make(chan struct{})}
+	p := &process{t: t, cmd: exec.Command(program, args...), stdout: &lines{}, stderr: &lines{}}
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = p.stdout, p.stderr, append(cleanEnv(), env...)
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		_ = p.cmd.Wait() // The exit code is in ProcessState.
-		close(p.ended)
-	}()
 	t.Cleanup(func() {
-		p.kill()
 		if t.Failed() {
 			t.Logf("%s\nstdout: %s\nstderr: %s", strings.Join(args, " "), p.stdout, tail(p.stderr.String()))
 		}
 	})
+	p.Process = parts.Launch(t, p.cmd)
+	p.ended = p.Ended
 	return p
 }
 
 func tail(s string) string { return s[max(0, len(s)-8<<10):] }
 
-func (p *process) running() bool {
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return true
-	}
-}
-
-// kill ends the process with SIGKILL, which simulates a crash.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill() // The process may have exited already.
-	<-p.ended
-}
-
-// pause freezes the process until resume is called. Its connections stay open.
-func (p *process) pause() { _ = p.cmd.Process.Signal(syscall.SIGSTOP) }
-
-func (p *process) resume() { _ = p.cmd.Process.Signal(syscall.SIGCONT) }
-
 // signal sends a signal, waits for the process to exit, and returns its exit code.
 func (p *process) signal(s syscall.Signal) int {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(s); err != nil {
-		p.t.Fatal(err)
-	}
-	select {
-	case <-p.ended:
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(waitLimit):
-		p.t.Fatalf("it did not end within %v of %v", waitLimit, s)
-		return -1
-	}
+	return p.Stop(p.t, s)
 }
 
 // member is a node of the cluster under test. It persists across restarts of the node's
@@ -147,15 +113,16 @@ func newClusterFrom(t testing.TB, program string, args ...string) []*member {
 	return members
 }
 
+// newMember returns a node that is yet to be started. By itself, it forms a cluster of one.
+func newMember(t testing.TB, id string) *member {
+	t.Helper()
+	return &member{t: t, id: id, data: filepath.Join(t.TempDir(), id), http: parts.FreeAddress(t), peer: parts.FreeAddress(t), gossip: parts.FreeAddress(t)}
+}
+
 // newMembers returns three nodes that are yet to be started.
 func newMembers(t testing.TB) []*member {
 	t.Helper()
-	dir := t.TempDir()
-	var members []*member
-	for i := range 3 {
-		id := fmt.Sprintf("n%d", i+1)
-		members = append(members, &member{t: t, id: id, data: filepath.Join(dir, id), http: parts.FreeAddress(t)})
-	}
+	members := []*member{newMember(t, "n1"), newMember(t, "n2"), newMember(t, "n3")}
 	newAddresses(t, members)
 	return members
 }
@@ -184,23 +151,19 @@ func startAll(t testing.TB, members []*member, args ...string) {
 	}
 }
 
+// args returns the node's command line, which ends with flags.
+func (m *member) args(flags ...string) []string {
+	return (&parts.Node{Name: m.id, Data: m.data, URL: "http://" + m.http, Peer: m.peer, Gossip: m.gossip, Join: m.join, Flags: flags}).Args()
+}
+
 func (m *member) start(args ...string) {
 	m.t.Helper()
-	m.proc = launchFrom(m.t, cmp.Or(m.program, binary), m.env, append([]string{
-		"serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", m.peer, "--gossip", m.gossip,
-		"--join", strings.Join(m.join, ","), "--expect", "3", "--insecure-any-key", "--access-log=false",
-	}, args...)...)
+	m.proc = launchFrom(m.t, cmp.Or(m.program, binary), m.env, append(m.args("--insecure-any-key"), args...)...)
 }
 
 func (m *member) awaitReady() {
 	m.t.Helper()
-	await.UntilState(m.t, m.id+" ready", func() (bool, string) {
-		if !m.proc.running() {
-			m.t.Fatalf("%s ended: %s", m.id, tail(m.proc.stderr.String()))
-		}
-		a, err := m.call(http.MethodGet, "/readyz", "")
-		return err == nil && a.status == http.StatusOK, fmt.Sprintf("%d %s %v", a.status, a.body, err)
-	})
+	m.proc.AwaitReady(m.t, "http://"+m.http)
 }
 
 type response struct {

@@ -20,17 +20,14 @@ import (
 func TestClosedLogAndHangupDoNotStopANode(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
-	m := &member{t: t, id: "n1", http: parts.FreeAddress(t)}
+	m := newMember(t, "n1")
 	log, stderr, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(binary, "serve", "--node-id", m.id, "--data", t.TempDir(), "--http", m.http, "--peer", "127.0.0.1:0", "--gossip", parts.FreeAddress(t), "--insecure-any-key", "--access-log")
+	cmd := exec.Command(binary, m.args("--peer", "127.0.0.1:0", "--insecure-any-key", "--access-log")...)
 	cmd.Stderr, cmd.Env = stderr, cleanEnv()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer cmd.Process.Kill()
+	p := parts.Launch(t, cmd)
 	stderr.Close()
 	for lines := bufio.NewScanner(log); lines.Scan() && !strings.Contains(lines.Text(), "listening"); {
 	}
@@ -45,15 +42,10 @@ func TestClosedLogAndHangupDoNotStopANode(t *testing.T) {
 	log.Close()
 	logged("whose line nobody reads")
 	logged("after that")
-	if err := cmd.Process.Signal(syscall.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
+	p.Signal(t, syscall.SIGHUP)
 	logged("after a hangup")
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Wait(); err != nil {
-		t.Errorf("it ended with %v", err)
+	if p.Stop(t, syscall.SIGTERM) != 0 {
+		t.Errorf("it ended with %v", cmd.ProcessState)
 	}
 }
 
@@ -74,9 +66,7 @@ func TestStopWithAHungRequest(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 100)); err != nil { // Read "100 Continue". The server then waits for a body that never arrives.
 		t.Fatal(err)
 	}
-	if err := m.proc.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	m.proc.Signal(t, syscall.SIGTERM)
 	others := slices.DeleteFunc(slices.Clone(members), func(o *member) bool { return o == m })
 	leader(t, others)
 	if log := m.proc.stderr.String(); strings.Contains(log, "requests were still in flight") {

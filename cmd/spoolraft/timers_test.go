@@ -7,8 +7,6 @@ import (
 	"runtime"
 	"strings"
 	"testing"
-
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // A node re-executes itself with a larger timer slack, the time by which Linux may delay a timer to group
@@ -18,8 +16,8 @@ func TestServeRelaxesTimers(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has a timer slack")
 	}
-	m := &member{t: t, id: "n1", http: parts.FreeAddress(t)}
-	m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", t.TempDir(), "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+	m := newMember(t, "n1")
+	m.start()
 	m.awaitReady()
 	slack, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", m.proc.cmd.Process.Pid))
 	if errors.Is(err, os.ErrPermission) {

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // encrypted is a directory of certificates for the nodes and clients of a test.
@@ -73,14 +72,8 @@ func TestEncryptedCluster(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
 	e, stranger := makeCerts(t, "n1", "n2", "n3"), makeCerts(t, "n4")
-	dir := t.TempDir()
-	var members []*member
-	for i := range 4 {
-		id := fmt.Sprintf("n%d", i+1)
-		members = append(members, &member{t: t, id: id, data: filepath.Join(dir, id), http: parts.FreeAddress(t)})
-	}
-	newAddresses(t, members)
-	foreign, members := members[3], members[:3]
+	members, foreign := newMembers(t), newMember(t, "n4")
+	foreign.join = members[0].join
 	for _, m := range members {
 		m.start(e.args(m, e.gossipKeys())...)
 	}
@@ -120,7 +113,7 @@ func TestEncryptedCluster(t *testing.T) {
 	if r := runCLI(t, cli(members[0]), "cluster", "status"); strings.Contains(r.stdout, "n4") {
 		t.Errorf("the stranger is in the cluster: %s", r.stdout)
 	}
-	foreign.proc.kill()
+	foreign.proc.Kill()
 
 	t.Log("certificates are replaced while the nodes run")
 	before := e.serial(members[0])
@@ -136,7 +129,7 @@ func TestEncryptedCluster(t *testing.T) {
 	if now := e.serial(members[0]); now == before {
 		t.Errorf("the client still gets %s", now)
 	}
-	members[1].proc.kill() // Restart a node, so that its peer connections are made again with the new certificates.
+	members[1].proc.Kill() // Restart a node, so that its peer connections are made again with the new certificates.
 	members[1].start(e.args(members[1], e.gossipKeys())...)
 	if r := runCLI(t, cli(members[0]), "cluster", "status", "--wait", "1m"); r.code != 0 {
 		t.Fatalf("status: %+v", r)

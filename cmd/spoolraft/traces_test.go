@@ -21,7 +21,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 var traceFile = flag.String("trace-file", "", "write the trace of a forwarded keyed send to this file, as JSON")
@@ -279,8 +278,9 @@ func TestTraceContextIsDurable(t *testing.T) {
 	needsProcesses(t)
 	const bills = "/v1/spools/default/queues/bills"
 	started := func(dir string) *member {
-		m := &member{t: t, id: "n1", data: dir, http: parts.FreeAddress(t)}
-		m.proc = launch(t, nil, "serve", "--node-id", m.id, "--data", m.data, "--http", m.http, "--peer", parts.FreeAddress(t), "--gossip", parts.FreeAddress(t), "--insecure-any-key")
+		m := newMember(t, "n1")
+		m.data = dir
+		m.start()
 		m.awaitReady()
 		return m
 	}

@@ -1,10 +1,11 @@
 package parts
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,63 +13,82 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 // Node is one process of a cluster.
 type Node struct {
 	Name, URL string
-	Data      string   // the data directory
-	Gossip    string   // the gossip address
-	Binary    string   // the path of the server binary
-	Flags     []string // additional flags for the next start
-	Env       []string // variables in addition to the test's environment
+	Data      string    // the data directory
+	Gossip    string    // the gossip address
+	Peer      string    // the address for other nodes
+	Join      []string  // the gossip addresses of the nodes that form the cluster; nil for a single node
+	Log       io.Writer // receives the output; nil for the test's output
+	Binary    string    // the path of the server binary
+	Flags     []string  // additional flags for the next start
+	Env       []string  // variables in addition to the test's environment
 	flags     []string
-	process   *exec.Cmd
+	process   *Process
+}
+
+// NewNodes returns the nodes n1, n2 and so on of a cluster that is yet to be started. Their data
+// directories are in dir.
+func NewNodes(t testing.TB, binary, dir string, size int) []*Node {
+	t.Helper()
+	nodes, gossip := make([]*Node, size), make([]string, size)
+	for i := range nodes {
+		name := fmt.Sprint("n", i+1)
+		gossip[i] = FreeAddress(t)
+		nodes[i] = &Node{Name: name, URL: "http://" + FreeAddress(t), Data: filepath.Join(dir, name),
+			Gossip: gossip[i], Peer: FreeAddress(t), Join: gossip, Binary: binary}
+	}
+	return nodes
+}
+
+// Args returns the arguments with which the node starts.
+func (n *Node) Args() []string {
+	args := []string{"serve", "--node-id", n.Name, "--data", n.Data, "--http", strings.TrimPrefix(n.URL, "http://"), "--peer", n.Peer, "--gossip", n.Gossip}
+	if n.Join != nil {
+		args = append(args, "--join", strings.Join(n.Join, ","), "--expect", fmt.Sprint(len(n.Join)))
+	}
+	return slices.Concat(args, n.flags, n.Flags)
 }
 
 // Start starts the process, or restarts it after Kill. The process is killed when the test
 // ends.
 func (n *Node) Start(t testing.TB) {
 	t.Helper()
-	n.process = exec.Command(n.Binary, append(slices.Clone(n.flags), n.Flags...)...)
-	n.process.Env, n.process.Stderr = append(os.Environ(), n.Env...), t.Output()
-	if err := n.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(n.Kill)
+	cmd, log := exec.Command(n.Binary, n.Args()...), cmp.Or(n.Log, t.Output())
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), n.Env...), log, log
+	n.process = Launch(t, cmd)
 }
 
 // Kill kills the process and waits for it to exit.
-func (n *Node) Kill() {
-	_ = n.process.Process.Kill() // The process may have exited already.
-	_ = n.process.Wait()
-}
+func (n *Node) Kill() { n.process.Kill() }
 
 // PID returns the id of the most recently started process.
-func (n *Node) PID() int { return n.process.Process.Pid }
+func (n *Node) PID() int { return n.process.cmd.Process.Pid }
 
 // Signal sends a signal to the process.
-func (n *Node) Signal(t testing.TB, signal os.Signal) {
+func (n *Node) Signal(t testing.TB, signal os.Signal) { t.Helper(); n.process.Signal(t, signal) }
+
+// AwaitReady waits until the node is ready.
+func (n *Node) AwaitReady(t testing.TB) { t.Helper(); n.process.AwaitReady(t, n.URL) }
+
+// Stop shuts the node down gracefully.
+func (n *Node) Stop(t testing.TB) {
 	t.Helper()
-	if err := n.process.Process.Signal(signal); err != nil {
-		t.Fatal(err)
+	if code := n.process.Stop(t, os.Interrupt); code != 0 {
+		t.Fatalf("%s stopped with code %d", n.Name, code)
 	}
 }
 
 // Restart stops the node gracefully, starts it again and waits until it is ready.
 func (n *Node) Restart(t testing.TB) {
 	t.Helper()
-	n.Signal(t, os.Interrupt)
-	if err := n.process.Wait(); err != nil {
-		t.Fatalf("%s did not stop cleanly: %v", n.Name, err)
-	}
+	n.Stop(t)
 	n.Start(t)
-	n.awaitReady(t)
+	n.AwaitReady(t)
 }
-
-// readyTimeout is how long a node may take to become ready.
-const readyTimeout = time.Minute
 
 // StartCluster builds the server and starts a cluster with the nodes n1, n2 and so on. The
 // nodes accept any API key, run with the given additional flags, and are killed when the test
@@ -81,40 +101,15 @@ func StartCluster(t testing.TB, size int, flags ...string) []*Node {
 // StartClusterOf is like StartCluster, but uses an existing binary.
 func StartClusterOf(t testing.TB, binary string, size int, flags ...string) []*Node {
 	t.Helper()
-	dir := t.TempDir()
-	gossip := make([]string, size)
-	for i := range gossip {
-		gossip[i] = FreeAddress(t)
-	}
-	var nodes []*Node
-	for i := range size {
-		n := &Node{Name: fmt.Sprint("n", i+1), Binary: binary, Gossip: gossip[i], Flags: flags}
-		api := FreeAddress(t)
-		n.URL, n.Data = "http://"+api, filepath.Join(dir, n.Name)
-		n.flags = []string{"serve", "--node-id", n.Name, "--data", n.Data, "--http", api, "--peer", FreeAddress(t),
-			"--gossip", gossip[i], "--join", strings.Join(gossip, ","), "--expect", fmt.Sprint(size), "--insecure-any-key", "--log-level", "error"}
+	nodes := NewNodes(t, binary, t.TempDir(), size)
+	for _, n := range nodes {
+		n.flags, n.Flags = []string{"--insecure-any-key", "--log-level", "error"}, flags
 		n.Start(t)
-		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
-		n.awaitReady(t)
+		n.AwaitReady(t)
 	}
 	return nodes
-}
-
-func (n *Node) awaitReady(t testing.TB) {
-	t.Helper()
-	for end := time.Now().Add(readyTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		response, err := http.Get(n.URL + "/readyz")
-		if err != nil {
-			continue
-		}
-		response.Body.Close()
-		if response.StatusCode == http.StatusOK {
-			return
-		}
-	}
-	t.Fatalf("%s is not ready after %v", n.Name, readyTimeout)
 }
 
 // URLs returns the addresses of the nodes' APIs.

@@ -24,7 +24,7 @@ func TestEveryActionAtEveryNode(t *testing.T) {
 	c := sharedCluster(t)
 	for _, n := range c.nodes {
 		for kind, create := range queueKinds {
-			t.Run(n.name+"/"+kind, func(t *testing.T) {
+			t.Run(n.Name+"/"+kind, func(t *testing.T) {
 				t.Parallel()
 				s, _ := c.connect(t, n).inNewSpool("")
 				dead := create(s)
@@ -255,10 +255,10 @@ func TestTheReceiveThatPassesOverADeadLetterMovesIt(t *testing.T) {
 	dead := s.standard()
 	q := s.standard("RedrivePolicy", dead.policy(1))
 	for _, n := range s.cluster.nodes {
-		q.send(n.name)
-		q.hide(0, q.receive(1, n.name)...)
+		q.send(n.Name)
+		q.hide(0, q.receive(1, n.Name)...)
 		q.through(s.at(n)).receive(1)
-		dead.receive(1, n.name)
+		dead.receive(1, n.Name)
 	}
 }
 

@@ -278,7 +278,7 @@ func TestRevocationEndsBothKindsOfCredentials(t *testing.T) {
 
 func (s *session) awaitStatus(want int) {
 	s.Helper()
-	await.UntilState(s.T, s.node.name+" to respond with "+http.StatusText(want), func() (bool, response) {
+	await.UntilState(s.T, s.node.Name+" to respond with "+http.StatusText(want), func() (bool, response) {
 		got := s.call(jsonRequest, "ListQueues", object{"QueueNamePrefix": "none"})
 		return got.status == want, got
 	})
@@ -290,11 +290,11 @@ func TestAPairFollowsItsKeyInTheKeyFile(t *testing.T) {
 	s := c.connect(t, c.nodes[0])
 	for line, want := range map[string]apiError{adminKey + " blocked": accessDenied, adminKey + " scopes=admin": accessDenied, blockedKey: unknownClient} {
 		c.write(t, "keys", line)
-		check(t, s.node.process.Process.Signal(syscall.SIGHUP))
+		s.node.Signal(t, syscall.SIGHUP)
 		s.awaitStatus(http.StatusForbidden)
 		s.call(jsonRequest, "ListQueues", object{}).failed(t, "json", want)
 		c.write(t, "keys", adminKey)
-		check(t, s.node.process.Process.Signal(syscall.SIGHUP))
+		s.node.Signal(t, syscall.SIGHUP)
 		s.awaitStatus(http.StatusOK)
 	}
 }
@@ -308,7 +308,7 @@ func TestTheMasterKeyIsRotatedWithoutAPause(t *testing.T) {
 	deploy := func(masters ...string) {
 		c.write(t, "sqs.keys", masters...)
 		for _, n := range c.nodes {
-			check(t, n.process.Process.Signal(syscall.SIGHUP))
+			n.Signal(t, syscall.SIGHUP)
 		}
 	}
 	old := c.connect(t, c.nodes[0])
@@ -318,7 +318,7 @@ func TestTheMasterKeyIsRotatedWithoutAPause(t *testing.T) {
 	for _, n := range c.nodes {
 		next.at(n).awaitStatus(http.StatusOK)
 		old.at(n).call(jsonRequest, "ListQueues", object{}).ok(t)
-		equal(t, "the pair at "+n.name, next.at(n).pair(adminKey), next.credentials)
+		equal(t, "the pair at "+n.Name, next.at(n).pair(adminKey), next.credentials)
 	}
 	deploy(nextMaster)
 	for _, n := range c.nodes {
@@ -355,7 +355,7 @@ func TestNoSecretIsLoggedListedOrStored(t *testing.T) {
 		places[path] = admin.node.v1(t, "GET", path, "", "Authorization", "Bearer "+key).body
 	}
 	for _, n := range c.nodes {
-		n.stop(t)
+		n.Stop(t)
 	}
 	check(t, filepath.WalkDir(c.dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() || path == c.path("sqs.keys") {

@@ -39,6 +39,7 @@ var (
 		*cluster
 		dir      string
 		cleanups []func()
+		failed   bool // whether any test has failed
 	}
 )
 
@@ -47,7 +48,7 @@ func TestMain(m *testing.M) {
 	os.Exit(run(m))
 }
 
-func run(m *testing.M) (code int) {
+func run(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "spoolraft-sqs-")
 	if err != nil {
 		fmt.Println(err)
@@ -55,7 +56,8 @@ func run(m *testing.M) (code int) {
 	}
 	defer os.RemoveAll(dir)
 	shared.dir, spoolraft = dir, filepath.Join(dir, "spoolraft")
-	if out, err := exec.Command("go", "-C", root, "build", "-o", spoolraft, "./cmd/spoolraft").CombinedOutput(); err != nil {
+	// Like parts.Build, this reuses the linked program in Go's cache, but with the main module's dependencies.
+	if out, err := exec.Command("go", "-C", root, "run", "-exec", "cp", "./cmd/spoolraft", spoolraft).CombinedOutput(); err != nil {
 		fmt.Printf("the server does not build: %v\n%s", err, out)
 		return 1
 	}
@@ -64,10 +66,8 @@ func run(m *testing.M) (code int) {
 			cleanup()
 		}
 	}()
-	code = m.Run()
-	if code != 0 && shared.cluster != nil {
-		fmt.Print(shared.warnings())
-	}
+	code := m.Run()
+	shared.failed = code != 0
 	return code
 }
 
@@ -76,10 +76,12 @@ type wholeRun struct{ testing.TB }
 
 func (wholeRun) Cleanup(f func()) { shared.cleanups = append(shared.cleanups, f) }
 func (wholeRun) TempDir() string  { return shared.dir }
+func (wholeRun) Failed() bool     { return shared.failed }
+func (wholeRun) Log(args ...any)  { fmt.Println(args...) }
 
 func sharedCluster(t *testing.T) *cluster {
 	t.Helper()
-	shared.Do(func() { shared.cluster = startCluster(wholeRun{t}, 3) })
+	shared.Do(func() { shared.cluster = ownCluster(wholeRun{t}, 3) })
 	if shared.cluster == nil {
 		t.Fatal("the shared cluster did not start")
 	}
@@ -92,42 +94,31 @@ type cluster struct {
 }
 
 type node struct {
-	name     string
-	api, sqs string // the URLs of the two listeners
-	log      string // the path of the file with the node's standard error
-	args     []string
-	process  *exec.Cmd
+	*parts.Node
+	sqs string // the URL of the SQS listener
+	log string // the path of the file with the node's output
 }
 
-// ownCluster starts a cluster for a test that stops nodes or needs other flags.
-func ownCluster(t *testing.T, size int, flags ...string) *cluster {
+// ownCluster starts nodes that check API keys and signatures, and waits until all are ready. It is for a
+// test that stops nodes or needs other flags.
+func ownCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
-	c := startCluster(t, size, flags...)
+	c := &cluster{dir: t.TempDir()}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(c.warnings())
 		}
 	})
-	return c
-}
-
-// startCluster starts nodes that check API keys and signatures, and waits until all are ready.
-func startCluster(t testing.TB, size int, flags ...string) *cluster {
-	t.Helper()
-	c := &cluster{dir: t.TempDir()}
 	c.write(t, "keys", adminKey+" name=ops", blockedKey+" blocked name=former")
 	c.write(t, "sqs.keys", newMasterKey())
-	var gossip []string
-	for range size {
-		gossip = append(gossip, parts.FreeAddress(t))
-	}
-	for i := range size {
-		name, api, sqs := fmt.Sprint("n", i+1), parts.FreeAddress(t), parts.FreeAddress(t)
-		n := &node{name: name, api: "http://" + api, sqs: "http://" + sqs, log: c.path(name + ".log")}
-		n.args = append([]string{"serve", "--node-id", name, "--data", c.path(name), "--http", api, "--sqs", sqs,
-			"--peer", parts.FreeAddress(t), "--gossip", gossip[i], "--join", strings.Join(gossip, ","), "--expect", fmt.Sprint(size),
-			"--keys", c.path("keys"), "--sqs-keys", c.path("sqs.keys"), "--faults"}, flags...)
-		n.start(t)
+	for _, p := range parts.NewNodes(t, spoolraft, c.dir, size) {
+		sqs := parts.FreeAddress(t)
+		n := &node{p, "http://" + sqs, c.path(p.Name + ".log")}
+		log, err := os.Create(n.log)
+		check(t, err)
+		t.Cleanup(func() { log.Close() })
+		n.Log, n.Flags = log, append([]string{"--sqs", sqs, "--keys", c.path("keys"), "--sqs-keys", c.path("sqs.keys"), "--faults"}, flags...)
+		n.Start(t)
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
@@ -172,7 +163,7 @@ func (c *cluster) roles(t *testing.T) (leader, follower *node) {
 	await.UntilState(t, "a leader", func() (bool, string) {
 		var status struct{ Leader string }
 		c.nodes[0].v1(t, "GET", "/v1/cluster", "").decode(t, &status)
-		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == status.Leader })
+		i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.Name == status.Leader })
 		if i >= 0 {
 			leader, follower = c.nodes[i], c.nodes[(i+1)%len(c.nodes)]
 		}
@@ -181,39 +172,12 @@ func (c *cluster) roles(t *testing.T) (leader, follower *node) {
 	return leader, follower
 }
 
-func (n *node) start(t testing.TB) {
-	t.Helper()
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	check(t, err)
-	defer log.Close()
-	n.process = exec.Command(spoolraft, n.args...)
-	n.process.Stdout, n.process.Stderr = log, log
-	check(t, n.process.Start())
-	t.Cleanup(n.kill)
-}
-
-func (n *node) kill() {
-	_ = n.process.Process.Kill() // The process may have ended already.
-	_ = n.process.Wait()
-}
-
-// stop shuts the node down gracefully.
-func (n *node) stop(t *testing.T) {
-	t.Helper()
-	check(t, n.process.Process.Signal(os.Interrupt))
-	check(t, n.process.Wait())
-}
-
 // awaitReady waits until the node is ready and the cluster has upgraded to the log version that the SQS
 // API needs.
 func (n *node) awaitReady(t testing.TB) {
 	t.Helper()
-	await.UntilState(t, n.name+" to be ready", func() (bool, string) {
-		ready, err := roundTrip(n.request(t, "GET", "/readyz", ""))
-		if err != nil || ready.status != http.StatusOK {
-			text, _ := os.ReadFile(n.log)
-			return false, string(text[max(0, len(text)-2000):])
-		}
+	n.AwaitReady(t)
+	await.UntilState(t, n.Name+" to support the SQS API", func() (bool, string) {
 		features := n.v1(t, "GET", "/v1/features", "").body
 		return strings.Contains(features, "delivery"), features
 	})
@@ -221,7 +185,7 @@ func (n *node) awaitReady(t testing.TB) {
 
 func (n *node) request(t testing.TB, method, path, body string, headers ...string) *http.Request {
 	t.Helper()
-	r, err := http.NewRequest(method, n.api+path, strings.NewReader(body))
+	r, err := http.NewRequest(method, n.URL+path, strings.NewReader(body))
 	check(t, err)
 	r.Header.Set("Authorization", "Bearer "+adminKey)
 	for pair := range slices.Chunk(headers, 2) {
@@ -245,7 +209,7 @@ func (n *node) cli(t *testing.T, key string, args ...string) string {
 	t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), spoolraft, args...)
-	cmd.Env = append(os.Environ(), "SPOOLER_API="+n.api, "SPOOLER_KEY="+key, "XDG_CONFIG_HOME="+t.TempDir())
+	cmd.Env = append(os.Environ(), "SPOOLER_API="+n.URL, "SPOOLER_KEY="+key, "XDG_CONFIG_HOME="+t.TempDir())
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -43,7 +43,7 @@ func TestAttemptsAreRememberedAcrossAFailover(t *testing.T) {
 	c := ownCluster(t, 3)
 	finish := c.connect(t, c.nodes[0]).startInvocations()
 	leader, follower := c.roles(t)
-	leader.kill()
+	leader.Kill()
 	// Wait for the new leader by creating a queue, which needs one. Otherwise the send attempts that finish
 	// makes could have an unknown outcome.
 	c.connect(t, follower).standard()
@@ -62,10 +62,10 @@ func TestAttemptsAndCredentialsSurviveARestore(t *testing.T) {
 	attributes := q.attributes()
 	finish := s.startInvocations()
 	n.cli(t, adminKey, "backup", c.path("backup"))
-	n.stop(t)
-	n.cli(t, adminKey, "restore", c.path("backup"), "--node-id", n.name, "--data", c.path("restored"))
-	n.args = append(n.args, "--data", c.path("restored"))
-	n.start(t)
+	n.Stop(t)
+	n.cli(t, adminKey, "restore", c.path("backup"), "--node-id", n.Name, "--data", c.path("restored"))
+	n.Data = c.path("restored")
+	n.Start(t)
 	n.awaitReady(t)
 	finish(n)
 	equal(t, "attributes", q.attributes(), attributes)
@@ -115,7 +115,7 @@ func TestTheDeathOfALeaderRaisesNoError(t *testing.T) {
 		}
 		return leader != follower
 	})
-	leader.kill()
+	leader.Kill()
 	close(killed)
 	for p, q := range programs {
 		p.tell("send " + *q.url + " during")

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -120,7 +121,7 @@ func TestServerFlags(t *testing.T) {
 func TestTLSAppliesToTheListener(t *testing.T) {
 	t.Parallel()
 	certs := t.TempDir()
-	new(node).cli(t, "", "cert", "dev", certs)
+	check(t, exec.Command(spoolraft, "cert", "dev", certs).Run())
 	c := ownCluster(t, 1, "--tls", certs+"/n1", "--https", parts.FreeAddress(t))
 	ca, err := os.ReadFile(certs + "/ca.crt")
 	check(t, err)

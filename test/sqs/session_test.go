@@ -112,7 +112,7 @@ func (s *session) newKey(scopes string, spools ...string) string {
 	}
 	s.node.v1(s, "PUT", "/v1/keys/"+keyID(key), toJSON(fields))
 	for _, n := range s.cluster.nodes {
-		await.UntilState(s.T, n.name+" to know the key", func() (bool, response) {
+		await.UntilState(s.T, n.Name+" to know the key", func() (bool, response) {
 			got := available(s, func() *http.Request { return n.request(s, "GET", "/v1/key", "", "Authorization", "Bearer "+key) })
 			return got.status == http.StatusOK, got
 		})

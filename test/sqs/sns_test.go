@@ -172,7 +172,7 @@ func TestPublishesSurviveTheDeathOfALeader(t *testing.T) {
 		}()
 	}
 	await.Until(t, "a publish", func() bool { return subscribers[0].stats().Total > 0 })
-	leader.kill()
+	leader.Kill()
 	for range publishers {
 		check(t, <-done)
 	}

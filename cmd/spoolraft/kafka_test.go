@@ -152,9 +152,23 @@ func (r *kafkaRig) newPublishedEvents(topic string) *events {
 	return &events{kafkaRig: r, topic: topic, repeat: 5, next: make([]int, 2)}
 }
 
-// produce keeps appending records to all partitions until stop is closed.
+// produce keeps appending records to all partitions until stop is closed. It pauses while the nodes are far
+// behind, because on a slow machine they would otherwise never catch up.
 func (e *events) produce(stop <-chan struct{}) {
+	const maxBacklog = 1_000
+	var stored int64
 	for tick := time.NewTicker(50 * time.Millisecond); ; {
+		select {
+		case <-tick.C:
+		case <-stop:
+			return
+		case <-e.Context().Done():
+			return
+		}
+		if e.n.Load()-stored > maxBacklog {
+			stored, _ = e.stored(e.topic) // After an error, the next tick asks again.
+			continue
+		}
 		var all []*kgo.Record
 		told := e.n.Load()
 		for range 5 {
@@ -181,11 +195,6 @@ func (e *events) produce(stop <-chan struct{}) {
 			return
 		}
 		e.n.Store(told)
-		select {
-		case <-tick.C:
-		case <-stop:
-			return
-		}
 	}
 }
 
@@ -261,8 +270,12 @@ func (r *kafkaRig) fail(n int, topics []*events) {
 		node.proc.Kill()
 	}
 	awaitProgress := func() {
+		goals := map[string]int64{}
 		for _, e := range topics {
-			r.awaitStored(e.topic, e.n.Load()+1_000)
+			goals[e.topic] = e.n.Load() + 1_000
+		}
+		for topic, goal := range goals {
+			r.awaitStored(topic, goal)
 		}
 	}
 	if len(r.brokers) > 1 {

@@ -66,6 +66,7 @@ call queue create orders --dedup-window 1h
 call topic create orders
 call spool create team-a
 config=$PWD/schemathesis.toml
+export SCHEMATHESIS_HOOKS=$PWD/hooks.py PYTHONDONTWRITEBYTECODE=1
 cd "$out" # schemathesis writes its cache to the current directory
 venv/bin/schemathesis --config-file "$config" run "$document" --url "$url" --no-color --warnings off \
   --phases examples,coverage,stateful -n 15 \

@@ -2,17 +2,21 @@ package httpapi
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // rawConn is a client connection that sends arbitrary bytes.
@@ -190,23 +194,40 @@ func TestResets(t *testing.T) {
 	}
 }
 
-// TestResetWhileProposed checks that a disconnect after the body does not cancel the command.
+// heldBroker passes each command's context to a function, which may block.
+type heldBroker struct {
+	fakeBroker
+	hold func(context.Context)
+}
+
+func (b *heldBroker) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	b.hold(ctx)
+	return b.fakeBroker.Do(ctx, c)
+}
+
+// TestResetWhileProposed checks that a disconnect after the body does not cancel the command. It bypasses
+// the fast path, because only net/http watches a connection while the handler runs.
 func TestResetWhileProposed(t *testing.T) {
-	proposed, gone, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	b := &fakeBroker{onDo: func(fsm.Command) (fsm.Result, error) {
-		close(proposed)
-		<-gone
-		close(done)
-		return fsm.Result{ID: fsm.MessageID{Queue: 1, Message: 1}}, nil
-	}}
-	addr, _ := listen(t, newTestServer(t, b))
-	c := dial(t, addr)
+	contexts := make(chan context.Context, 2)
+	s := newTestServer(t, &heldBroker{hold: func(ctx context.Context) {
+		contexts <- ctx
+		<-t.Context().Done()
+	}})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		contexts <- r.Context()
+		s.ServeHTTP(w, r)
+	}))
+	t.Cleanup(server.Close)
+	c := dial(t, server.Listener.Addr().String())
 	c.write(head("Content-Length: 5") + "12345")
-	<-proposed
+	request, command := <-contexts, <-contexts
 	_ = c.SetLinger(0)
 	_ = c.Close()
-	close(gone)
-	<-done
+	// Unlike Done, Cause also waits for the cancellation to reach the derived contexts.
+	await.Until(t, "the server to notice the reset", func() bool { return context.Cause(request) != nil })
+	if errors.Is(command.Err(), context.Canceled) {
+		t.Error("the reset canceled the command")
+	}
 }
 
 // TestPipeline checks that pipelined requests with binary payloads get their responses in

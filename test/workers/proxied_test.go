@@ -12,13 +12,18 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/test/await"
 )
 
+// traffic counts what a proxy has seen of the workers.
+type traffic struct {
+	connections atomic.Int64
+	timeouts    atomic.Int64 // requests that a worker abandoned, which closes their connection
+}
+
 // proxy puts a proxy between the scenario's workers and a node. The proxy calls see with each request, and
-// each observer with each response. The returned counter holds the number of connections that the workers
-// have opened.
-func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *atomic.Int64 {
+// each observer with each response.
+func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response)) *traffic {
+	seen := new(traffic)
 	node, err := url.Parse(s.nodes[0])
 	must(s.t, err)
 	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
@@ -32,18 +37,22 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 			}
 			return nil
 		},
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) {
+			if r.Context().Err() != nil {
+				seen.timeouts.Add(1)
+			}
+			w.WriteHeader(http.StatusBadGateway)
+		},
 	})
-	connections := new(atomic.Int64)
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
-			connections.Add(1)
+			seen.connections.Add(1)
 		}
 	}
 	server.Start()
 	s.t.Cleanup(server.Close)
 	s.nodes = []string{server.URL}
-	return connections
+	return seen
 }
 
 // invalidLease simulates a restored cluster, which rejects earlier leases with invalid_token. The worker
@@ -92,23 +101,21 @@ func idleSlots(t *testing.T, k kind, on target) {
 	}
 }
 
-// connectionsAreReused checks that a worker eventually processes messages without opening new connections.
-// The test does not limit the total number of connections, because on a busy machine requests can time
-// out, and each timeout makes the worker open a new connection.
+// connectionsAreReused checks that the number of connections depends on a worker's slots, and not on the
+// number of messages. A slot may have a receive, a renewal and a settlement in flight at once.
 func connectionsAreReused(t *testing.T, k kind, on target) {
-	const round, slots = 36, 12
+	const rounds, round, slots = 6, 24, 12
 	s := newSite(t, k, on.nodes, client.Settings{})
-	connections := s.proxy(func(*http.Request) {})
+	seen := s.proxy(func(*http.Request) {})
 	worker := s.start("--concurrency", strconv.Itoa(slots))
-	sent := 0
-	await.UntilState(t, k.name+": a round of messages opens no connection", func() (bool, int64) {
-		before := connections.Load()
-		s.send(numbered(sent, round)...)
-		sent += round
+	for i := range rounds { // The connections are idle between rounds, so a pool that is too small closes some.
+		s.send(numbered(i*round, round)...)
 		s.awaitIdle()
-		opened := connections.Load() - before
-		return opened == 0, opened
-	})
+	}
+	opened, timeouts := seen.connections.Load(), seen.timeouts.Load()
 	worker.stop()
-	t.Logf("%d connections for %d slots and %d messages", connections.Load(), slots, sent)
+	t.Logf("%d connections for %d slots, %d messages and %d timeouts", opened, slots, rounds*round, timeouts)
+	if opened > 3*slots+timeouts {
+		t.Error("the worker does not reuse its connections")
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -15,21 +17,24 @@ import (
 )
 
 // The test fills nodes that have the minimum memory budget until they reject sends. The stored
-// messages must still be deduplicated and receivable, even after all nodes restart.
+// messages must still be deduplicated and receivable, even after all nodes restart, and no node may
+// exceed its budget.
 func TestFullNodesStayWithinMemory(t *testing.T) {
 	needsProcesses(t)
 	const (
-		limit   = "--memory=64MiB"
-		senders = 6
-		most    = 1_000_000 // The senders stop at this many messages, which would need several times the memory limit.
+		budgetMiB = 64
+		senders   = 6
+		most      = 1_000_000 // The senders stop at this many messages, which would need several times the memory limit.
 	)
+	limit := fmt.Sprintf("--memory=%dMiB", budgetMiB)
 	members := newClusterFrom(t, parts.Build(t), limit) // Build without the race detector, which would make filling the nodes several times slower.
 	members[0].put(queuePath, `{"dedupWindowSeconds":3600}`)
 	first := members[0].sendUntilStored("first")
-	var stored atomic.Int64
+	var stored, unconfirmed atomic.Int64
+	before := disruptions(members)
 	full := make(chan error, senders)
 	for i := range senders {
-		go func() { full <- members[i%len(members)].fill(fmt.Sprint(i), most, &stored) }()
+		go func() { full <- members[i%len(members)].fill(fmt.Sprint(i), most, &stored, &unconfirmed) }()
 	}
 	for range senders {
 		if err := <-full; err != nil {
@@ -37,10 +42,14 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 		}
 	}
 	t.Logf("%d messages fit", stored.Load())
+	if n := disruptions(members) - before; unconfirmed.Load() > int64(senders*n) {
+		t.Errorf("%d batches were unconfirmed, which %d elections and broken links do not explain", unconfirmed.Load(), n)
+	}
 	for _, m := range members {
 		m.remembers("first", first)
 	}
 	for _, m := range members {
+		m.checkPeakMemory(budgetMiB)
 		if code := m.proc.signal(syscall.SIGTERM); code != 0 {
 			t.Errorf("%s ended with %d", m.id, code)
 		}
@@ -57,7 +66,42 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 		if !m.proc.Running() {
 			t.Errorf("%s has died", m.id)
 		}
+		m.checkPeakMemory(budgetMiB)
 	}
+}
+
+// checkPeakMemory compares the peak resident memory of the node's process with its budget. The budget does
+// not cover mapped files, such as the program, whose pages the kernel can drop.
+func (m *member) checkPeakMemory(budgetMiB int) {
+	m.t.Helper()
+	if runtime.GOOS != "linux" {
+		return
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.proc.cmd.Process.Pid))
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	mib := func(field string) (n int) {
+		_, rest, _ := strings.Cut(string(status), field+":")
+		if _, err := fmt.Sscan(rest, &n); err != nil {
+			m.t.Fatal(field, err)
+		}
+		return n >> 10
+	}
+	peak, files := mib("VmHWM"), mib("RssFile")+mib("RssShmem")
+	m.t.Logf("%s peaked at %d MiB, with %d MiB of mapped files", m.id, peak, files)
+	if peak-files > budgetMiB {
+		m.t.Errorf("%s exceeded its budget of %d MiB", m.id, budgetMiB)
+	}
+}
+
+// disruptions counts the elections and the new links between nodes so far. A busy machine can cause both.
+func disruptions(members []*member) (n int) {
+	for _, m := range members {
+		log := m.proc.stderr.String()
+		n += strings.Count(log, "this node leads") + strings.Count(log, "linked to a peer")
+	}
+	return n
 }
 
 // batchResponse is the response to a batch request.
@@ -86,13 +130,13 @@ func (m *member) batch(path, body string) (got batchResponse) {
 
 // fill sends messages until the cluster is full. The messages have delays and deduplication keys, because
 // such messages take the most memory.
-func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
+func (m *member) fill(sender string, most int64, stored, unconfirmed *atomic.Int64) error {
 	for n := 0; stored.Load() < most; n++ {
 		items := make([]string, 1000)
 		for i := range items {
 			items[i] = fmt.Sprintf(`{"payload":"x","delaySeconds":1,"dedupString":"%s-%d-%d"}`, sender, n, i)
 		}
-		got, err := m.sendUntilKnown(`{"items":[` + strings.Join(items, ",") + `]}`)
+		got, err := m.sendUntilKnown(`{"items":[`+strings.Join(items, ",")+`]}`, unconfirmed)
 		if err != nil {
 			return err
 		}
@@ -114,36 +158,37 @@ func (m *member) fill(sender string, most int64, stored *atomic.Int64) error {
 	return fmt.Errorf("%d messages are stored, and none was refused", stored.Load())
 }
 
-// sendUntilKnown repeats a batch of keyed sends until every item has a known outcome. The retries are
-// needed because a connection between nodes can time out on a busy machine. After 30 seconds,
-// sendUntilKnown returns an error: a full cluster must report that it is full, and not keep responding
-// with transient errors.
-func (m *member) sendUntilKnown(body string) (got batchResponse, err error) {
-	deadline := time.Now().Add(30 * time.Second)
-	transient := func(status int) bool {
-		return status == http.StatusServiceUnavailable || status == http.StatusInternalServerError || status == http.StatusConflict
-	}
-	for again := true; again; {
-		a, err := m.call(http.MethodPost, queuePath+"/send-batch", body)
-		if err != nil {
+// sendUntilKnown repeats a batch of keyed sends until every item has a known outcome. It counts the
+// responses that leave an outcome unknown before the server's timeout, which the caller must explain. A key
+// may be in flight only after an unknown outcome. A 503 changes nothing, and is how a node slows senders down.
+func (m *member) sendUntilKnown(body string, unconfirmed *atomic.Int64) (got batchResponse, err error) {
+	const serverTimeout = 10 * time.Second
+	var a response
+	for end, unknown := time.Now().Add(waitLimit), false; time.Now().Before(end); time.Sleep(poll) {
+		start := time.Now()
+		got = batchResponse{}
+		if a, err = m.call(http.MethodPost, queuePath+"/send-batch", body); err != nil {
 			return got, err
 		}
-		if time.Now().After(deadline) {
-			return got, fmt.Errorf("%s still responds to a batch with %d %.200s", m.id, a.status, a.body)
+		if json.Unmarshal([]byte(a.body), &got) != nil {
+			break
 		}
-		if transient(a.status) {
-			continue
-		}
-		got = batchResponse{}
-		if err := json.Unmarshal([]byte(a.body), &got); err != nil || a.status != http.StatusOK {
-			return got, fmt.Errorf("%s responds to a batch with %d %s", m.id, a.status, a.body)
-		}
-		again = false
+		has := map[int]bool{a.status: true}
 		for _, item := range got.Items {
-			again = again || transient(item.Status)
+			has[item.Status] = true
+		}
+		if has[http.StatusInternalServerError] {
+			if unknown = true; time.Since(start) < serverTimeout {
+				unconfirmed.Add(1)
+			}
+		} else if again := has[http.StatusServiceUnavailable] || unknown && has[http.StatusConflict]; !again {
+			if a.status != http.StatusOK {
+				break
+			}
+			return got, nil
 		}
 	}
-	return got, nil
+	return got, fmt.Errorf("%s responds to a batch with %d %.200s", m.id, a.status, a.body)
 }
 
 // drain receives messages, acks them and returns how many there were.

@@ -13,6 +13,7 @@ import (
 // An invalid configuration gives one clear line on standard error and exit code 2.
 func TestBadConfiguration(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -82,6 +83,7 @@ func TestBadConfiguration(t *testing.T) {
 // A port that is in use is not a configuration error, so the exit code is 1.
 func TestServePortInUse(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -98,6 +100,7 @@ func TestServePortInUse(t *testing.T) {
 // TestHealthcheck checks a node that is not ready, and then one that has stopped.
 func TestHealthcheck(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	m := newMember(t, "n1")
 	newAddresses(t, []*member{m})
 	m.start("--expect", "3")

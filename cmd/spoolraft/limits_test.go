@@ -326,27 +326,30 @@ func TestLimits(t *testing.T) {
 	stop := make(chan struct{})
 	var neighbour, begins sync.WaitGroup
 	neighbour.Go(func() { m.sendUntil(stop) })
-	for _, l := range statedLimits(t) {
+	limits := statedLimits(t)
+	for _, l := range limits { // The timeouts elapse while the other limits are checked.
+		if text, ok := begun[l.input]; ok {
+			begins.Go(func() { m.begin(l, text) })
+		}
+	}
+	for _, l := range limits {
 		if of, ok := sized[l.input]; ok {
 			m.size(l, of)
 		} else if of, ok := counted[l.input]; ok {
 			m.count(l, of.before, of.nth)
 		} else if with, ok := started[l.input]; ok {
 			starts(t, l, with)
-		} else if text, ok := begun[l.input]; ok {
-			begins.Go(func() { m.begin(l, text) })
 		} else if l.input == "Client connections per node" {
 			close(stop)
 			neighbour.Wait()
+			begins.Wait()
 			m.crowd(l)
-		} else {
+		} else if begun[l.input] == "" {
 			t.Errorf("%s: nobody tries it", l.input)
 		}
 	}
 	begins.Wait()
-	if status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.proc.cmd.Process.Pid)); err == nil {
-		t.Logf("the node took at most %s", regexp.MustCompile(`VmHWM:\s*(.*)`).FindSubmatch(status)[1])
-	}
+	m.checkPeakMemory(256)
 }
 
 // sendUntil sends messages one at a time until stop is closed. Every send must succeed.

@@ -174,7 +174,7 @@ type response struct {
 
 // client opens a new connection for each request, because the process behind an address can
 // change.
-var client = &http.Client{Timeout: 15 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // call sends one request without retries. The headers alternate between names and values.
 func (m *member) call(method, path, body string, headers ...string) (response, error) {

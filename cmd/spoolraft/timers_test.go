@@ -13,6 +13,7 @@ import (
 // wakeups. The node must keep its process id.
 func TestServeRelaxesTimers(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux has a timer slack")
 	}

@@ -276,6 +276,7 @@ func TestTraceThroughTheQueue(t *testing.T) {
 // restore from a backup.
 func TestTraceContextIsDurable(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	const bills = "/v1/spools/default/queues/bills"
 	started := func(dir string) *member {
 		m := newMember(t, "n1")
@@ -350,6 +351,7 @@ func TestSpansAreFlushedAtShutdown(t *testing.T) {
 // A hung collector blocks neither requests nor the shutdown, and the node logs the lost spans.
 func TestDeadCollector(t *testing.T) {
 	needsProcesses(t)
+	t.Parallel()
 	over := make(chan struct{})
 	dead := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-over }))
 	defer dead.Close()

@@ -258,7 +258,7 @@ func TestRevocationEndsBothKindsOfCredentials(t *testing.T) {
 	polled := make(chan error, 1)
 	go func() {
 		for {
-			if _, err := admin.as(pair).ReceiveMessage(t.Context(), q.receiveInput(1, 20)); err != nil {
+			if _, err := admin.as(pair).ReceiveMessage(t.Context(), q.receiveInput(1, 2)); err != nil {
 				polled <- err
 				return
 			}

@@ -85,7 +85,7 @@ func readsDiffer(want *model.Model, queries []fsm.Query, read func(fsm.Query) fs
 		}
 		got.AppliedIndex = 0
 		if w := want.Read(q); !reflect.DeepEqual(got, w) {
-			return fmt.Sprintf("%s\ngot  %s\nwant %s", show(q), show(got), show(w))
+			return fmt.Sprintf("%s\n%s", show(q), contrast(got, w))
 		}
 	}
 	return ""
@@ -201,4 +201,33 @@ func checkNextDue(t *rapid.T, s *subject, m *model.Model) {
 			t.Fatalf("%s at %d ms: something changes by %d ms; NextDueMs says %d, %v", s.name, m.NowMs(), ms, dueMs, ok)
 		}
 	}
+}
+
+// contrast prints two unequal values, after a line that names the first field in which they differ.
+func contrast(got, want any) string {
+	return fmt.Sprintf("%s\ngot  %s\nwant %s", firstDifference(reflect.ValueOf(got), reflect.ValueOf(want)), show(got), show(want))
+}
+
+// firstDifference returns a text such as ".Topics.DedupKeys is 1, not 0".
+func firstDifference(got, want reflect.Value) string {
+	differ := func(a, b reflect.Value) bool {
+		return a.CanInterface() && !reflect.DeepEqual(a.Interface(), b.Interface())
+	}
+	switch got, want = reflect.Indirect(got), reflect.Indirect(want); {
+	case got.Kind() != want.Kind():
+		return " is nil in only one"
+	case got.Kind() == reflect.Struct:
+		for i := range got.NumField() {
+			if differ(got.Field(i), want.Field(i)) {
+				return "." + got.Type().Field(i).Name + firstDifference(got.Field(i), want.Field(i))
+			}
+		}
+	case got.Kind() == reflect.Slice:
+		for i := range min(got.Len(), want.Len()) {
+			if differ(got.Index(i), want.Index(i)) {
+				return firstDifference(got.Index(i), want.Index(i))
+			}
+		}
+	}
+	return fmt.Sprintf(" is %v, not %v", got, want)
 }

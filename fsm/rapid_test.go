@@ -167,7 +167,7 @@ func (r *trial) apply(t *rapid.T, b fsm.Batch) {
 		}
 		for j := range want {
 			if !reflect.DeepEqual(got[j], want[j]) {
-				t.Fatalf("%s at %d ms: %s\ngot  %s\nwant %s", s.name, r.model.NowMs(), show(b.Commands[j]), show(got[j]), show(want[j]))
+				t.Fatalf("%s at %d ms: %s\n%s", s.name, r.model.NowMs(), show(b.Commands[j]), contrast(got[j], want[j]))
 			}
 		}
 	}

@@ -142,38 +142,34 @@ func TestClientsReachNodesThroughTheProxy(t *testing.T) {
 }
 
 // reaches makes the node "from" dial the advertised address of the node "to", and reports whether there
-// was a response. It makes several attempts, because one may fail on a busy machine.
+// was a response within a short time.
 func reaches(t *testing.T, p *Process, from, to string) bool {
 	t.Helper()
-	for range 5 {
-		resp, err := http.Get(p.node(from).directURL() + "/dial?addr=" + p.node(to).addresses().advertise)
-		must(t, err)
-		resp.Body.Close()
-		if resp.StatusCode == http.StatusOK {
-			return true
-		}
-	}
-	return false
+	resp, err := http.Get(p.node(from).directURL() + "/dial?addr=" + p.node(to).addresses().advertise)
+	must(t, err)
+	resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}
+
+func awaitLink(t *testing.T, p *Process, from, to string) {
+	t.Helper()
+	await.Until(t, from+" reaches "+to, func() bool { return reaches(t, p, from, to) })
 }
 
 func TestLinksAreCutByPair(t *testing.T) {
 	p := startStubs(t, false)
 	must(t, p.Isolate("n1", true))
-	for _, c := range []struct {
-		from, to string
-		want     bool
-	}{{"n1", "n2", false}, {"n2", "n1", false}, {"n2", "n3", true}, {"n3", "n2", true}} {
-		if got := reaches(t, p, c.from, c.to); got != c.want {
-			t.Errorf("%s to %s: reached is %v", c.from, c.to, got)
-		}
+	awaitLink(t, p, "n2", "n3")
+	awaitLink(t, p, "n3", "n2")
+	if reaches(t, p, "n1", "n2") || reaches(t, p, "n2", "n1") {
+		t.Error("n1 is not isolated")
 	}
 	must(t, p.Isolate("n1", false))
-	if !reaches(t, p, "n1", "n2") {
-		t.Error("the link is not healed")
-	}
+	awaitLink(t, p, "n1", "n2")
 	p.Mesh().Set(proxy.Link{From: "n3", To: "n2"}, proxy.Condition{Cut: true})
-	if reaches(t, p, "n3", "n2") || !reaches(t, p, "n1", "n2") {
-		t.Error("a cut link cuts another, or nothing")
+	awaitLink(t, p, "n1", "n2")
+	if reaches(t, p, "n3", "n2") {
+		t.Error("the link is not cut")
 	}
 }
 
@@ -191,9 +187,7 @@ func TestMovedNodeIsReachedAtItsNewAddress(t *testing.T) {
 	resp, err := http.Get(url + "/readyz")
 	must(t, err)
 	resp.Body.Close()
-	if !reaches(t, p, "n2", "n1") {
-		t.Error("peers do not reach the new address")
-	}
+	awaitLink(t, p, "n2", "n1")
 }
 
 func TestUnexpectedExitIsReportedAndRestarted(t *testing.T) {

@@ -1,15 +1,14 @@
 package proxy
 
 import (
-	"bufio"
 	"encoding/binary"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 )
 
 // ByOwner identifies a connection by the process that owns its other end. The argument is a function that
@@ -17,7 +16,7 @@ import (
 func ByOwner(names func() map[int]string) Identify {
 	o := &owners{names: names}
 	return func(remote, local *net.TCPAddr) string {
-		l := &lookup{socket: socket{tableAddress(remote), tableAddress(local)}, found: make(chan string, 1)}
+		l := &lookup{inode: inodeOf(remote, local), found: make(chan string, 1)}
 		o.find(l)
 		return <-l.found
 	}
@@ -29,7 +28,7 @@ func As(party string) Identify {
 	return func(_, _ *net.TCPAddr) string { return party }
 }
 
-// owners finds the processes that own sockets. Reading the kernel's tables takes milliseconds, so each
+// owners finds the processes that own sockets. Reading their file descriptors takes milliseconds, so each
 // read serves all the lookups that were waiting when the read began.
 type owners struct {
 	names func() map[int]string
@@ -41,13 +40,9 @@ type owners struct {
 
 // lookup is a request for the owner of one socket.
 type lookup struct {
-	socket socket
-	found  chan string // receives the owner's name, or "" if it is unknown
+	inode string
+	found chan string // receives the owner's name, or "" if it is unknown
 }
-
-// socket holds the local and remote addresses of a connection, in the format of the kernel's
-// table.
-type socket struct{ own, peer string }
 
 func (o *owners) find(l *lookup) {
 	o.mu.Lock()
@@ -70,53 +65,52 @@ func (o *owners) read() {
 		if len(pending) == 0 {
 			return
 		}
-		wanted := map[socket]string{}
-		for _, l := range pending {
-			wanted[l.socket] = ""
-		}
-		readInodes("/proc/net/tcp", wanted)
 		owner := ownersOf(o.names())
 		for _, l := range pending {
-			l.found <- owner[wanted[l.socket]]
+			l.found <- owner[l.inode]
 		}
 	}
 }
 
-// readInodes sets the inode of each wanted socket from the kernel's table of IPv4 connections.
-// It skips sockets that are not in the table.
-func readInodes(table string, wanted map[socket]string) {
-	f, err := os.Open(table)
+// inodeOf returns the inode of an IPv4 connection's socket, or "" if there is none. It asks the kernel for that
+// one socket, as sock_diag(7) describes. A scan of /proc/net/tcp is so slow on a busy machine that dials to the
+// proxy time out, and each repeated dial makes the next scan longer.
+func inodeOf(own, peer *net.TCPAddr) string {
+	const (
+		diagByFamily = 20                        // SOCK_DIAG_BY_FAMILY
+		inodeOffset  = syscall.NLMSG_HDRLEN + 68 // of idiag_inode in the response
+	)
+	fd, err := syscall.Socket(syscall.AF_NETLINK, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, syscall.NETLINK_INET_DIAG)
 	if err != nil {
-		return
-	}
-	defer f.Close()
-	for s := bufio.NewScanner(f); s.Scan(); {
-		// Split only the wanted lines into fields, because splitting every line is slow under the race detector. A
-		// slow scan would make dials to the proxy time out, and each repeated dial would add another line to the
-		// kernel's connection table.
-		_, line, _ := strings.Cut(s.Text(), ": ")
-		own, line, _ := strings.Cut(line, " ")
-		peer, line, _ := strings.Cut(line, " ")
-		key := socket{own, peer}
-		if _, ok := wanted[key]; !ok {
-			continue
-		}
-		if fields := strings.Fields(line); len(fields) > 6 {
-			wanted[key] = fields[6]
-		}
-	}
-}
-
-// tableAddress formats an address as /proc/net/tcp does: the IP address as a hexadecimal number in native
-// byte order, followed by the port.
-func tableAddress(a *net.TCPAddr) string {
-	ip := a.IP.To4()
-	if ip == nil {
 		return ""
 	}
-	var raw [4]byte
-	binary.BigEndian.PutUint32(raw[:], binary.NativeEndian.Uint32(ip))
-	return strings.ToUpper(hex.EncodeToString(raw[:])) + fmt.Sprintf(":%04X", a.Port)
+	defer syscall.Close(fd)
+	r := diagRequest{family: syscall.AF_INET, protocol: syscall.IPPROTO_TCP, cookie: ^uint64(0)}
+	r.header = syscall.NlMsghdr{Len: uint32(binary.Size(r)), Type: diagByFamily, Flags: syscall.NLM_F_REQUEST}
+	for i, a := range []*net.TCPAddr{own, peer} {
+		binary.BigEndian.PutUint16(r.ports[i][:], uint16(a.Port))
+		copy(r.addresses[i][:], a.IP.To4())
+	}
+	request, _ := binary.Append(nil, binary.NativeEndian, r) // A value of fixed size can always be encoded.
+	if _, err := syscall.Write(fd, request); err != nil {
+		return ""
+	}
+	response := make([]byte, 512)
+	if _, err := syscall.Read(fd, response); err != nil || binary.NativeEndian.Uint16(response[4:]) != diagByFamily {
+		return ""
+	}
+	return fmt.Sprint(binary.NativeEndian.Uint32(response[inodeOffset:]))
+}
+
+// diagRequest is a netlink message that holds an inet_diag_req_v2.
+type diagRequest struct {
+	header           syscall.NlMsghdr
+	family, protocol uint8
+	_                [6]byte
+	ports            [2][2]byte
+	addresses        [2][16]byte
+	_                uint32
+	cookie           uint64 // All ones match any socket.
 }
 
 // ownersOf maps the inode of each open socket to the name of the process that owns it.

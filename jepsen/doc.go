@@ -15,6 +15,4 @@
 //	checker   finds violations in a history
 //	report    writes the summary and the HTML report
 //	runner    executes a run from start to end
-//	mutant    plants bugs in the real server, to verify that they are detected
-//	fake      provides an in-memory cluster with optional bugs, to test the harness
 package main

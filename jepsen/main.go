@@ -6,12 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/fake"
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
@@ -79,7 +80,8 @@ func dispatch(ctx context.Context, args []string, out, errOut io.Writer) error {
 	case "check":
 		return checkCommand(args[1:], out, errOut)
 	case "list":
-		return listCommand(out)
+		listCommand(out)
+		return nil
 	case "help", "-h", "--help":
 		fmt.Fprint(out, help)
 		return nil
@@ -87,20 +89,15 @@ func dispatch(ctx context.Context, args []string, out, errOut io.Writer) error {
 	return usageError{fmt.Errorf("there is no command %q", args[0])}
 }
 
-func listCommand(out io.Writer) error {
-	bugs, err := mutant.All()
-	if err != nil {
-		return err
-	}
+func listCommand(out io.Writer) {
 	fmt.Fprintf(out, "Workloads:\n%s\nFaults:\n%s\nBugs that can be planted in the server:\n", workload.List(), nemesis.List())
-	for _, m := range bugs {
+	for _, m := range mutant.ServerBugs {
 		fmt.Fprintf(out, "  %-34s%s\n", m.Name, m.Breaks)
 	}
-	fmt.Fprintf(out, "  %-34sthe disk acknowledges fsync without persisting anything (requires a disk fault)\n\nBugs of --deploy fake:\n", lyingDisk)
-	for _, b := range fake.Bugs() {
-		fmt.Fprintf(out, "  %s\n", b)
+	fmt.Fprintf(out, "  %-34sthe disk acknowledges fsync without persisting anything (requires a disk fault)\n\nOther names with --deploy fake:\n", lyingDisk)
+	for _, name := range slices.Sorted(maps.Keys(fakeBugs)) {
+		fmt.Fprintf(out, "  %-34s%s\n", name, fakeBugs[name])
 	}
-	return nil
 }
 
 const help = `jepsen injects faults into a cluster and checks its guarantees.

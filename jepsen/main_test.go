@@ -3,13 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/fake"
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
 )
 
@@ -35,19 +35,18 @@ func TestUsage(t *testing.T) {
 		"unknown flag":      {"run --fly", exitUsage, "fly"},
 		"unknown workload":  {"run --deploy fake --workload fly", exitUsage, `no workload "fly"`},
 		"unknown fault":     {"run --deploy fake --faults fly --time 1ms", exitUsage, `no fault "fly"`},
-		"fault too many":    {"run --deploy fake --faults power-all --time 1ms", exitUsage, "--deploy process"},
 		"unknown deploy":    {"run --deploy fly", exitUsage, `no deployment "fly"`},
 		"unknown bug":       {"run --deploy fake --plant fly", exitUsage, `no bug "fly"`},
 		"bug elsewhere":     {"run --deploy process --plant forget-keys", exitUsage, "forget-keys"},
 		"bad number":        {"run --concurrency 0", exitUsage, "--concurrency"},
 		"limit elsewhere":   {"run --deploy fake --messages 5", exitUsage, "ordered-pipeline"},
 		"all dropped":       {"run --drop-responses 1", exitUsage, "less than 1"},
-		"drops, no proxy":   {"run --deploy fake --drop-responses 0.2", exitUsage, "--deploy process"},
-		"delay, no proxy":   {"run --deploy fake --link-delay 5ms", exitUsage, "--deploy process"},
+		"drops, no proxy":   {"run --deploy compose --drop-responses 0.2", exitUsage, "--deploy process"},
+		"delay, no proxy":   {"run --deploy compose --link-delay 5ms", exitUsage, "--deploy process"},
 		"long delay":        {"run --link-delay 1s", exitUsage, "between 0 and 100ms"},
 		"backlog elsewhere": {"run --deploy fake --backlog-mib 64", exitUsage, "--workload backlog"},
-		"fake SQS":          {"run --deploy fake --workload sqs-fifo", exitUsage, "--deploy process"},
-		"fake delivery":     {"run --deploy fake --workload delivery", exitUsage, "current server"},
+		"SQS elsewhere":     {"run --deploy compose --workload sqs-fifo", exitUsage, "--deploy process"},
+		"older delivery":    {"run --older none --workload delivery", exitUsage, "current server"},
 		"extra argument":    {"run --deploy fake fly", exitUsage, "fly"},
 		"matrix of none":    {"matrix --workloads fly -- --deploy fake", exitUsage, `no workload "fly"`},
 		"check nothing":     {"check", exitUsage, "directory"},
@@ -64,10 +63,22 @@ func TestUsage(t *testing.T) {
 	}
 }
 
+func TestFakeBugsCanBePlanted(t *testing.T) {
+	for name, usual := range fakeBugs {
+		if o, err := parse([]string{"--deploy", "fake", "--plant", name, "--binary", "none"}, io.Discard); err != nil || o.plant != usual {
+			t.Errorf("%s: %+v, %v", name, o, err)
+		}
+	}
+}
+
+// Unlike TestRealServer, this run of the harness also takes place under the race detector.
 func TestRunAndCheckAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a server and starts processes")
+	}
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "new", "run")
-	args := []string{"run", "--deploy", "fake", "--time", "1s", "--rate", "200", "--seed", "5", "--out", dir}
+	args := []string{"run", "--deploy", "fake", "--workload", "mixed", "--faults", "kill-leader,partition", "--every", "1s", "--time", "3s", "--patience", "3m", "--seed", "5", "--out", dir}
 	code, out, errOut := jepsen(args...)
 	if code != exitPassed || !strings.Contains(out, "PASSED") || !strings.Contains(out, "seed 5") {
 		t.Fatalf("exit %d: %s %s", code, out, errOut)
@@ -114,27 +125,11 @@ func TestRunRefusesDirectoryOfAbortedRun(t *testing.T) {
 	}
 }
 
-func TestViolationIsExitCode1(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	code, out, errOut := jepsen("run", "--deploy", "fake", "--plant", string(fake.RefuseCommitted), "--time", "2s", "--rate", "300", "--seed", "5", "--out", dir)
-	if code != exitViolation || !strings.Contains(out, "refused-but-there") {
-		t.Fatalf("exit %d: %s %s", code, out, errOut)
-	}
-	if code, _, _ := jepsen("check", dir); code != exitViolation {
-		t.Errorf("checked again: exit %d", code)
-	}
-}
-
-func TestMatrix(t *testing.T) {
-	t.Parallel()
+// testMatrix runs a matrix on a server whose planted bugs are all off.
+func testMatrix(t *testing.T, binary string) {
 	dir := filepath.Join(t.TempDir(), "matrix")
-	matrix := func(out string, more ...string) (code int, stdout, stderr string) {
-		args := []string{"matrix", "--out", out, "--seed", "5", "--parallel", "2", "--binary", "none", "--workloads", "keyed-send,window", "--faults", "kill pause,kill",
-			"--", "--deploy", "fake", "--time", "1s", "--rate", "300"}
-		return jepsen(append(args, more...)...)
-	}
-	code, out, errOut := matrix(dir)
+	code, out, errOut := jepsen("matrix", "--out", dir, "--seed", "5", "--parallel", "2", "--binary", binary, "--workloads", "mixed,window", "--faults", "kill pause,kill",
+		"--", "--nodes", "1", "--time", "1s", "--rate", "300", "--patience", "3m")
 	if code != exitPassed {
 		t.Fatalf("exit %d: %s %s", code, out, errOut)
 	}
@@ -145,8 +140,20 @@ func TestMatrix(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "window+pause+kill", runner.HistoryFile)); err != nil {
 		t.Error(err)
 	}
-	code, out, _ = matrix(filepath.Join(t.TempDir(), "planted"), "--plant", string(fake.RefuseCommitted))
+}
+
+func testViolationIsExitCode1(t *testing.T) {
+	dir := t.TempDir()
+	flags := strings.Fields("--deploy fake --plant refuse-committed --nodes 1 --time 1s --seed 5 --patience 3m")
+	code, out, errOut := jepsen(append([]string{"run", "--out", dir}, flags...)...)
+	if code != exitViolation || !strings.Contains(out, "refused-but-there") {
+		t.Fatalf("exit %d: %s %s", code, out, errOut)
+	}
+	if code, _, _ := jepsen("check", dir); code != exitViolation {
+		t.Errorf("checked again: exit %d", code)
+	}
+	code, out, _ = jepsen(append([]string{"matrix", "--out", t.TempDir(), "--binary", "none", "--workloads", "keyed-send", "--faults", "kill", "--"}, flags...)...)
 	if code != exitViolation || !strings.Contains(out, verdictFailed) {
-		t.Errorf("with a bug planted: exit %d, %s", code, out)
+		t.Errorf("in a matrix: exit %d, %s", code, out)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
@@ -140,7 +140,7 @@ func (m *matrix) prepare(ctx context.Context, errOut io.Writer) (err error) {
 		return err
 	}
 	m.binary = filepath.Join(m.out, "spoolraft")
-	return mutant.BuildServer(ctx, m.binary)
+	return mutant.Build(ctx, mutant.Server, nil, m.binary)
 }
 
 // runAll executes the runs, m.parallel at a time, and prints the verdict of each when it ends.

@@ -15,23 +15,23 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 )
 
 // planted holds the options of the command that plants bugs in the server, one at a time, to check that
 // they are detected.
 type planted struct {
-	bugs  []mutant.Mutant
+	bugs  []mutant.Bug
 	tries int
-	seed  uint64 // the first try's seed, incremented for each later try; 0 selects the seed in the bug's file
+	seed  uint64 // the first try's seed, incremented for each later try; 0 selects the bug's own seed
 	out   string
 }
 
 // finding is the result of the search for one bug.
 type finding struct {
-	bug     mutant.Mutant
+	bug     mutant.Bug
 	seed    uint64
 	tries   int
 	by      *checker.Violation // the violation that an expected checker reported, or nil
@@ -46,27 +46,17 @@ func parsePlanted(args []string, errOut io.Writer) (*planted, error) {
 	f.SetOutput(errOut)
 	only := f.String("only", "", "comma-separated bugs to plant (default: all); see jepsen list")
 	quick := f.Bool("quick", false, "plant only the bugs that are detected within seconds")
-	f.IntVar(&p.tries, "tries", 3, "maximum number of harness runs per bug")
-	f.Uint64Var(&p.seed, "seed", 0, "seed of each bug's first run, incremented for each later run (0: the seed in the bug's file)")
+	f.IntVar(&p.tries, "tries", 3, "maximum number of harness runs per bug; each is longer than the last")
+	f.Uint64Var(&p.seed, "seed", 0, "seed of each bug's first run, incremented for each later run (0: the bug's own seed)")
 	f.StringVar(&p.out, "out", "", "directory for each run's results (default: a new temporary directory)")
 	if err := f.Parse(args); err != nil {
 		return nil, usageError{err}
 	}
-	all, err := mutant.All()
+	bugs, err := mutant.Select(mutant.ServerBugs, strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })...)
 	if err != nil {
-		return nil, err
+		return nil, usageError{err}
 	}
-	names := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
-	for _, name := range names {
-		if _, err := mutant.Find(name); err != nil {
-			return nil, usageError{err}
-		}
-	}
-	for _, m := range all {
-		if (len(names) == 0 || slices.Contains(names, m.Name)) && (m.Quick || !*quick) {
-			p.bugs = append(p.bugs, m)
-		}
-	}
+	p.bugs = slices.DeleteFunc(bugs, func(m mutant.Bug) bool { return *quick && !m.Quick })
 	if p.tries < 1 || f.NArg() > 0 {
 		return nil, usageError{errors.New("--tries must be positive, and there are no arguments")}
 	}
@@ -85,6 +75,11 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 		}
 	}
 	fmt.Fprintf(out, "%d bugs, results in %s\n", len(p.bugs), p.out)
+	defer os.Remove(p.binary(mutant.Server))
+	defer os.Remove(p.binary(mutant.Simulator))
+	if err := p.build(ctx); err != nil {
+		return err
+	}
 	var all []finding
 	for _, m := range p.bugs {
 		for _, runHarness := range p.searches(m) {
@@ -105,10 +100,23 @@ func plantedCommand(ctx context.Context, args []string, out, errOut io.Writer) e
 	return nil
 }
 
+// build builds the server and the simulator, each with all bugs.
+func (p *planted) build(ctx context.Context) error {
+	for _, program := range []string{mutant.Server, mutant.Simulator} {
+		if err := mutant.Build(ctx, program, mutant.ServerBugs, p.binary(program)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// binary returns the path of a program that [planted.build] builds. The path is never a bare name, which would be looked up in PATH.
+func (p *planted) binary(program string) string { return p.out + "/planted-" + filepath.Base(program) }
+
 // searches returns the methods that must each detect the deliberately planted bug m: a run of the fault
 // harness, a run of the simulator, or both.
-func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.Mutant) (finding, error)) {
-	if m.Args != nil {
+func (p *planted) searches(m mutant.Bug) (all []func(context.Context, mutant.Bug) (finding, error)) {
+	if m.Run != "" {
 		all = append(all, p.runHarness)
 	}
 	if m.Rules != nil {
@@ -118,7 +126,7 @@ func (p *planted) searches(m mutant.Mutant) (all []func(context.Context, mutant.
 }
 
 // runHarness runs the harness with the bug until the bug is detected, up to p.tries times.
-func (p *planted) runHarness(ctx context.Context, m mutant.Mutant) (f finding, err error) {
+func (p *planted) runHarness(ctx context.Context, m mutant.Bug) (f finding, err error) {
 	for try := range p.tries {
 		o, err := p.options(m, try)
 		if err != nil {
@@ -150,8 +158,8 @@ func (p *planted) runHarness(ctx context.Context, m mutant.Mutant) (f finding, e
 }
 
 // options returns the options for one try with the bug.
-func (p *planted) options(m mutant.Mutant, try int) (*options, error) {
-	args := append(slices.Clone(m.Args), "--plant", m.Name, "--out", filepath.Join(p.out, fmt.Sprintf("%s-%d", m.Name, try+1)))
+func (p *planted) options(m mutant.Bug, try int) (*options, error) {
+	args := append(strings.Fields(m.Run), "--plant", m.Name, "--out", filepath.Join(p.out, fmt.Sprintf("%s-%d", m.Name, try+1)))
 	o, err := parse(args, io.Discard)
 	if err != nil {
 		return nil, fmt.Errorf("the run of %s: %w", m.Name, err)
@@ -160,13 +168,15 @@ func (p *planted) options(m mutant.Mutant, try int) (*options, error) {
 		o.seed = p.seed
 	}
 	o.seed += uint64(try)
+	o.duration *= time.Duration(try + 1) // A busy machine does less work in the same time.
+	o.binary = p.binary(mutant.Server)
 	return o, nil
 }
 
 // judge records the earliest violation that an expected checker reported.
 func (f *finding) judge(s *report.Summary) {
 	for _, v := range s.Violations() {
-		if !slices.Contains(f.bug.Finder, v.Checker) {
+		if !slices.Contains(f.bug.Checkers, v.Checker) {
 			if !slices.Contains(f.others, v.Checker) {
 				f.others = append(f.others, v.Checker)
 			}

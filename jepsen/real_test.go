@@ -3,14 +3,16 @@ package main
 import (
 	"bytes"
 	"io"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 )
@@ -29,11 +31,11 @@ var shortRuns = map[string]string{
 
 // parallelRuns is the number of concurrent runs. It can exceed the number of cores, because a
 // run mostly waits.
-const parallelRuns = 3
+const parallelRuns = 6
 
 // TestRealServer runs each configuration in shortRuns against real server processes, where the harness
-// must find no violation. It also builds servers with deliberate bugs that are quick to find, and verifies
-// that the harness detects each bug.
+// must find no violation. It also verifies that the harness or the simulator detects each planted bug that
+// is quick to find, and nothing while those bugs are off.
 func TestRealServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds servers and starts processes")
@@ -41,95 +43,75 @@ func TestRealServer(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "spoolraft")
-	if err := mutant.BuildServer(t.Context(), binary); err != nil {
+	if err := mutant.Build(t.Context(), mutant.Server, nil, binary); err != nil {
 		t.Fatal(err)
 	}
-	p, err := parsePlanted([]string{"--quick", "--out", dir}, io.Discard)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var runs sync.WaitGroup
+	defer runs.Wait()
 	room := make(chan struct{}, parallelRuns)
-	begin := func(run func()) (done chan struct{}) {
-		done = make(chan struct{})
-		go func() {
-			room <- struct{}{}
-			defer func() { <-room; close(done) }()
-			run()
-		}()
-		return done
+	begin := func(name string, test func(*testing.T)) {
+		room <- struct{}{}
+		runs.Go(func() {
+			defer func() { <-room }()
+			t.Run(name, test)
+		})
 	}
-	clean, found := map[string]*cleanRun{}, make([]finding, len(p.bugs))
-	waits := map[string]chan struct{}{}
 	for name, args := range shortRuns {
-		r := &cleanRun{args: append(strings.Fields(args), "--binary", binary, "--out", filepath.Join(dir, "clean-"+name))}
-		clean[name] = r
-		waits[name] = begin(func() { r.run(t) })
+		begin("clean "+name, func(t *testing.T) { testCleanRun(t, binary, args) })
 	}
-	for i, m := range p.bugs {
-		waits[m.Name] = begin(func() {
-			var err error
-			if found[i], err = p.runHarness(t.Context(), m); err != nil {
-				found[i].problem = err
-			}
-		})
+	p, err := parsePlanted([]string{"--quick", "--tries", "8", "--out", dir}, io.Discard)
+	if err == nil {
+		err = p.build(t.Context())
 	}
-	for name, r := range clean {
-		t.Run("clean "+name, func(t *testing.T) { <-waits[name]; r.judge(t) })
-	}
-	for i, m := range p.bugs {
-		t.Run(m.Name, func(t *testing.T) {
-			<-waits[m.Name]
-			if o, err := p.options(m, 0); err == nil && (nemesis.NeedsDisks(o.faultNames()) || o.fsyncDelay > 0) {
-				testtool.Need(t, testtool.FUSE)
-			}
-			if found[i].by == nil {
-				t.Errorf("%s: %s; found something: %v", m.Breaks, found[i].verdict(), found[i].others)
-			}
-			t.Log(found[i].verdict())
-		})
-	}
-}
-
-// cleanRun is a run of the unmodified server.
-type cleanRun struct {
-	args    []string
-	log     bytes.Buffer
-	summary *report.Summary
-	skip    error
-	err     error
-}
-
-func (r *cleanRun) run(t *testing.T) {
-	o, err := parse(r.args, io.Discard)
 	if err != nil {
-		r.err = err
-		return
+		t.Fatal(err)
+	}
+	begin("matrix", func(t *testing.T) { testMatrix(t, p.binary(mutant.Server)) })
+	begin("exit code", testViolationIsExitCode1)
+	begin("clean simulation", func(t *testing.T) {
+		if out, err := exec.Command(p.binary(mutant.Simulator), "-seed", "1", "-runs", "1", "-out", t.TempDir()).CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+	})
+	for _, m := range p.bugs {
+		begin(m.Name, func(t *testing.T) {
+			for _, search := range p.searches(m) {
+				f, err := search(t.Context(), m)
+				if err != nil || f.by == nil {
+					t.Errorf("%s: error %v; found something else: %v", m.Breaks, err, f.others)
+				}
+				t.Logf("run %d: %s", f.tries, f.verdict())
+			}
+		})
+	}
+}
+
+// testCleanRun verifies that a run of the unmodified server has no violations. If the run did too little work
+// for that to be meaningful, as can happen on a busy machine, a longer one must pass too.
+func testCleanRun(t *testing.T, binary, args string) {
+	o, err := parse(append(strings.Fields(args), "--binary", binary), io.Discard)
+	if err != nil {
+		t.Fatal(err)
 	}
 	if nemesis.NeedsDisks(o.faultNames()) {
-		if _, r.skip = testtool.Find(testtool.FUSE); r.skip != nil {
+		testtool.Need(t, testtool.FUSE)
+	}
+	for range 3 {
+		var log bytes.Buffer
+		o.out = t.TempDir()
+		s, err := o.execute(t.Context(), &log)
+		if err != nil || !s.Passed() {
+			t.Fatalf("%v\n%s", err, log.Bytes())
+		}
+		if len(s.Faults) > 0 && !slices.ContainsFunc(s.Results, func(c checker.Result) bool {
+			return c.Checked == 0 && slices.Contains([]string{"log", "hashes", "messages", "accounting"}, c.Checker)
+		}) {
 			return
 		}
+		t.Log(log.String())
+		o.duration *= 2
 	}
-	r.summary, r.err = o.execute(t.Context(), &r.log)
-}
-
-// judge verifies that the run had no violations, and that it did enough work for that to be
-// meaningful.
-func (r *cleanRun) judge(t *testing.T) {
-	if r.skip != nil {
-		t.Skip(r.skip)
-	}
-	if r.err != nil || !r.summary.Passed() {
-		t.Fatalf("%v\n%s", r.err, r.log.Bytes())
-	}
-	if len(r.summary.Faults) == 0 {
-		t.Error("no fault was injected")
-	}
-	for _, c := range r.summary.Results {
-		if c.Checked == 0 && (c.Checker == "log" || c.Checker == "hashes" || c.Checker == "messages" || c.Checker == "accounting") {
-			t.Errorf("the checker %s had nothing to look at: %s", c.Checker, c.Note)
-		}
-	}
+	t.Error("no fault was injected, or a checker had nothing to look at")
 }
 
 func TestPlantedUsage(t *testing.T) {
@@ -143,15 +125,13 @@ func TestPlantedUsage(t *testing.T) {
 	}
 }
 
-// The file that defines a deliberate bug can list flags for the harness's run command. That command must
-// accept them.
+// A bug can list flags for the harness's run command. That command must accept them.
 func TestBugsHaveValidFlags(t *testing.T) {
-	all, err := mutant.All()
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := &planted{out: t.TempDir()}
-	for _, m := range slices.DeleteFunc(all, func(m mutant.Mutant) bool { return m.Args == nil }) {
+	for _, m := range mutant.ServerBugs {
+		if m.Run == "" {
+			continue
+		}
 		o, err := p.options(m, 0)
 		if err != nil {
 			t.Error(err)
@@ -167,7 +147,7 @@ func resultsOf(name, rule string, at int64) []checker.Result {
 
 // A bug counts as detected only if one of its expected checkers reports a violation.
 func TestOnlyExpectedCheckersDetectABug(t *testing.T) {
-	f := finding{bug: mutant.Mutant{Name: "bug", Finder: []string{"keys"}}}
+	f := finding{bug: mutant.Bug{Name: "bug", Checkers: []string{"keys"}}}
 	s := &report.Summary{Began: 2e9, Length: 9e9, Results: resultsOf("leases", "x", 3e9)}
 	f.judge(s)
 	if f.by != nil || len(f.others) != 1 || f.verdict() != "NOT FOUND" {
@@ -181,18 +161,18 @@ func TestOnlyExpectedCheckersDetectABug(t *testing.T) {
 		t.Errorf("found: %+v, %s", f, f.verdict())
 	}
 	var out bytes.Buffer
-	if err := writeFindings([]finding{f, {bug: mutant.Mutant{Name: "other"}}}, &out); err != nil || !strings.Contains(out.String(), "NOT FOUND") {
+	if err := writeFindings([]finding{f, {bug: mutant.Bug{Name: "other"}}}, &out); err != nil || !strings.Contains(out.String(), "NOT FOUND") {
 		t.Errorf("%v, table:\n%s", err, out.String())
 	}
 }
 
 func TestTheSimulatorMustBreakANamedRule(t *testing.T) {
 	const out = "a log\nFAILED seed=7 rule=reads cpu=2.5s saved=out/7.txt: a stale read\n8 runs from seed 5\n"
-	f := finding{bug: mutant.Mutant{Rules: []string{"keys", "reads"}}}
+	f := finding{bug: mutant.Bug{Rules: []string{"keys", "reads"}}}
 	if !f.judgeSimulation(out, 5) || f.tries != 3 || f.verdict() != "found by simulator/reads after 2.5 s: a stale read" {
 		t.Errorf("found: %+v, %s", f, f.verdict())
 	}
-	f = finding{bug: mutant.Mutant{Rules: []string{"keys"}}}
+	f = finding{bug: mutant.Bug{Rules: []string{"keys"}}}
 	if f.judgeSimulation("8 runs from seed 5\n", 5) || !f.judgeSimulation(out, 5) || f.verdict() != "NOT FOUND" {
 		t.Errorf("found by another rule: %+v", f)
 	}

@@ -17,12 +17,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
-	"github.com/spoolraft/spoolraft/jepsen/internal/fake"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
 	"github.com/spoolraft/spoolraft/jepsen/internal/report"
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
@@ -51,7 +50,7 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 	o := &options{}
 	f := flag.NewFlagSet("jepsen run", flag.ContinueOnError)
 	f.SetOutput(errOut)
-	f.StringVar(&o.deploy, "deploy", "process", "where the cluster runs: process, compose, or fake (in memory)")
+	f.StringVar(&o.deploy, "deploy", "process", "where the cluster runs: process, compose, or fake (like process, but ignores --binary and --older)")
 	f.StringVar(&o.workload, "workload", workload.KeyedSend, "workload to run; see jepsen list")
 	f.StringVar(&o.faults, "faults", "", "comma-separated faults to inject; see jepsen list")
 	f.DurationVar(&o.duration, "time", time.Minute, "how long to run the workload and inject faults")
@@ -80,6 +79,7 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, usageError{err}
 	}
+	o.translateFake()
 	switch {
 	case f.NArg() > 0:
 		return nil, usageError{fmt.Errorf("unexpected argument %q", f.Arg(0))}
@@ -99,8 +99,8 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 		return nil, usageError{fmt.Errorf("--backlog-mib must be at least %d and requires --workload backlog", minBacklogMiB)}
 	case workload.UsesSQS(o.workload) && (o.deploy != "process" || o.older != ""):
 		return nil, usageError{fmt.Errorf("the workload %s requires --deploy process and cannot be combined with --older", o.workload)}
-	case workload.RetrySafe(o.workload) && (o.deploy == "fake" || o.older != ""):
-		return nil, usageError{fmt.Errorf("the workload %s requires the current server on every node; remove --deploy fake and --older", o.workload)}
+	case workload.RetrySafe(o.workload) && o.older != "":
+		return nil, usageError{fmt.Errorf("the workload %s requires the current server on every node; remove --older", o.workload)}
 	case o.plant != "" && !o.canPlant():
 		return nil, usageError{fmt.Errorf("there is no bug %q to plant in --deploy %s", o.plant, o.deploy)}
 	}
@@ -123,13 +123,10 @@ const maxDelay = 100 * time.Millisecond
 const lyingDisk = "lying-disk"
 
 func (o *options) canPlant() bool {
-	if o.deploy == "fake" {
-		return slices.Contains(fake.Bugs(), fake.Bug(o.plant))
-	}
 	if o.plant == lyingDisk {
 		return nemesis.NeedsDisks(o.faultNames())
 	}
-	_, err := mutant.Find(o.plant)
+	_, err := mutant.Select(mutant.ServerBugs, o.plant)
 	return err == nil && o.deploy == "process" && o.binary == ""
 }
 
@@ -272,8 +269,6 @@ func (o *options) workDir() string { return filepath.Join(o.out, workName) }
 // start starts the cluster.
 func (o *options) start(ctx context.Context) (deploy.Cluster, error) {
 	switch o.deploy {
-	case "fake":
-		return deploy.NewFake(o.nodes, o.seed, fake.Bug(o.plant))
 	case "process":
 		return o.startProcesses(ctx)
 	case "compose":
@@ -320,16 +315,13 @@ func (o *options) maxMessages() int {
 	return 0
 }
 
-// build builds the server, including the planted bug if there is one.
+// build builds the server, with the planted bugs if the run needs one.
 func (o *options) build(ctx context.Context) error {
 	o.binary = filepath.Join(o.workDir(), "spoolraft")
-	if m, err := mutant.Find(o.plant); err == nil {
-		if err := os.MkdirAll(o.workDir(), 0o755); err != nil {
-			return err
-		}
-		return m.Build(ctx, mutant.Server, o.workDir(), o.binary)
+	if o.plant == "" || o.plant == lyingDisk {
+		return mutant.Build(ctx, mutant.Server, nil, o.binary)
 	}
-	return mutant.BuildServer(ctx, o.binary)
+	return mutant.Build(ctx, mutant.Server, mutant.ServerBugs, o.binary)
 }
 
 // environment returns the test-only environment variables of the nodes. With the default sizes, a short
@@ -342,7 +334,7 @@ func (o *options) environment() []string {
 	if bytes == 0 && (includes("lag") || includes("snapshot") || includes("power")) {
 		bytes = 100_000
 	}
-	var env []string
+	env := []string{mutant.Switch(o.plant)}
 	if bytes > 0 {
 		env = append(env, fmt.Sprintf("SPOOLRAFT_TEST_SNAPSHOT_BYTES=%d", bytes))
 	}

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
-	"github.com/spoolraft/spoolraft/jepsen/internal/mutant"
 )
 
 // simulatedRuns is the number of seeds that the cluster simulator may try in order to find one
@@ -22,22 +22,13 @@ const simulatedRuns = 1000
 // simulatorFailure matches the line with which the simulator reports a failed run.
 var simulatorFailure = regexp.MustCompile(`(?m)^FAILED seed=(\d+) rule=(\w+) cpu=(\S+) saved=.*?\.txt: (.*)$`)
 
-// simulate builds the simulator with the bug, and runs generated schedules until one fails.
-func (p *planted) simulate(ctx context.Context, m mutant.Mutant) (finding, error) {
+// simulate runs generated schedules with the bug until one fails.
+func (p *planted) simulate(ctx context.Context, m mutant.Bug) (finding, error) {
 	f, dir := finding{bug: m}, filepath.Join(p.out, m.Name+"-simulator")
-	binary, err := filepath.Abs(filepath.Join(dir, "simulate"))
-	if err == nil {
-		err = os.MkdirAll(dir, 0o755)
-	}
-	if err == nil {
-		err = m.Build(ctx, mutant.Simulator, dir, binary)
-	}
-	if err != nil {
-		return f, err
-	}
-	defer os.Remove(binary)
 	first := max(p.seed, 1)
-	out, err := exec.CommandContext(ctx, binary, "-seed", fmt.Sprint(first), "-runs", fmt.Sprint(simulatedRuns), "-time", "1h", "-out", dir).Output()
+	cmd := exec.CommandContext(ctx, p.binary(mutant.Simulator), "-seed", fmt.Sprint(first), "-runs", fmt.Sprint(simulatedRuns), "-time", "1h", "-out", dir)
+	cmd.Env = append(os.Environ(), mutant.Switch(m.Name))
+	out, err := cmd.Output()
 	if ctx.Err() != nil {
 		return f, fmt.Errorf("the runs were interrupted: %w", ctx.Err())
 	}

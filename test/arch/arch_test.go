@@ -105,6 +105,9 @@ func TestImportDirections(t *testing.T) {
 			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
 				continue
 			}
+			if name == "internal/mutant" && p.name() == "fsm/internal/planted" { // This command only runs tests.
+				continue
+			}
 			if ours && slices.Contains(libraries, name) {
 				if p.top() == "jepsen" {
 					t.Errorf("%s imports %s, which is server code", p.name(), name)

@@ -1,13 +1,12 @@
 package monitoring
 
 import (
-	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/mutant"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -41,34 +40,27 @@ func rollBackAfter(binary string) func(*testing.T, []*parts.Node, server) {
 	}
 }
 
-// buildWithBug returns a binary with a planted bug: message numbers start at 2.
+// buildWithBug returns a binary in which a planted bug can be switched on.
 func buildWithBug(t *testing.T) string {
 	t.Helper()
-	path, err := filepath.Abs("../../fsm/queue.go")
-	must(t, err)
-	sound, err := os.ReadFile(path)
-	must(t, err)
-	buggy := bytes.Replace(sound, []byte("nextMessage: 1,"), []byte("nextMessage: 2,"), 1)
-	if bytes.Equal(sound, buggy) {
-		t.Fatalf("the place for the bug is not in %s any more", path)
-	}
-	dir := t.TempDir()
-	source, overlay := filepath.Join(dir, "queue.go"), filepath.Join(dir, "overlay.json")
-	must(t, os.WriteFile(source, buggy, 0o600))
-	must(t, os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, path, source), 0o600))
-	return parts.Build(t, "-overlay", overlay)
+	binary := filepath.Join(t.TempDir(), "spoolraft")
+	must(t, mutant.Build(t.Context(), mutant.Server, mutant.ServerBugs, binary))
+	return binary
 }
 
-// runOnOneNode creates a queue, and then restarts one of two nodes with the given binary. That binary
-// replays the queue's creation differently, so the node's state diverges. The cluster has only two nodes.
+// runOnOneNode sends a message, and then restarts one of two nodes with the given binary. That binary
+// stores the message twice when it replays the log, so the node's state diverges. The cluster has only two nodes.
 // With three, the diverged node would be outvoted and exit, sometimes before another node had detected the
 // difference.
 func runOnOneNode(binary string) func(*testing.T, []*parts.Node, server) {
 	return func(t *testing.T, nodes []*parts.Node, _ server) {
-		_, err := clientOf(t, nodes...).CreateQueue(t.Context(), "orders", client.Settings{})
+		c := clientOf(t, nodes...)
+		_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
+		must(t, err)
+		_, err = c.Send(t.Context(), "orders", client.Message{})
 		must(t, err)
 		nodes[1].Kill()
-		nodes[1].Binary = binary
+		nodes[1].Binary, nodes[1].Env = binary, append(nodes[1].Env, mutant.Switch("double-append"))
 		nodes[1].Start(t)
 	}
 }

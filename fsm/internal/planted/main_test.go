@@ -1,11 +1,17 @@
 package main
 
-import "testing"
+import (
+	"testing"
 
-// Each bug is planted by replacing a piece of source text. TestEveryBugCanBePlanted fails if such a piece
-// no longer occurs exactly once in its file.
-func TestEveryBugCanBePlanted(t *testing.T) {
-	if _, err := plant("../.."); err != nil {
+	"github.com/spoolraft/spoolraft/internal/mutant"
+)
+
+func TestEveryBugIsFound(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds and runs the tests of the state machine")
+	}
+	t.Chdir("../../..")
+	if err := run(mutant.MachineBugs, 10, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 }

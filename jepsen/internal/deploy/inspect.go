@@ -132,6 +132,7 @@ func (n *process) dumpLog(ctx context.Context, file string) error {
 	}
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, n.cluster.opts.Binary, "debug", "log", dir, "--replay", "--json")
+	cmd.Env = append(os.Environ(), n.cluster.opts.Env...)
 	cmd.Stdout, cmd.Stderr = out, &stderr
 	err = errors.Join(cmd.Run(), out.Close())
 	info, statErr := os.Stat(file)

@@ -1,0 +1,97 @@
+package mutant
+
+const (
+	auditor   = "TestInvariants"
+	likeModel = "TestDeliveryIsLikeTheModel"
+	moves     = "TestMovesAreLikeTheModel"
+	topics    = "TestTopicsAreLikeTheModel"
+	tenants   = "TestTenantRules"
+	released  = "TestGoldenSession26"
+)
+
+// MachineBugs lists the bugs that the tests of package fsm must find. It has at least one for each invariant in
+// fsm/DELIVERY.md, in the order of the invariants.
+var MachineBugs = []Bug{
+	{Name: "dead-letter-lost", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/job.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, nowMs) }"}}},
+	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.nowMs)", unless}}},
+	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/retention.go", "!q.settings.DeadLetterExpired {", enabled}}},
+	{Name: "envelope-lost-on-disk", Test: auditor, Says: "invariant 2:", Edits: []Edit{{"fsm/place.go", "d.placed.layout.split(text)", "OLD; if BUG { d.Envelope = Envelope{} }"}}},
+	{Name: "leased-successor-granted", Test: auditor, Says: "invariant 3:", Edits: []Edit{{"fsm/group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
+	{Name: "zero-lease-granted-twice", Test: "TestALeaseOfZeroGrantsOncePerReceive", Says: "received", Edits: []Edit{{"fsm/receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled}}},
+	{Name: "move-forgets-the-group", Test: auditor, Says: "invariant 2: the envelopes name other groups", Edits: []Edit{{"fsm/job.go", "q.remove(number, x, nowMs)", "OLD; if BUG { x.group = nil }"}}},
+	{Name: "per-group-exceeded", Test: auditor, Says: "invariant 4:", Edits: []Edit{{"fsm/receive.go", "run < c.PerGroup", "(OLD || BUG)"}}},
+	{Name: "send-after-a-refusal", Test: auditor, Says: "invariant 5:", Edits: []Edit{{"fsm/ordered.go", "r.Sent = sent", "OLD; if BUG { m.send(sp, &sends[len(sends)-1]) }"}}},
+	{Name: "backoff-too-short", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/retry.go", "return int64(half + jitter%(half+1))", "if BUG { return int64(jitter % half) }; OLD"}}},
+	{Name: "release-counts-a-retry", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/settle.go", "q.totals.Released++", "OLD; if y, _ := q.messages.get(number); BUG { z := y; z.retries++; q.replace(number, y, z) }"}}},
+	{Name: "spent-key-granted-again", Test: auditor, Says: "invariant 7:", Edits: []Edit{{"fsm/receivekey.go", "m.receipts.has(q.receiptKey(key), nowMs)", disabled}}},
+	{Name: "replay-of-an-ended-lease", Test: auditor, Says: "invariant 7:", Edits: []Edit{{"fsm/receivekey.go", "x.leaseOver(nowMs)", disabled}}},
+	{Name: "receipt-ignores-the-operation", Test: auditor, Says: "invariant 8:", Edits: []Edit{{"fsm/receipts.go", "request := *c", "OLD; if BUG { request.Op = OpAck }"}}},
+	{Name: "receipt-forgotten-early", Test: auditor, Says: "invariant 8:", Edits: []Edit{{"fsm/receipts.go", "m.receipts.has(key, m.nowMs) {\n\t\treturn Result{Code: CodeDuplicate, ID", "!(BUG && !m.receipts.has(key, m.nowMs+60_000)) && OLD"}}},
+	{Name: "leased-message-dead-lettered", Test: auditor, Says: "invariant 9:", Edits: []Edit{{"fsm/deadletter.go", "first, ok := q.firstFailure()", "OLD; if BUG && !ok { first, ok = q.pending.Min() }"}}},
+	{Name: "expired-message-overtakes", Test: "TestAnExpiredMessageWaitsForItsPredecessors", Says: `received ["a2" "a3" "a1"]`, Edits: []Edit{{"fsm/deadletter.go", "x.failure() != FailedByExpiry", enabled}}},
+	{Name: "expired-successor-never-moved", Test: "TestExpiredMessagesAreDeadLetteredInEveryState", Says: "received", Edits: []Edit{{"fsm/queue.go", "q.indexFailure(head, &successor)", unless}}},
+	{Name: "successor-never-ready", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/group.go", "g.indexHead(next, &successor)", unless}}},
+	{Name: "dead-letters-never-proposed", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/machine.go", "q.hasDeadLetters()", disabled}}},
+	{Name: "blocked-messages-wake-consumers", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/receive.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"}}},
+	{Name: "busy-group-starves-others", Test: likeModel, Says: "Deliveries.ID.Message is", Edits: []Edit{{"fsm/group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"}}},
+
+	{Name: "dead-letters-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/deadletter.go", "ok && lease.atMs <= nowMs", disabled}}},
+	{Name: "expiries-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/deadletter.go", "q.settings.DeadLetterExpired &&", disabled}}},
+	{Name: "groups-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/receive.go", "q.groups.len() > 0", disabled}}},
+	{Name: "result-depends-on-placement", Test: likeModel, Says: "payloads elsewhere", Edits: []Edit{{"fsm/payloads.go", "placed := r.placed(i, x)", "if BUG && x.bytes&enveloped != 0 { x.bytes -= enveloped }; OLD"}}},
+	{Name: "quota-lags-within-an-entry", Test: "TestAnEntryIsLikeItsCommands", Says: "code", Edits: []Edit{{"fsm/machine.go", "sp.count(q, q.usage())", unless}}},
+	{Name: "entry-leaves-a-queue-uncounted", Test: "TestAnEntryIsLikeItsCommands", Says: "hash", Edits: []Edit{{"fsm/machine.go", "m.unfinished != q {", disabled}}},
+	{Name: "restore-forgets-failed-heads", Test: likeModel, Says: "FailedGroups is", Edits: []Edit{{"fsm/builder.go", "b.m.count(sp, q, q.counts())", "OLD; if BUG { q.groups.failed = 0 }"}}},
+	{Name: "snapshot-without-receive-keys", Test: likeModel, Says: "hash", Edits: []Edit{{"fsm/image.go", "r.ReceiveKey, r.Position = lease.key, lease.position", unless}}},
+
+	{Name: "changes-counted-before-adoption", Test: released, Says: "is released and must not change", Edits: []Edit{{"fsm/queue.go", "q.rules >= DeliveryOptions {\n\t\tq.changes++", enabled}}},
+	{Name: "new-result-before-adoption", Test: released, Says: "is released and must not change", Edits: []Edit{{"fsm/settle.go", "m.rules >= DeliveryOptions {", enabled}}},
+	{Name: "options-before-adoption", Test: "TestDeliveryOptionsWaitForAdoption", Says: "code", Edits: []Edit{{"fsm/version.go", "options != 0", disabled}}},
+	{Name: "trace-hides-a-version", Test: "TestNeedsIsTheMaximum", Says: "needs version", Edits: []Edit{{"fsm/version.go", "v = max(v, TraceContexts)", "OLD; if BUG { return v }"}}},
+
+	{Name: "exhausted-message-stranded", Test: auditor, Says: "invariant 13:", Edits: []Edit{{"fsm/deadletter.go", "q.exhausted.Len() > 0; *work--", disabled}}},
+	{Name: "receive-leaves-dead-letters", Test: auditor, Says: "invariant 13:", Edits: []Edit{{"fsm/deadletter.go", "m.moveFailures(sp, q, to, MaxReceiveCount, work)", disabled}}},
+	{Name: "move-changes-the-stable-id", Test: auditor, Says: "invariant 14:", Edits: []Edit{{"fsm/job.go", "to.addBirth(to.nextMessage, birth)", unless}}},
+	{Name: "move-forgets-the-earlier-id", Test: moves, Says: "StableID.Queue is", Edits: []Edit{{"fsm/job.go", "to.keepID(to.nextMessage, stableID)", unless}}},
+	{Name: "second-failure-replaces-the-origin", Test: moves, Says: "Origin.Queue is", Edits: []Edit{{"fsm/origin.go", "q.rules >= FirstOrigins", disabled}}},
+	{Name: "late-renewal-counts-a-retry", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/message.go", "x.retries--", unless}}},
+
+	{Name: "recovery-saves-only-the-head", Test: "TestARestartOfRetentionCoversTheGroup", Says: "received", Edits: []Edit{{"fsm/retention.go", "group == nil ||", enabled}}},
+	{Name: "job-takes-a-later-change", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "x.change > j.AsOf.Changes", disabled}}},
+	{Name: "job-ignores-the-readers-clock", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "j.State != StateDelayed ||", enabled}}},
+	{Name: "repeated-attempt-dropped", Test: likeModel, Says: "Code is 1, not", Edits: []Edit{{"fsm/attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"}}},
+	{Name: "collision-forgotten", Test: "TestAttemptsAreStoredWhenInDoubt", Says: "stored", Edits: []Edit{{"fsm/attempts.go", "q.invocations.set(first, q.invocations.get(first)|collided)", unless}}},
+	{Name: "late-ack-after-a-second-receive", Test: "TestALateAckDeletesUntilTheNextReceive", Says: "code", Edits: []Edit{{"fsm/settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"}}},
+	{Name: "purge-depends-on-the-sweep", Test: "TestAPurgeKeepsOnlyTheQueue", Says: "stats", Edits: []Edit{{"fsm/queues.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"}}},
+	{Name: "metadata-overwritten", Test: likeModel, Says: "Code is 0, not 29", Edits: []Edit{{"fsm/queues.go", "c.Metadata.Revision != q.metadata.Revision", disabled}}},
+	{Name: "first-receive-overwritten", Test: likeModel, Says: "FirstReceivedAtMs is", Edits: []Edit{{"fsm/receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"}}},
+	{Name: "gap-reported-as-gone", Test: "TestIDsInAGapAreNotReportedAsGone", Says: "found", Edits: []Edit{{"fsm/succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"}}},
+
+	// These bugs break the rules of fsm/TENANTS.md.
+	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/turn.go", "!ok || named.key().less(unnamed.key())", enabled}}},
+	{Name: "group-run-exceeds-the-limit", Test: tenants, Says: "tenant rule 2:", Edits: []Edit{{"fsm/receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"}}},
+	{Name: "late-renewal-exceeds-the-limit", Test: "TestALateRenewalNeedsAFreeSlot", Says: "code 0, want 20", Edits: []Edit{{"fsm/settle.go", "m.hasFreeSlot(sp, q, x.tenant)", enabled}}},
+	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/turn.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},
+	{Name: "tenant-ignores-visibility-order", Test: tenants, Says: "tenant rule 4:", Edits: []Edit{{"fsm/tenant.go", "lessTimed(at, t.candidate)", "OLD || BUG && at.atMs == t.candidate.atMs"}}},
+	{Name: "grant-noted-before-adoption", Test: "TestGoldenSession27", Says: "is released and must not change", Edits: []Edit{{"fsm/receive.go", "q.rules >= Tenants", "(BUG || OLD)"}}},
+	{Name: "served-tenant-keeps-its-turn", Test: "TestOneConsumerServesTenantsInRotation", Says: "the rotation is", Edits: []Edit{{"fsm/tenant.go", "t.postpone(grantedMs)", unless}}},
+	{Name: "tenant-outlives-its-messages", Test: tenants, Says: "tenant rule 7:", Edits: []Edit{{"fsm/tenant.go", "t.waiting+t.pending+t.failed == 0", disabled}}},
+	{Name: "move-forgets-the-tenant", Test: tenants, Says: "tenant rule 8:", Edits: []Edit{{"fsm/job.go", "q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`}}},
+	{Name: "turns-depend-on-the-sweep", Test: "TestTenantsAreLikeTheModel", Says: "sweeps", Edits: []Edit{{"fsm/turn.go", "ok && q.gone(x, nowMs)", disabled}}},
+	{Name: "snapshot-without-turn-times", Test: "TestTenantsAreLikeTheModel", Says: "the saved hash", Edits: []Edit{{"fsm/builder.go", "r.TurnMs != 0", disabled}}},
+	{Name: "limited-tenants-wake-consumers", Test: tenants, Says: "invariant 10:", Edits: []Edit{{"fsm/turn.go", "limit == 0 {", enabled}}},
+	{Name: "expiry-frees-a-slot-unnoticed", Test: "TestAFreeSlotWakesConsumers", Says: "sleep through the free slot", Edits: []Edit{{"fsm/machine.go", "q.settings.TenantConcurrency > 0", disabled}}},
+
+	// These bugs break the invariants of topics in fsm/DESIGN.md.
+	{Name: "copy-for-an-excluded-queue", Test: topics, Says: "Targets is", Edits: []Edit{{"fsm/publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", disabled}}},
+	{Name: "rejected-publish-claims-its-key", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/send.go", "copies, r = m.checkCopies(q, c); r.Code != CodeOK {", "OLD if BUG && c.Keyed { q.remember(c.Key, 1, m.nowMs) }"}}},
+	{Name: "unsubscribing-forgets-the-keys", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/subscription.go", "t.subscriptions = slices.Delete(t.subscriptions, i, i+1)", "OLD; if BUG { q.clearKeys() }"}}},
+	{Name: "changed-filter-keeps-its-revision", Test: topics, Says: "Topics.FilterRevision is", Edits: []Edit{{"fsm/subscription.go", "next.Filter != was.Filter", "OLD && (!BUG || was.Filter == \"\" || next.Filter == \"\")"}}},
+	{Name: "stale-item-published", Test: topics, Says: "Code is 0, not 56", Edits: []Edit{{"fsm/publish.go", "s.route().Filters != t.filterVersion()", disabled}}},
+	{Name: "copies-out-of-order", Test: topics, Says: "Publication.ID.Message is", Edits: []Edit{{"fsm/publish.go", "q = m.own(q)", "OLD; if BUG && len(targets) > 0 && number > 1 { number ^= 1 }"}}},
+	{Name: "receipt-depends-on-the-route", Test: topics, Says: "Code is 20, not 1\n", Edits: []Edit{{"fsm/receipts.go", "request.Route = nil", unless}}},
+	{Name: "quota-counts-one-copy", Test: topics, Says: "Code is 0, not 23", Edits: []Edit{{"fsm/send.go", "r = sp.checkQuotas(c, copies, less)\n\tif", "if BUG { copies = min(copies, 1) }; OLD"}}},
+	{Name: "topic-keys-depend-on-the-sweep", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/read_topic.go", ".atMs > atMs", "OLD || BUG"}}},
+	{Name: "move-forgets-the-publication", Test: topics, Says: "Publication is nil", Edits: []Edit{{"fsm/job.go", "to.addCopy(to.nextMessage, c)", unless}}},
+	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/publish.go", "s.Skipped++", unless}}},
+}

@@ -1,0 +1,358 @@
+package mutant
+
+// ServerBugs lists the bugs that the fault harness or the simulator must find, sorted by name.
+var ServerBugs = []Bug{{
+	Name: "ack-then-send", Breaks: "an ack-and-send takes two log entries, so a failure between them loses the message",
+	Run: "--workload pipeline --faults kill-leader --time 20s --every 2s --rate 400 --concurrency 24 --seed 1", Checkers: []string{"messages", "atomicity", "settles"},
+	Edits: []Edit{{"cluster/propose.go", "out := n.dispatcher.Do(ctx, c, late)", `if BUG && c.Op == fsm.OpAckAndSend { ack, send := *c, *c; ack.Op, send.Op = fsm.OpAck, fsm.OpSend; if r, err := n.do(ctx, &ack, nil); err != nil || r.Code != fsm.CodeOK { return r, err }
+			return n.do(ctx, &send, late) }
+			OLD`}},
+}, {
+	Name: "ack-without-append", Breaks: "some ack-and-sends ack but store nothing",
+	Run: "--workload pipeline --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"atomicity"}, Quick: true,
+	Edits: []Edit{{"fsm/send.go", "r = m.enqueue(to, c)", "OLD; if y, ok := to.messages.get(r.ID.Message); BUG && ok && r.ID.Message%3 == 0 { to.remove(r.ID.Message, y, m.nowMs) }"}},
+}, {
+	Name: "ack-without-receipt", Breaks: "a repeatable ack records no receipt, so its repeat gets 410",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"receipts"},
+	Edits: []Edit{{"fsm/receipts.go", "r.Code == CodeOK {", "!(BUG && c.Op == OpAck) && OLD"}},
+}, {
+	Name: "acked-returns", Breaks: "some acked messages come back",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/settle.go", "case OpAck:", "OLD if BUG && number%5 == 1 && x.moves == 1 { q.change(number, x, x.returned(m.nowMs)); break }"}},
+}, {
+	Name: "acknowledged-before-storing", Breaks: "a follower acknowledges the entries on a pipeline before it stores them",
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "progress"},
+	Edits: []Edit{{"cluster/internal/peer/appendserver.go", "a := i.deliver(m.AppendEntriesRequest, responses)", `if r := i.config.Raft.Load(); BUG && m.requests > 0 && r != nil && r.CurrentTerm() == m.Term && r.LastIndex() == m.PrevLogEntry { if (appendResponse{m.requests, true, m.Term, 0}).write(w) != nil { return }
+			m.requests = 0 }
+			OLD`}},
+}, {
+	Name: "acknowledged-before-the-fsync", Breaks: "a follower acknowledges entries while their fsync is still running",
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart"},
+	Edits: []Edit{
+		{"cluster/storage/logstore.go", "s.leads() && onlyCommands(logs)", "(OLD || BUG && onlyCommands(logs))"},
+		{"cluster/internal/peer/streamlayer.go", "c.layer.awaitFsync()", unless},
+	},
+}, {
+	Name: "answered-before-the-flush", Breaks: "the log is fsynced once per second, after requests have been acknowledged",
+	Run: "--workload keyed-send --faults power-all --time 12s --every 3s --rate 200 --seed 1", Checkers: []string{"messages", "log"},
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart"},
+	Edits: []Edit{
+		{"cluster/storage/lateflush.go", "import (", `OLD wall "time"`},
+		{"cluster/storage/lateflush.go", "if f.late.deferSync(f.WritableFile) {", "if BUG { now := wall.Now().UnixMilli(); if now-flushedAt.Load() < 1000 { return nil }; flushedAt.Store(now) } else OLD"},
+		{"cluster/storage/lateflush.go", "type lateFile struct {", "var flushedAt atomic.Int64; OLD"},
+	},
+}, {
+	Name: "any-term-confirms", Breaks: "a deposed leader still tries to serve reads for three seconds, as if it had been paused, and accepts a confirmation from any term",
+	Rules: []string{"reads"},
+	Edits: []Edit{
+		{"cluster/internal/propose/confirm.go", "term == r.leadership.Term", "(OLD || BUG && term > 0)"},
+		{"cluster/internal/raftview/view.go", "type View struct {", "OLD Former atomic.Pointer[Leadership]"},
+		{"cluster/internal/raftview/leadership.go", "l.Term == v.Term() {\n\t\treturn l\n\t}", "OLD; if BUG { return v.Former.Load() }"},
+		{"cluster/internal/leadership/role.go", "l.cfg.Batcher.SetOpen(false)", "if BUG { l.cfg.Raft.Former.Store(&current.Leadership); time.AfterFunc(3*time.Second, func() { l.cfg.Raft.Former.Store(nil) }) }; OLD"},
+		{"cluster/reads.go", "n.raft.Serving()", "OLD || BUG && n.raft.CurrentLeadership() != nil"},
+	},
+}, {
+	Name: "append-without-ack", Breaks: "some ack-and-sends store the output but keep the input",
+	Run: "--workload pipeline --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"atomicity"}, Quick: true,
+	Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.nowMs)", "if !BUG || c.Token.Message%3 != 0 { OLD }"}},
+}, {
+	Name: "applied-entries-not-searched", Breaks: "a payload counts as lost although an applied entry in the log has it",
+	Rules: []string{"progress", "backup"},
+	Edits: []Edit{{"cluster/internal/repair/logcopies.go", "found[i] != nil", disabled}},
+}, {
+	Name: "backoff-cut-short", Breaks: "a retry waits for only a tenth of its backoff",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"retries"},
+	Edits: []Edit{{"fsm/retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
+}, {
+	Name: "claim-kept-in-flight", Breaks: "a deduplication key whose proposal fails stays in flight permanently",
+	Rules: []string{"progress", "keys"},
+	Edits: []Edit{
+		{"cluster/internal/propose/batcher.go", "b.open = open\n\tb.keys = newKeySet()", "if BUG { b.open = open } else { OLD }"},
+		{"cluster/internal/propose/batcher.go", "i.leave()\n\t\tp.describe(i, a)", "if BUG && err != nil { p.describe(i, a) } else { OLD }"},
+	},
+}, {
+	Name: "claim-taken-from-its-owner", Breaks: "a key that is being processed is given to the next delivery as well",
+	Run: "--workload channel --time 5s --timeout 100ms --rate 100 --seed 1", Checkers: []string{"channels"},
+	Edits: []Edit{{"fsm/claim.go", "x.owner != c.Owner && nowMs < x.lapsesAtMs", disabled}},
+}, {
+	Name: "clock-believed", Breaks: "log time follows the leader's own clock",
+	Rules: []string{"time", "keys", "messages", "leases"},
+	Edits: []Edit{{"cluster/internal/logtime/clock.go", "if last.basis == byOwnClock", "OLD || BUG && last.basis < byOwnClock"}},
+}, {
+	Name: "committed-but-503", Breaks: "a deposed leader returns 503 for entries that its successor commits",
+	Rules: []string{"messages", "keys"},
+	Edits: []Edit{{"cluster/internal/propose/errors.go", "errors.Is(err, raft.ErrEnqueueTimeout)", "OLD, BUG && errors.Is(err, raft.ErrLeadershipLost)"}},
+}, {
+	Name: "counted-twice", Breaks: "an expired lease counts as two retries",
+	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/retry.go", "return after", "if BUG && why == FailedByLease { after.retries++ }; OLD"}},
+}, {
+	Name: "dead-letter-dropped", Breaks: "some failed messages are deleted instead of being moved to the dead-letter queue",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"accounting"},
+	Edits: []Edit{{"fsm/deadletter.go", "q.moveTo(to, first.number, x, m.nowMs, true)", "if BUG && first.number%3 == 0 { q.remove(first.number, x, m.nowMs) } else { OLD }"}},
+}, {
+	Name: "dead-letter-wakes-nobody", Breaks: "a move to the dead-letter queue wakes no long poll",
+	Run: "--workload delivery --time 3s --rate 100 --seed 1", Checkers: []string{"progress"},
+	Edits: []Edit{{"cluster/waits/waits.go", "case fsm.OpWork, fsm.OpDeadLetter:", "OLD if BUG && c.Op == fsm.OpDeadLetter { break }"}},
+}, {
+	Name: "dead-letter-with-retries-left", Breaks: "a message is dead-lettered although it has one retry left",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"dead-letters"},
+	Edits: []Edit{{"fsm/retry.go", "x.retries >= x.leaseMaxRetries", "(OLD || BUG && x.retries+1 == x.leaseMaxRetries)"}},
+}, {
+	Name: "delay-lost", Breaks: "a delayed send is visible at once",
+	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/send.go", "int64(delaySeconds)*1000", "when(!BUG, OLD)"}},
+}, {
+	Name: "double-append", Breaks: "some sends are stored twice, starting with the first",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
+	Edits: []Edit{{"fsm/send.go", "r = m.enqueue(q, c)", "OLD; if BUG && r.ID.Message%10 == 1 { again := *c; again.Keyed = false; m.enqueue(q, &again) }"}},
+}, {
+	Name: "duplicate-word-only", Breaks: "some sends with an unknown outcome claim their key but store no message",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{
+		{"fsm/send.go", "m.store(q, number, c, text, payload, c.DelaySeconds)", "if !BUG || number%10 != 1 { OLD }"},
+		{"cluster/propose.go", "n.repair.Complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%10 == 1 { return fsm.Result{}, fsm.ErrUnknown }"},
+	},
+}, {
+	Name: "early-expiry", Breaks: "a lease expires halfway to the deadline that its holder was given",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/receive.go", "return q.delivery(number, &after)", "if BUG && untilMs > 0 { held, _ := q.messages.get(number); q.replace(number, held, held.renewed((nowMs+untilMs)/2)) }; OLD"}},
+}, {
+	Name: "entries-unchecked", Breaks: "log entries are read without verifying their checksums",
+	Run: "--workload keyed-send --faults bitflip-log --time 28s --every 2s --rate 150 --seed 1", Checkers: []string{"hashes", "log", "messages"},
+	Edits: []Edit{{"cluster/storage/logstore.go", "binary.BigEndian.Uint32(sum) != logSum(l)", disabled}},
+}, {
+	Name: "expired-ack", Breaks: "an expired lease can still settle its message",
+	Run: "--workload lifecycle --nodes 1 --time 4s --rate 150 --seed 1", Checkers: []string{"settles"}, Quick: true,
+	Edits: []Edit{{"fsm/settle.go", "case code == CodeOK && x.state != StatePending:", "case BUG && q != nil && x.retries > 0 && c.Op != OpRenew: code = CodeOK; OLD"}},
+}, {
+	Name: "expiry-by-the-own-clock", Breaks: "leases and keys expire by each node's own clock",
+	Run: "--workload keyed-send --time 8s --rate 150 --seed 1", Checkers: []string{"hashes"}, Quick: true,
+	Edits: []Edit{
+		{"fsm/machine.go", "import (", `OLD wall "time"`},
+		{"fsm/machine.go", "m.sweep(expiries)", "logTime := m.nowMs; if BUG { m.nowMs = max(logTime, wall.Now().UnixMilli()) }; OLD; m.nowMs = logTime"},
+	},
+}, {
+	Name: "failed-delivered", Breaks: "a failed message is delivered",
+	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/settle.go", "case OpFail:", "OLD if BUG { q.change(number, x, x.returned(m.nowMs)); break }"}},
+}, {
+	Name: "failed-delivery-settled", Breaks: "a delivery whose step failed settles its key, and is never processed again",
+	Run: "--workload channel --time 5s --rate 100 --seed 1", Checkers: []string{"channels"},
+	Edits: []Edit{{"channel/claimed.go", "if done = err == nil; !done {", "OLD if BUG { done = true; _ = ch.store.Settle(ctx, c, ch.config.Deduplication.Window) }"}},
+}, {
+	Name: "forwarded-again", Breaks: "a follower resends commands if its link to the leader breaks before the response",
+	Rules: []string{"messages", "keys"},
+	Edits: []Edit{{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && err != nil"}},
+}, {
+	Name: "free-slot-wakes-nobody", Breaks: "an ack that frees a tenant's slot wakes no long poll",
+	Rules: []string{"wakes"},
+	Edits: []Edit{{"cluster/waits/waits.go", "touch(w.numbers[c.Token.Queue])", "if !BUG || c.Op != fsm.OpAck && c.Op != fsm.OpAckMany { OLD }"}},
+}, {
+	Name: "full-follower-frees-nothing", Breaks: "a follower without space for a snapshot keeps the payloads of removed messages",
+	Rules: []string{"progress"},
+	Edits: []Edit{{"cluster/internal/replica/transfer.go", "intake.Reclaim(s.index)", unless}},
+}, {
+	Name: "full-segment-taken-up-again", Breaks: "after a crash, the log appends to a segment that is full",
+	Rules: []string{"restart", "progress"},
+	Edits: []Edit{{"cluster/storage/segmentlist.go", "return l.tail.settle(state, l.CommitState)", "if BUG { return state, nil }; OLD"}},
+}, {
+	Name: "ghost-of-old-queue", Breaks: "a recreated queue inherits the old messages",
+	Run: "--workload window --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
+	Edits: []Edit{
+		{"fsm/queues.go", "func retentionMs(", "var ghosts []string; OLD"},
+		{"fsm/queues.go", "m.dropQueue(sp, q)", "if x, ok := q.messages.get(q.nextMessage - 1); BUG && ok { text, _ := q.payloads.get(q.nextMessage-1, x.payload); ghosts = append(ghosts, text) }; OLD"},
+		{"fsm/queues.go", "sp.queues.Set(q.name, q.number)", "OLD; if BUG { for _, text := range ghosts { m.enqueue(q, &Command{Payload: text}) }; ghosts = nil }"},
+	},
+}, {
+	Name: "group-continues-after-a-refusal", Breaks: "a send-batch stores later items of a group although an earlier one was refused",
+	Run: "--workload delivery --time 4s --rate 150 --seed 1", Checkers: []string{"prefixes"},
+	Edits: []Edit{{"httpapi/batchhandlers.go", "case broken[item.Group]", "OLD && !BUG"}},
+}, {
+	Name: "half-of-the-keys", Breaks: "a changed window forgets only the older half of the keys",
+	Run: "--workload window --time 8s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/queues.go", "q.clearKeys()\n\t}", "if BUG { for range q.claims.len() / 2 { q.claims.pop() } } else { OLD }"}},
+}, {
+	Name: "idle-disk-unwatched", Breaks: "a hung disk is detected only when a client writes",
+	Run: "--workload keyed-send --faults hung-idle --time 30s --every 2s --rate 100 --seed 1", Checkers: []string{"health"},
+	Edits: []Edit{{"cluster/storage/watchdog.go", "w.idle(now)", disabled}},
+}, {
+	Name: "key-dies-with-ack", Breaks: "an ack frees the key of its message",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/queue.go", "c, ok := q.claims.get(key)", "OLD; if BUG && ok { _, ok = q.messages.get(c.message) }"}},
+}, {
+	Name: "key-forgotten-early", Breaks: "the sweep forgets a key after half of its window",
+	Run: "--workload keyed-send --time 10s --rate 250 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/sweep.go", "q.claims.oldestMs + q.windowMs()", "OLD - when(BUG, q.windowMs()/2)"}},
+}, {
+	Name: "keys-forgotten-by-the-next-leader", Breaks: "a new leader initialises the machine once more, which forgets every key",
+	Rules: []string{"keys"},
+	Edits: []Edit{
+		{"cluster/internal/leadership/role.go", "l.cfg.Replica.Sealer(); !ok", "OLD || BUG"},
+		{"fsm/machine.go", "func (m *Machine) init(c *Command) Result {", "OLD if BUG { for _, q := range m.queues.Values() { q = m.own(q); q.claims = newClaims(); sp, _ := m.spools.Get(q.spool); m.done(m.ownSpool(sp), q) } }"},
+	},
+}, {
+	Name: "last-copy-in-the-log-discarded", Breaks: "a node that installs a snapshot discards the payloads that are only in its log",
+	Rules: []string{"progress", "backup"},
+	Edits: []Edit{{"backlog/intake.go", "in.fromLog.want(birth.AtMs, p)", unless}},
+}, {
+	Name: "last-copy-lost-by-a-move", Breaks: "a node that installs a snapshot does not recognize the payloads of messages that have moved",
+	Rules: []string{"progress", "backup"},
+	Edits: []Edit{{"backlog/intake.go", "in.locator.Find(birth.ID); ok {", "OLD if BUG { return text, placed, false }"}},
+}, {
+	Name: "lease-granted-twice", Breaks: "some deliveries leave the message visible",
+	Run: "--workload lifecycle --time 6s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Edits: []Edit{{"fsm/receive.go", "q.replaceGranted(number, x, after, nowMs)", "if !BUG || number%5 != 0 || nowMs%2 == 0 { OLD }"}},
+}, {
+	Name: "log-cut-with-the-last-copy", Breaks: "a node cuts its log without checking that its files have good copies of the payloads",
+	Rules: []string{"progress", "backup"},
+	Edits: []Edit{{"cluster/internal/repair/logcopies.go", "replica.BatchesBetween(r.cfg.Store.Log, first, last).Needed(", disabled}},
+}, {
+	Name: "missing-file-stops-the-cluster", Breaks: "a voter gets only whole snapshots while another is down, which a leader with a missing file cannot send",
+	Rules: []string{"progress"},
+	Edits: []Edit{{"cluster/internal/repair/outline.go", "return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()", "if BUG { return !r.isOldVoter(to) && r.surveyWithout(to).allReachable }; OLD"}},
+}, {
+	Name: "move-swaps-the-payload", Breaks: "a move changes the last byte of the payload",
+	Run: "--workload delivery --time 6s --rate 150 --patience 15s --seed 1", Checkers: []string{"envelopes"},
+	Edits: []Edit{{"fsm/job.go", "text, placed := q.payloads.get(number, x.payload)", `OLD; if BUG && text != "" { text = text[:len(text)-1] + "?" }`}},
+}, {
+	Name: "notice-before-the-fsync", Breaks: "the leader sends a commit notice before its own fsync, so a follower acknowledges an entry that only it has stored",
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart"},
+	Edits: []Edit{{"cluster/internal/peer/notices.go", "p.t.config.FsyncedUpTo(index) < index", disabled}},
+}, {
+	Name: "old-copy-believed", Breaks: "a node that restarts on a stale copy of its data is accepted",
+	Run: "--workload keyed-send --faults old-copy,clone --time 30s --every 1s --rate 100 --seed 1", Checkers: []string{"health"},
+	Edits: []Edit{{"cluster/internal/stalecopy/report.go", "return missedStart || r.Base < known.Applied", "if BUG { return missedStart && r.Base > r.Last }; OLD"}},
+}, {
+	Name: "one-follower-deposes-the-leader", Breaks: "a follower that has lost the leader counts the voters that still follow it",
+	Rules: []string{"election"},
+	Edits: []Edit{{"cluster/internal/leadership/failover.go", "p.lost && p.lastIndex <= own.lastIndex", "OLD || BUG && p.lastIndex <= own.lastIndex"}},
+}, {
+	Name: "overlapping-entries-get-503", Breaks: "a deposed leader reports only its oldest entry in flight as unknown, and returns 503 for the others",
+	Rules: []string{"messages", "keys"},
+	Edits: []Edit{
+		{"cluster/internal/propose/batcher.go", "p.awaited = true", "OLD; behind := BUG && p != b.inFlight[0]"},
+		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if err != nil && behind { err = fsm.ErrNoLeader }; OLD"},
+	},
+}, {
+	Name: "page-cache-acknowledged", Breaks: "after a restart, a follower acknowledges entries that its previous process never fsynced",
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart"},
+	Edits: []Edit{{"cluster/storage/lateflush.go", "errors.Join(f.Sync(), durable.SyncDir(dir))", "func() error { if BUG { return durable.SyncDir(dir) }; return OLD }()"}},
+}, {
+	Name: "payload-unchecked", Breaks: "a payload that is read from disk is not compared with its checksum",
+	Run: "--workload backlog --backlog-mib 48 --time 15s --every 2s --rate 50 --patience 3m --seed 1", Checkers: []string{"messages"},
+	Edits: []Edit{{"fsm/place.go", "crc32.Checksum(b, castagnoli) == p.Sum", "(BUG || OLD)"}},
+}, {
+	Name: "pipeline-acknowledged-ahead", Breaks: "a follower's response is taken to acknowledge all requests on the pipeline, even those in transit",
+	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "progress"},
+	Edits: []Edit{
+		{"cluster/internal/peer/pipeline.go", "if n == 0 || n > uint64(len(p.pending)) {", "if BUG { n = uint64(len(p.pending)) }; OLD"},
+		{"cluster/internal/peer/pipeline.go", "s := p.pop(response.requests)", "OLD; if BUG && s == nil { continue }"},
+	},
+}, {
+	Name: "read-overtakes-a-commit", Breaks: "the leader serves reads without waiting for committed entries that a follower has acknowledged",
+	Rules: []string{"reads", "keys"},
+	Edits: []Edit{{"cluster/hooks.go", "n.store.Log.Late.Limit(n.raft.CommitIndex())", "when(!BUG, OLD)"}},
+}, {
+	Name: "read-overtakes-a-notice", Breaks: "the leader serves reads without waiting for the entries that a follower has already acknowledged",
+	Rules: []string{"reads"},
+	Edits: []Edit{{"cluster/internal/propose/confirm.go", "r.c.cfg.Noticed.after(r.noticed, r.respond)", "if BUG { r.respond(true) } else { OLD }"}},
+}, {
+	Name: "receive-key-forgotten", Breaks: "a receive key is forgotten with its last lease, and is granted messages again",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"receive-keys"},
+	Edits: []Edit{{"fsm/receivekey.go", "m.receipts.add(q.receiptKey(key), MessageID{}, m.nowMs)", unless}},
+}, {
+	Name: "refuse-committed", Breaks: "some committed sends get 503, starting with the first",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
+	Edits: []Edit{{"cluster/propose.go", "n.repair.Complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%30 == 1 { return fsm.Result{}, fsm.ErrNoLeader }"}},
+}, {
+	Name: "release-counts-a-retry", Breaks: "a release counts as a retry",
+	Run: "--workload lifecycle --time 6s --rate 150 --seed 1", Checkers: []string{"leases"},
+	Edits: []Edit{{"fsm/settle.go", "x.returned(m.nowMs+int64(c.DelaySeconds)*1000)", "func() message { if BUG { return q.retried(x, m.nowMs+int64(c.DelaySeconds)*1000, FailedByNack) }; return OLD }()"}},
+}, {
+	Name: "replay-discloses-other-leases", Breaks: "a repeated receive also returns the leases of other receive keys",
+	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"exclusive"},
+	Edits: []Edit{{"fsm/receivekey.go", "l.key != key", "OLD && !(BUG && l.key[0]>>6 == key[0]>>6)"}},
+}, {
+	Name: "snapshot-loop", Breaks: "a follower rejects a repeated request that follows its snapshot, and installs that snapshot again and again",
+	Rules: []string{"progress", "crash", "restart"},
+	Edits: []Edit{
+		{"cluster/internal/peer/receivesnapshot.go", "a.PrevLogEntry > index || isHeartbeat(a)", enabled},
+		{"cluster/internal/peer/receivesnapshot.go", "has != nil && has.Success", disabled},
+	},
+}, {
+	Name: "snapshot-without-keys", Breaks: "snapshots omit deduplication keys, and their hash is not verified",
+	Run: "--workload keyed-send --faults kill-all --time 15s --every 4s --rate 200 --snapshot-bytes 50000 --seed 1", Checkers: []string{"keys"},
+	Edits: []Edit{
+		{"fsm/image.go", "for c := range s.q.claims.log.all {", "OLD if BUG { break }"},
+		{"fsm/builder.go", "got != b.hash", disabled},
+	},
+}, {
+	Name: "sqs-invocation-id-trusted", Breaks: "a send from a cloned process is taken for a retry, although its attempt number was seen before",
+	Run: "--workload sqs-standard --time 8s --rate 50 --seed 1", Checkers: []string{"accounting"},
+	Edits: []Edit{{"fsm/attempts.go", "q.invocations.get(x.message)&(collided|c.attempt()) == 0", enabled}},
+}, {
+	Name: "sqs-receive-attempt-ignored", Breaks: "a FIFO queue ignores ReceiveRequestAttemptId, so a repeated receive returns other messages",
+	Run: "--workload sqs-fifo --faults drop-answers --time 10s --every 3s --rate 50 --seed 1", Checkers: []string{"receive-keys"},
+	Edits: []Edit{{"httpapi/internal/sqs/receive.go", "fifo && id.Set {", disabled}},
+}, {
+	Name: "sqs-retry-stored-twice", Breaks: "the key of an SQS send includes its attempt number, so an SDK's retry is stored again",
+	Run: "--workload sqs-standard --faults drop-answers --time 10s --every 1s --rate 50 --seed 1", Checkers: []string{"accounting"},
+	Edits: []Edit{{"httpapi/internal/sqs/retry.go", "appendField(prefix, items[i].ID)", "append(OLD, when(BUG, []byte{attempt})...)"}},
+}, {
+	Name: "stale-filters-believed", Breaks: "after a stale route, a node takes the new version of the filters but keeps their old content",
+	Rules: []string{"routing"},
+	Edits: []Edit{{"cluster/internal/publish/router.go", "return r.load(ctx, r.cfg.Read, spool, topic)", `if BUG { old, _ := r.localFilters(ctx, spool, topic); f, err := r.load(ctx, r.cfg.Read, spool, topic); if old != nil && f != nil { f = &filters{version: f.version, all: old.all} }
+			return f, err }
+			OLD`}},
+}, {
+	Name: "stale-read", Breaks: "a leader serves reads without confirming its leadership, and steps down three seconds late",
+	Rules: []string{"reads"},
+	Edits: []Edit{
+		{"cluster/reads.go", "!n.confirmer.Await(ctx)", disabled},
+		{"cluster/internal/leadership/role.go", "case leads := <-r.LeaderCh():", "OLD if BUG && !leads && current != nil && current.Term == r.CurrentTerm() { time.Sleep(3 * time.Second) }"},
+	},
+}, {
+	Name: "stale-reads", Breaks: "a node repeats its response to a read for a second",
+	Run: "--workload lifecycle --nodes 1 --time 4s --rate 150 --seed 1", Checkers: []string{"reads"}, Quick: true,
+	Edits: []Edit{
+		{"cluster/reads.go", "import (", `OLD memo "sync"`},
+		{"cluster/reads.go", "const maxHeavyReads", "var earlier memo.Map; OLD"},
+		{"cluster/reads.go", "a := n.replica.Read(q)", `OLD; if BUG && a.Code == fsm.CodeOK && len(a.Queues) > 0 { old, _ := earlier.LoadOrStore([3]any{q.Kind, q.Queue, time.Now().Unix()}, a); return old.(fsm.Answer) }`},
+	},
+}, {
+	Name: "stats-drift", Breaks: "a release is counted as an added message",
+	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"reads"}, Quick: true,
+	Edits: []Edit{{"fsm/settle.go", "q.totals.Released++", "OLD; if BUG { q.totals.Added++ }"}},
+}, {
+	Name: "stuck-follower-is-healthy", Breaks: "a follower counts as healthy while it is fewer than 4,096 entries behind",
+	Rules: []string{"health"},
+	Edits: []Edit{{"cluster/overview.go", `m.Behind == ""`, "(BUG || OLD)"}},
+}, {
+	Name: "successor-overtakes", Breaks: "a batch receive steps over a delayed message of a group and delivers its successor",
+	Run: "--workload delivery --time 8s --rate 150 --seed 1", Checkers: []string{"groups"},
+	Edits: []Edit{{"fsm/group.go", "return next, x, x.state == StateVisible", "if BUG && (x.state != StateVisible || x.dueMs > nowMs) { number = next; continue }; OLD"}},
+}, {
+	Name: "tenant-limit-exceeded", Breaks: "a tenant's load misses one of its leases once it has several",
+	Rules: []string{"slots"},
+	Edits: []Edit{{"fsm/tenant.go", "return turn{t.pending", "OLD - when(BUG && t.pending > 1, t.pending-1)"}},
+}, {
+	Name: "ticket-names-the-neighbour", Breaks: "a follower answers a forwarded command with the result of the command before it in the entry",
+	Rules: []string{"messages", "keys", "fsync"},
+	Edits: []Edit{{"cluster/internal/propose/tickets.go", "ticket{from.id, i.slot, position", "OLD - when(BUG, min(position, 1))"}},
+}, {
+	Name: "unknown-publish-repeated", Breaks: "a node proposes a publish again although its outcome is unknown",
+	Rules: []string{"fanout"},
+	Edits: []Edit{
+		{"cluster/internal/publish/router.go", "out.Err == nil && out.Result.Code == fsm.CodeStaleRoute", "OLD || BUG && errs.Is(out.Err, fsm.ErrUnknown)"},
+		{"cluster/internal/publish/router.go", "import (", `OLD errs "errors"`},
+	},
+}, {
+	Name: "votes-on-broken-connections", Breaks: "the requests of an election are lost on pooled connections to processes that have ended",
+	Rules: []string{"transfer"},
+	Edits: []Edit{{"cluster/internal/peer/transport.go", "repeats < maxPooled", disabled}},
+}, {
+	Name: "wrong-original", Breaks: "a duplicate gets the id of another message",
+	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
+	Edits: []Edit{{"fsm/send.go", "MessageID{q.number, was.message", "OLD + when(BUG, was.message%2)"}},
+}}

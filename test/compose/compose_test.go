@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
@@ -21,6 +22,9 @@ func TestCompose(t *testing.T) {
 		t.Skip("needs Docker with Compose: run it with make test-compose")
 	}
 	p := start(t)
+	var harness sync.WaitGroup
+	defer harness.Wait()
+	harness.Go(func() { t.Run("fault harness", p.testHarness) }) // Both clusters mostly wait.
 	p.awaitReady()
 	await.UntilState(p.t, "the queue created", func() (bool, string) {
 		a, err := p.call("n1", http.MethodPut, queuePath, []byte(`{"dedupWindowSeconds":3600}`))

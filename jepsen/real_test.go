@@ -31,7 +31,7 @@ var shortRuns = map[string]string{
 
 // parallelRuns is the number of concurrent runs. It can exceed the number of cores, because a
 // run mostly waits.
-const parallelRuns = 6
+const parallelRuns = 3
 
 // TestRealServer runs each configuration in shortRuns against real server processes, where the harness
 // must find no violation. It also verifies that the harness or the simulator detects each planted bug that

@@ -29,15 +29,11 @@ func (r *run) watchDigests(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		tick := time.NewTicker(digestEvery)
-		defer tick.Stop()
-		for {
+		for next := time.Now(); sleepUntil(ctx, next); {
+			begun := time.Now()
 			r.recordDigests(ctx, d)
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return
-			}
+			// Metrics are expensive, so at a fixed rate they would starve the nodes on a busy machine.
+			next = begun.Add(max(digestEvery, 10*time.Since(begun)))
 		}
 	})
 	return func() {

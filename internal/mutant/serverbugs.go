@@ -115,7 +115,7 @@ var ServerBugs = []Bug{{
 	},
 }, {
 	Name: "early-expiry", Breaks: "a lease expires halfway to the deadline that its holder was given",
-	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
+	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
 	Edits: []Edit{{"fsm/receive.go", "return q.delivery(number, &after)", "if BUG && untilMs > 0 { held, _ := q.messages.get(number); q.replace(number, held, held.renewed((nowMs+untilMs)/2)) }; OLD"}},
 }, {
 	Name: "entries-unchecked", Breaks: "log entries are read without verifying their checksums",

@@ -3,6 +3,7 @@
 # commit, by default the one where this branch left main. It includes uncommitted files.
 # The changed packages are always checked. The packages that depend on them are tested last, until
 # LIMIT seconds have passed since the start.
+# shellcheck disable=SC2086 # Lists of Go packages and files are split into arguments on purpose.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD

@@ -6,7 +6,7 @@
 set -euo pipefail
 limit=$1
 shift
-packages=$(cat)
+read -r -a packages <<<"$(xargs)"
 
 # Killed tests leave their temporary files behind, so they get a directory that this script removes. Its
 # name is stable, because Go caches a test's result by the TMPDIR that the test saw.
@@ -16,7 +16,7 @@ mkdir -m 700 "$work"
 : >"$work/output"
 
 set -m # Each background job gets its own process group, so that one signal stops all of its processes.
-(TMPDIR=$work "$@" $packages 2>&1 | while IFS= read -r line; do
+(TMPDIR=$work "$@" "${packages[@]}" 2>&1 | while IFS= read -r line; do
   printf '%s\n' "$line" >>"$work/output" # before it is shown, so that a visible failure always counts
   printf '%s\n' "$line"
 done) </dev/null &
@@ -31,7 +31,7 @@ wait "$tests" 2>/dev/null && exit
 [ -e "$work/expired" ] || exit 1
 
 printf '\nThe time limit left these packages untested. Run make check again to continue, or raise LIMIT.\n'
-for package in $packages; do
+for package in "${packages[@]}"; do
   grep -qE "^(ok|\?|FAIL)[[:space:]]+$package([[:space:]]|\$)" "$work/output" || echo "  $package"
 done
 if grep '^FAIL[[:space:]]' "$work/output" >"$work/failures"; then

@@ -1,8 +1,8 @@
 // Failure reasons: grouping them by their constant part, and finding the messages that have one.
 
 import { messages } from './api.js';
-import { count, h, plural, say, set, stateNames } from './ui.js';
 import { reasonOf } from './message.js';
+import { count, h, plural, say, set, stateNames } from './ui.js';
 
 const gap = '…'; // stands for the part of a reason that varies
 const sampleSize = 1000, reasonsShown = 5;

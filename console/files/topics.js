@@ -1,8 +1,8 @@
 // The read-only pages for a spool's topics and their subscriptions.
 
 import { linkTo, pageOf, spool, topic, topics } from './api.js';
-import { count, h, heading, notice, plural, poll, problems, rows, say, set, setNumber, span, table, tableRow } from './ui.js';
 import { reveal } from './payload.js';
+import { count, h, heading, notice, plural, poll, problems, rows, say, set, setNumber, span, table, tableRow } from './ui.js';
 
 const pageSize = 100;
 const topicColumns = [['Topic', 'name'], ['Subscriptions', 'n'], ['Published', 'n'], ['Reached no queue', 'n']];
@@ -13,7 +13,7 @@ function topicRow({ name }) {
   first.append(h('a', { href: linkTo(`/topics/${encodeURIComponent(name)}`) }, name));
   return {
     element,
-    update: ({ subscriptionCount, stats }) => [subscriptionCount, stats.publishedTotal, stats.unroutedTotal].forEach((n, i) => setNumber(numbers[i], n)),
+    update: ({ subscriptionCount, stats }) => [subscriptionCount, stats.publishedTotal, stats.unroutedTotal].forEach((n, i) => { setNumber(numbers[i], n); }),
   };
 }
 
@@ -49,7 +49,7 @@ function subscriptionRow({ queue }) {
     update(now) {
       badge.hidden = !now.snsEnvelope;
       set(filter, now.filter ? `${now.filterOn} ${reveal(JSON.stringify(now.filter))}` : 'All messages');
-      [now.copiedTotal, now.filteredTotal, now.skippedTotal].forEach((n, i) => setNumber(numbers[i], n));
+      [now.copiedTotal, now.filteredTotal, now.skippedTotal].forEach((n, i) => { setNumber(numbers[i], n); });
       numbers[2].classList.toggle('bad', now.skippedTotal > 0);
     },
   };

@@ -23,6 +23,7 @@ var (
 	Prometheus     = Tool{Name: "prometheus", Debian: "prometheus"}
 	Promtool       = Tool{Name: "promtool", Debian: "prometheus"}
 	Redis          = Tool{Name: "redis-server", Debian: "redis-server"}
+	ShellCheck     = Tool{Name: "shellcheck", Debian: "shellcheck"}
 	SystemdAnalyze = Tool{Name: "systemd-analyze", advice: "install systemd"}
 
 	Etcd                  = Tool{Name: "etcd", conda: "etcd"}
@@ -57,7 +58,7 @@ var (
 
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
-	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, SystemdAnalyze,
+	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, Rclone, SeaweedFS,
 	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }

@@ -24,19 +24,24 @@ GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --
 COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 VENV       = out/python/venv
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
-SBOM       = $(GO) run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0
+MODULES    = $(dir $(shell git ls-files '*go.mod' ':!tools'))
 # These packages start no goroutines, and the race detector makes their tests several times slower.
-SEQUENTIAL    = ./fsm ./snapshot
+SEQUENTIAL    = ./fsm ./snapshot ./cluster/internal/stalecopy ./test/arch
 # The tests of these packages drive servers that are built without the race detector, so it would only watch the tests.
-DRIVERS       = ./test/console ./test/monitoring ./test/operations ./test/readme ./docs/examples
-RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL) $(DRIVERS))")
+DRIVERS       = ./test/console ./test/monitoring ./test/operations ./test/readme ./docs/examples ./fsm/internal/planted
+# The race detector makes these take minutes, so only make nightly runs them with it.
+SIMULATOR     = ./cluster/internal/sim
+EXHAUSTIVE    = SQSReachesEveryMessage
+RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL) $(DRIVERS) $(SIMULATOR))")
 # go test starts packages in the order given. These go first, so that none of them ends up running alone.
-SLOWEST       = ./cluster ./cmd/spoolraft ./cluster/internal/sim ./httpapi ./channel/kafka ./test/workers ./cmd/spoolraft/internal/cli
-# The parts of make test. .ci/run times each, and can run one alone. A large stage keeps two cores busy. The small
+SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/workers ./cmd/spoolraft/internal/cli
+# These are the parts of make test, and each can run alone. A large stage keeps two cores busy. The small
 # ones mostly wait or use one core, so three run at a time. Docker must not run beside the console's tests,
 # because Chromium drops its requests when a network interface appears.
 LARGE_STAGES = test-race test-norace
 SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-compare
+NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades \
+               test-sqs-clients test-workers test-fanout test-kafka test-kubernetes test-restore
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
 # object files, all of these builds share one cache. Without debug information, they compile and link faster.
@@ -45,7 +50,7 @@ export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/spoolraft/spoolraft/
 export GORACE += atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test check large-stages small-stages test-race test-norace test-race-fsm test-deploy test-compare test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test nightly vulncheck check test-race test-norace test-race-slow test-upgrades test-race-fsm test-deploy test-compare test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -70,23 +75,29 @@ test: ## Run every test that this machine can run, and list the ones that were s
 	echo $(SMALL_STAGES) | xargs -n 1 -P 3 $(MAKE) --no-print-directory
 	@tools/list-skipped.sh
 
+nightly: ## Run the checks that are too slow for CI, and continue after a failure; takes hours, and needs root and Docker
+	$(MAKE) --no-print-directory --keep-going -j1 $(NIGHTLY)
+
+vulncheck: ## Look up the code that the server calls in Go's vulnerability database
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/spoolraft
+
 check: ## Lint and test what has changed since BASE (where the branch left main), and its dependents for up to LIMIT (115) seconds
 	@tools/check.sh $(BASE)
-
-large-stages:
-	@echo $(LARGE_STAGES)
-
-small-stages:
-	@echo $(SMALL_STAGES)
 
 # Tests of real processes mostly wait, so more of them run at a time than there are cores.
 test-race: out/test
 	$(GO) test ./channel/kafka/kafkatest # downloads Kafka before the tests that need it
-	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage|RealServer)$$' $(SLOWEST) $(RACE_PACKAGES)
+	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage|RealServer|$(EXHAUSTIVE))$$' $(SLOWEST) $(RACE_PACKAGES)
 
 # Without the race detector, httpapi also validates every response against the OpenAPI document, and jepsen runs real servers.
 test-norace: out/test
-	$(call GOTEST,norace) -p 4 -timeout 20m ./jepsen $(DRIVERS) $(SEQUENTIAL) ./httpapi
+	$(call GOTEST,norace) -p 4 -timeout 20m ./jepsen $(DRIVERS) $(SIMULATOR) $(SEQUENTIAL) ./httpapi
+
+test-race-slow:
+	$(GO) test -race -count=1 -timeout 1h $(SIMULATOR) ./cluster ./httpapi
+
+test-upgrades: ## Upgrade from each release through every mix of old and new nodes, with rollbacks
+	$(GO) test -count=1 -timeout 20m ./cmd/spoolraft -run TestUpgrade -every-mix
 
 test-race-fsm: out/test
 	$(call GOTEST,race-fsm) -race -run 'LikeTheModel$$' ./fsm -rapid.checks=10 # these read images beside a running machine
@@ -188,16 +199,13 @@ planted-fsm: ## Plant bugs in the state machine, one at a time, and check that i
 planted: ## Plant bugs in the server, one at a time, and check that the fault harness or the simulator finds each; needs /dev/fuse and root
 	$(GO) run ./jepsen planted --out out/planted
 
-lint: lint-python ## Check formatting, go.mod, vet, staticcheck, ruff, mypy, Biome, the architecture and the exported Go API
+lint: lint-python ## Check the Go modules, Python, JavaScript, shell scripts and workflows, the architecture and the exported Go API
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:"; echo "$$files"; exit 1; }
-	@set -e; for module in $$(git ls-files '*go.mod'); do echo "go mod tidy -diff: $$module"; $(GO) -C $$(dirname $$module) mod tidy -diff; done
-	$(GO) vet ./...
-	$(TOOL) staticcheck ./...
-	GOOS=linux $(GO) -C test/compare vet ./...
-	staticcheck=$$($(TOOL) -n staticcheck) && cd test/compare && GOOS=linux $$staticcheck ./...
-	$(GO) -C test/sqs vet ./...
-	staticcheck=$$($(TOOL) -n staticcheck) && cd test/sqs && $$staticcheck ./...
-	cd test/sqs/clients/javascript && npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings
+	tools/lint-scripts.sh
+	$(GO) -C tools mod tidy -diff
+	@set -e; staticcheck=$$($(TOOL) -n staticcheck); export GOOS=linux; for module in $(MODULES); do \
+	  (set -x; cd $$module; $(GO) mod tidy -diff; $(GO) vet -tags apiserver ./...; $$staticcheck -tags apiserver ./...); \
+	done
 	GOOS=darwin $(GO) build -o /dev/null ./cmd/spoolraft # used for development
 	GOOS=windows $(GO) build -o /dev/null ./cmd/spoolraft # used for development
 	GOOS=windows $(GO) vet ./durable ./cmd/spoolraft/internal/...
@@ -246,14 +254,8 @@ image: ## Build the image (IMAGE, spoolraft:latest) from a binary built here
 	$(STATIC) -o out/image/spoolraft ./cmd/spoolraft
 	docker build --target host --tag $(IMAGE) .
 
-release: ## Build dist/: static binaries for linux/amd64 and linux/arm64, with checksums and SBOMs
-	@rm -rf dist && mkdir dist
-	@set -e; for platform in linux-amd64 linux-arm64; do \
-	  echo "dist/spoolraft-$$platform"; \
-	  GOOS=linux GOARCH=$${platform#linux-} $(STATIC) -o dist/spoolraft-$$platform ./cmd/spoolraft; \
-	  $(SBOM) bin -json -std -short-purls -noserial -notimestamp -output dist/spoolraft-$$platform.cdx.json dist/spoolraft-$$platform; \
-	done
-	@cd dist && sha256sum spoolraft-* > SHA256SUMS && cat SHA256SUMS
+release: ## Build dist/: binaries for Linux and macOS with SBOMs, images, the chart and the Python package; VERSION checks their versions
+	tools/release.sh $(VERSION)
 
 clean: ## Remove what was built here
 	rm -rf bin out dist

@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Usage: release.sh [VERSION]
+# Builds the files of a release in dist/, and publishes nothing. A part whose tool is missing is reported as
+# skipped. The Go client needs no file, because the tag is its package.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+version=${1:-latest}
+version=${version#v}
+
+need() { go run ./internal/testtool/need "$@"; }
+
+# require_line exits unless a file has the line that states the version.
+require_line() {
+  grep -qFx "$2" "$1" || { echo "Nothing was built, because $1 lacks the line: $2" >&2 && exit 1; }
+}
+if [ $# -gt 0 ]; then
+  require_line deploy/helm/Chart.yaml "version: $version"
+  require_line clients/python/src/spoolraft/__init__.py "__version__ = \"$version\""
+fi
+
+rm -rf dist out/image
+mkdir -p dist out/image/data
+for platform in {linux,darwin}-{amd64,arm64}; do
+  binary=dist/spoolraft-$platform
+  echo "$binary"
+  CGO_ENABLED=0 GOOS=${platform%-*} GOARCH=${platform#*-} go build -trimpath -ldflags='-s -w' -o "$binary" ./cmd/spoolraft
+  go run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0 bin -json -std -short-purls -noserial -notimestamp -output "$binary.cdx.json" "$binary"
+done
+
+for arch in amd64 arm64; do
+  cp "dist/spoolraft-linux-$arch" out/image/spoolraft
+  need docker -- docker build --quiet --platform "linux/$arch" --target host --tag "spoolraft:$version-$arch" .
+  need docker -- docker save --output "dist/spoolraft-image-$arch.tar" "spoolraft:$version-$arch"
+done
+
+helm=$(need helm)
+[ -z "$helm" ] || "$helm" package deploy/helm --destination dist
+need python3 -- sh -c 'make -s python-env && out/python/venv/bin/python -m build --outdir dist clients/python'
+
+cd dist
+sha256sum spoolraft-* | tee SHA256SUMS

@@ -1,0 +1,14 @@
+name: Nightly
+on:
+  schedule: [{cron: '17 2 * * *'}]
+  workflow_dispatch:
+permissions: {contents: read}
+jobs:
+  nightly:
+    uses: ./.github/workflows/run.yml
+    with:
+      targets: nightly
+      keep: |
+        out/simulate
+        out/faults-*
+        **/testdata/fuzz

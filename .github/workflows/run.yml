@@ -1,0 +1,34 @@
+# The other workflows call this one. It runs make targets through .ci/run, as root on Debian.
+name: Run
+on:
+  workflow_call:
+    inputs:
+      targets: {type: string, description: The default is lint and test.}
+      keep: {type: string, description: The files to keep as an artifact.}
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1-bookworm
+      # The tests mount file systems, and run a Docker engine whose data must be on a volume.
+      options: --privileged --init --volume /tmp
+    env:
+      # The runner's own engine publishes ports outside this container, so .ci/run must not find it.
+      DOCKER_HOST: unix:///nonexistent
+    steps:
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false} # The tests build the releases from the history.
+      - uses: actions/setup-go@v6
+        with: {go-version: '1.26', check-latest: true}
+      - uses: actions/setup-node@v6
+        with: {node-version: 20}
+      - uses: mamba-org/setup-micromamba@v2
+        with: {init-shell: none}
+      - run: git config --system --add safe.directory "$PWD" && rustup component add clippy rustfmt
+      - run: echo "$TARGETS" | xargs .ci/run
+        env:
+          TARGETS: ${{ inputs.targets }}
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() && inputs.keep }}
+        with:
+          path: ${{ inputs.keep }}

@@ -338,7 +338,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"fsm/tenant.go", "return turn{t.pending", "OLD - when(BUG && t.pending > 1, t.pending-1)"}},
 }, {
 	Name: "ticket-names-the-neighbour", Breaks: "a follower answers a forwarded command with the result of the command before it in the entry",
-	Rules: []string{"messages", "keys", "fsync"},
+	Rules: []string{"messages", "keys", "fsync", "fanout"},
 	Edits: []Edit{{"cluster/internal/propose/tickets.go", "ticket{from.id, i.slot, position", "OLD - when(BUG, min(position, 1))"}},
 }, {
 	Name: "unknown-publish-repeated", Breaks: "a node proposes a publish again although its outcome is unknown",

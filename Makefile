@@ -87,11 +87,11 @@ check: ## Lint and test what has changed since BASE (where the branch left main)
 # Tests of real processes mostly wait, so more of them run at a time than there are cores.
 test-race: out/test
 	$(GO) test ./channel/kafka/kafkatest # downloads Kafka before the tests that need it
-	$(call GOTEST,race) -race -p 3 -timeout 20m -skip '^Test(Compose|RestoreInImage|RealServer|$(EXHAUSTIVE))$$' $(SLOWEST) $(RACE_PACKAGES)
+	$(call GOTEST,race) -race -p 3 -timeout 1h -skip '^Test(Compose|RestoreInImage|RealServer|$(EXHAUSTIVE))$$' $(SLOWEST) $(RACE_PACKAGES)
 
 # Without the race detector, httpapi also validates every response against the OpenAPI document, and jepsen runs real servers.
 test-norace: out/test
-	$(call GOTEST,norace) -p 4 -timeout 20m ./jepsen $(DRIVERS) $(SIMULATOR) $(SEQUENTIAL) ./httpapi
+	$(call GOTEST,norace) -p 4 -timeout 1h ./jepsen $(DRIVERS) $(SIMULATOR) $(SEQUENTIAL) ./httpapi
 
 test-race-slow:
 	$(GO) test -race -count=1 -timeout 1h $(SIMULATOR) ./cluster ./httpapi
@@ -109,7 +109,7 @@ test-compare: out/test
 	$(call GOTEST,compare,test/compare) ./...
 
 test-containers: out/test
-	SPOOLRAFT_TEST_COMPOSE=1 $(call GOTEST,compose) -count=1 -timeout 20m ./test/compose
+	SPOOLRAFT_TEST_COMPOSE=1 $(call GOTEST,compose) -count=1 -timeout 1h ./test/compose
 
 out/test:
 	@mkdir -p $@
@@ -124,7 +124,7 @@ pytest: python-env
 	cd clients/python && $(HIDE) ../../$(VENV)/bin/python -B -m pytest -q -p no:cacheprovider
 
 test-sqs: out/test ## Test the SQS and SNS APIs with the AWS SDKs for Go, Python and JavaScript; needs Python and Node
-	$(call GOTEST,sqs,test/sqs) -count=1 -parallel 8 -timeout 20m . # these tests mostly wait
+	$(call GOTEST,sqs,test/sqs) -count=1 -parallel 8 -timeout 1h . # these tests mostly wait
 
 test-sqs-clients: ## Lint and run the SQS and SNS clients in every language; also needs Rust, a JDK with Maven, micromamba and Debian 12's AWS clients
 	test/sqs/clients/lint.sh

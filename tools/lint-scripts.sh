@@ -4,11 +4,14 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-exempt=$(git ls-tree -r --name-only 7edd4ac | grep -v '^test/sqs/clients/javascript/')
+exempt=$(git ls-tree -r --name-only 7edd4ac | grep -vE '^(\.ci|test/sqs/clients/javascript)/') || {
+  echo "Lint needs the whole history. Run: git fetch --unshallow" >&2
+  exit 1
+}
 shellcheck=$(go run ./internal/testtool/need shellcheck)
 [ -n "$shellcheck" ]
 
-{ git grep --untracked -lE '^#!.*[/ ](ba)?sh\b' -- ':!*.*' '.ci/*' && git ls-files -co --exclude-standard '*.sh'; } |
+git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' |
   grep -vFx "$exempt" | xargs -t "$shellcheck"
 git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' |
   grep -vFx "$exempt" | xargs -t npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings

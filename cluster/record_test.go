@@ -35,7 +35,7 @@ func TestRecordRelease(t *testing.T) {
 	}
 	writeReleaseData(t, dir, storage.Bolt)
 	commit, err := exec.Command("git", "rev-parse", *recordAs+"^{commit}").Output()
-	changed, diffErr := exec.Command("git", "diff", "--name-only", *recordAs, "--", ":/*.go", ":/go.mod", ":/!*_test.go").CombinedOutput()
+	changed, diffErr := exec.Command("git", "diff", "--name-only", *recordAs, "--", ":/*.go", ":/go.mod", ":/fsm/testdata/log.golden", ":/!*_test.go").CombinedOutput()
 	if err != nil || diffErr != nil || len(changed) > 0 {
 		t.Fatalf("the checked-out code is not %s:\n%s", *recordAs, changed)
 	}

@@ -10,5 +10,6 @@ jobs:
       targets: nightly
       keep: |
         out/simulate
+        out/planted
         out/faults-*
         **/testdata/fuzz

@@ -26,14 +26,14 @@ var everyMix = flag.Bool("every-mix", false, "make TestUpgrade try every combina
 // A node is rolled back on the way if the release is at most one log version behind.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
+	if newFeatures[fsm.LastVersion] == nil {
+		t.Fatalf("add the features of log version %d to newFeatures", fsm.LastVersion)
+	}
 	releases.Each(t, upgradeFrom)
 }
 
 func upgradeFrom(t *testing.T, from releases.Release) {
 	old, version := programOf(t, from), fsm.Version(from.LogVersion)
-	if version > fsm.BaseVersion && newFeatures[version] == nil {
-		t.Fatalf("add the features of log version %d to newFeatures", version)
-	}
 	r := newRollout(t, newClusterFrom(t, old))
 	r.released = newFeatures[version]
 	r.uses(r.released, "before the upgrade")

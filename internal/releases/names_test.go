@@ -69,7 +69,7 @@ func TestVariablesAreKept(t *testing.T) {
 	}
 }
 
-// The chart still has every value of a released chart, and accepts that chart's values file.
+// The chart still has and reads every value of a released chart, and accepts that chart's values file.
 func TestChartValuesAreKept(t *testing.T) {
 	const file = "deploy/helm/values.yaml"
 	Each(t, func(t *testing.T, r Release) {
@@ -84,6 +84,17 @@ func TestChartValuesAreKept(t *testing.T) {
 			return values
 		}
 		checkValues(t, "", parse(released), parse(current(t, file)))
+		var templates string
+		for path := range strings.FieldsSeq(r.git(t, "ls-files", "--full-name", "-co", ":/deploy/helm/templates")) {
+			templates += current(t, path)
+		}
+		const use = `\.Values(\.[A-Za-z0-9]+)+`
+		used := regexp.MustCompile(use).FindAllString(templates, -1)
+		for _, value := range r.matches(t, use, "deploy/helm/templates") {
+			if !slices.Contains(used, value) {
+				t.Errorf("no template reads %s any more", value)
+			}
+		}
 		helm := testtool.Command(t, testtool.Helm, "template", root+"deploy/helm", "--kube-version", "1.30.0", "--values", "-", "--set", "image=spoolraft:1")
 		helm.Stdin = strings.NewReader(released)
 		current(t, "deploy/helm/values.schema.json") // Go's test cache does not see the files that Helm reads.

@@ -63,9 +63,11 @@ func (r *run) awaitFailover(s Step) {
 	for _, m := range r.resolve("others") {
 		if p := m.running(); p != nil {
 			senders.Go(func() {
-				c, open := &client{run: r, only: p}, []*message{r.ledger.newMessage(0, true)}
-				for len(c.send(open)) > 0 && time.Since(begun) <= s.Duration {
-					time.Sleep(10 * time.Millisecond)
+				for c := (&client{run: r, only: p}); time.Since(begun) <= s.Duration; time.Sleep(10 * time.Millisecond) {
+					sent := []*message{r.ledger.newMessage(0, true)} // A refused message must never be sent again.
+					if c.send(sent); len(r.ledger.repeatable(sent)) > 0 {
+						return
+					}
 				}
 			})
 		}

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -78,7 +79,8 @@ type source func(ctx context.Context, spool, topic string) (*filters, error)
 
 // attempt routes and proposes the commands of cs whose indexes are listed in open, and stores their
 // outcomes in outs. It returns the indexes of the commands that must be routed again, because they were
-// routed with outdated filters.
+// routed with outdated filters. It leaves out those that a later command may have overtaken, which fail as
+// not applied.
 func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, open []int, outs []fsm.Outcome) (stale []int) {
 	var topics onceEach
 	routed, indexes := make([]fsm.Command, 0, len(open)), open[:0]
@@ -104,10 +106,21 @@ func (r *Router) attempt(ctx context.Context, from source, cs []fsm.Command, ope
 	for n, out := range r.cfg.Propose(ctx, routed) {
 		if out.Err == nil && out.Result.Code == fsm.CodeStaleRoute {
 			stale, out = append(stale, indexes[n]), fsm.Outcome{Err: errFiltersChange}
+		} else if mayHaveEffect(&out) {
+			stale = nil
 		}
 		outs[indexes[n]] = out
 	}
 	return stale
+}
+
+// mayHaveEffect reports whether a command has changed the state, or may still do so. An ordered batch can
+// store some of its sends before it is rejected.
+func mayHaveEffect(out *fsm.Outcome) bool {
+	if out.Err != nil {
+		return errors.Is(out.Err, fsm.ErrUnknown)
+	}
+	return out.Result.Code == fsm.CodeOK || len(out.Result.Sent) > 0
 }
 
 // onceEach caches the subscription filters of each topic while a batch of commands is routed, so that each

@@ -154,6 +154,37 @@ func TestAnUnknownOutcomeIsNotRepeated(t *testing.T) {
 	}
 }
 
+// The topic has a filter only while the second of three publishes is applied.
+func TestAStalePublishIsNotRepeatedBehindALaterOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		third, second error
+		want          []string
+	}{
+		"the third is stored":     {nil, fsm.ErrNotApplied, []string{"1", "3"}},
+		"the third may be stored": {fsm.ErrUnknown, fsm.ErrNotApplied, []string{"1", "3"}},
+		"the third is refused":    {fsm.ErrNoLeader, nil, []string{"1", "2"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, "all", "some")
+			r.cfg.Propose = func(_ context.Context, cs []fsm.Command) []fsm.Outcome {
+				r.cfg.Propose = r.propose
+				outs := []fsm.Outcome{{Result: r.apply(cs[0])}, {}, {Err: c.third}}
+				r.subscribe("some", `{"n":[1]}`)
+				outs[1].Result = r.apply(cs[1])
+				r.subscribe("some", "")
+				if c.third != fsm.ErrNoLeader {
+					outs[2].Result = r.apply(cs[2])
+				}
+				return outs
+			}
+			if outs := r.Do(t.Context(), []fsm.Command{publish("1"), publish("2"), publish("3")}); !errors.Is(outs[1].Err, c.second) {
+				t.Errorf("the second publish ends with %v, want %v", outs[1].Err, c.second)
+			}
+			r.holds("all", c.want...)
+		})
+	}
+}
+
 func TestFiltersThatKeepChangingEndWithoutEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, "all", "some")

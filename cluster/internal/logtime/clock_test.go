@@ -2,6 +2,7 @@ package logtime
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -59,4 +60,18 @@ func TestLogTimeIsTrustedOnlyAfterAQuorumHasAgreed(t *testing.T) {
 	if err := compare(time.Hour, time.Hour); err != nil || !c.Trusted() || time.Until(c.Now()) < time.Hour/2 {
 		t.Errorf("log time %v does not follow the two other clocks: %v", c.Now(), err)
 	}
+}
+
+// This limits how much a change of leader can shorten a lease or a deduplication window.
+func TestLogTimeStaysWithinTheLimitOfTheAgreedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 5 * time.Second
+		for skew, want := range map[time.Duration]time.Duration{limit: limit, -limit: -limit, limit + 1: 0, -limit - 1: 0} {
+			c := NewClock(func() time.Time { return time.Now().Add(skew) }, limit)
+			_, err := c.compare(c.timeOfDay(), []clockReading{{wall: c.timeOfDay()}, {wall: time.Now()}, {wall: time.Now()}}, 2)
+			if got := time.Until(c.Now()); got != want || err != nil {
+				t.Errorf("with a clock that is off by %v, log time is off by %v, want %v (error: %v)", skew, got, want, err)
+			}
+		}
+	})
 }

@@ -168,7 +168,13 @@ func describe(o client.Cluster) string {
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)
 	case o.Leader == "":
-		return fmt.Sprintf("Cluster %s has no leader, as %s sees it, which reaches %d of %d voters.", o.ClusterID, o.SeenBy, o.Well, o.Voters)
+		reached := 0
+		for _, n := range o.Nodes {
+			if n.Reachable && n.Role == client.RoleVoter {
+				reached++
+			}
+		}
+		return fmt.Sprintf("Cluster %s has no leader, as %s sees it, which reaches %d of %d voters.", o.ClusterID, o.SeenBy, reached, o.Voters)
 	default:
 		return fmt.Sprintf("Cluster %s is not well, as %s sees it: %s leads, %d of %d voters are well.", o.ClusterID, o.SeenBy, o.Leader, o.Well, o.Voters)
 	}

@@ -344,8 +344,7 @@ var ServerBugs = []Bug{{
 	Name: "unknown-publish-repeated", Breaks: "a node proposes a publish again although its outcome is unknown",
 	Rules: []string{"fanout"},
 	Edits: []Edit{
-		{"cluster/internal/publish/router.go", "out.Err == nil && out.Result.Code == fsm.CodeStaleRoute", "OLD || BUG && errs.Is(out.Err, fsm.ErrUnknown)"},
-		{"cluster/internal/publish/router.go", "import (", `OLD errs "errors"`},
+		{"cluster/internal/publish/router.go", "out.Err == nil && out.Result.Code == fsm.CodeStaleRoute", "OLD || BUG && errors.Is(out.Err, fsm.ErrUnknown)"},
 	},
 }, {
 	Name: "votes-on-broken-connections", Breaks: "the requests of an election are lost on pooled connections to processes that have ended",

@@ -131,7 +131,7 @@ func TestReleasedDirectories(t *testing.T) {
 	releases.Each(t, func(t *testing.T, r releases.Release) {
 		data := unpacked(t, r)
 		for _, store := range []string{storage.WAL, storage.Bolt} {
-			t.Run(store, func(t *testing.T) {
+			runVirtual(t, store, func(t *testing.T) {
 				dir := filepath.Join(data.dir, store)
 				digests, err := os.ReadFile(dir + ".digests")
 				if err != nil {
@@ -168,12 +168,14 @@ func TestReleasedBackups(t *testing.T) {
 		if _, _, err := to.Restore(data.backup); err != nil {
 			t.Fatal(err)
 		}
-		n := data.open(t, to.DataDir, to.LogStore)
-		if storage.MadeLenient(to.DataDir) {
-			t.Error("a new node takes what it should refuse")
-		}
-		if s := stats(t, n, "first"); s.Total == 0 || s.Failed == 0 || s.DedupKeys == 0 {
-			t.Errorf("the queue has %+v", s)
-		}
+		inBubble(t, func(t *testing.T) {
+			n := data.open(t, to.DataDir, to.LogStore)
+			if storage.MadeLenient(to.DataDir) {
+				t.Error("a new node takes what it should refuse")
+			}
+			if s := stats(t, n, "first"); s.Total == 0 || s.Failed == 0 || s.DedupKeys == 0 {
+				t.Errorf("the queue has %+v", s)
+			}
+		})
 	})
 }

@@ -69,7 +69,7 @@ func TestAWrongClockBesideADeadNode(t *testing.T) {
 func TestAFollowerReportsTheLeadersTime(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		leader, other := c.leader(), c.others()[0]
+		leader, other := c.leader(), c.followers()[0]
 		c.skew[name(other)].Store(int64(3 * time.Second)) // This is too small to count as a wrong clock.
 		await.Until(t, "both know the same time", func() bool {
 			apart := time.Duration(other.NowMs()-leader.NowMs()) * time.Millisecond

@@ -31,7 +31,7 @@ SEQUENTIAL    = ./fsm ./snapshot ./cluster/internal/stalecopy ./test/arch
 DRIVERS       = ./test/console ./test/monitoring ./test/operations ./test/readme ./docs/examples ./fsm/internal/planted
 # The race detector makes these take minutes, so only make nightly runs them with it.
 SIMULATOR     = ./cluster/internal/sim
-EXHAUSTIVE    = SQSReachesEveryMessage
+EXHAUSTIVE    = SQSReachesEveryMessage|CrashPoints.*|EveryCorruptedByte.*
 RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL) $(DRIVERS) $(SIMULATOR))")
 # go test starts packages in the order given. These go first, so that none of them ends up running alone.
 SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/workers ./cmd/spoolraft/internal/cli
@@ -39,7 +39,7 @@ SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/worke
 # ones mostly wait or use one core, so three run at a time. Docker must not run beside the console's tests,
 # because Chromium drops its requests when a network interface appears.
 LARGE_STAGES = test-race test-norace
-SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-compare
+SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-exhaustive test-compare
 NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades \
                test-sqs-clients test-workers test-fanout test-kafka test-kubernetes test-restore
 
@@ -50,7 +50,7 @@ export GOFLAGS += -trimpath -ldflags=-w -gcflags=github.com/spoolraft/spoolraft/
 export GORACE += atexit_sleep_ms=0
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev up down test nightly vulncheck check test-race test-norace test-race-slow test-upgrades test-race-fsm test-deploy test-compare test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
+.PHONY: help build dev up down test nightly vulncheck check test-race test-norace test-exhaustive test-race-slow test-upgrades test-race-fsm test-deploy test-compare test-containers lint-python test-clients test-python pytest test-sqs test-sqs-clients test-workers python-env test-short test-fanout test-kafka test-compose test-kubernetes manifest test-restore crashpoints pictures faults faults-delayed faults-backlog faults-sqs faults-all elections simulate planted planted-fsm lint fmt fuzz bench bench-sqs measure-recovery compare cover image release clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -92,6 +92,9 @@ test-race: out/test
 # Without the race detector, httpapi also validates every response against the OpenAPI document, and jepsen runs real servers.
 test-norace: out/test
 	$(call GOTEST,norace) -p 4 -timeout 1h ./jepsen $(DRIVERS) $(SIMULATOR) $(SEQUENTIAL) ./httpapi
+
+test-exhaustive: out/test
+	$(call GOTEST,exhaustive) -timeout 1h -run '^Test($(EXHAUSTIVE))$$' ./cluster
 
 test-race-slow:
 	$(GO) test -race -count=1 -timeout 1h $(SIMULATOR) ./cluster ./httpapi

@@ -143,7 +143,7 @@ func (n *Node) wireBackground() {
 		SuspendRaft:     func(suspended bool) { n.transport.Suspend(suspended) },
 	})
 	n.failover = leadership.NewFailover(leadership.FailoverConfig{
-		Raft: n.raft, Mesh: n.mesh, Log: n.log, MaxSilence: t.maxLeaderSilence(), DiskStalled: n.leader.DiskStalled,
+		Raft: n.raft, Mesh: n.mesh, Log: n.log, MaxSilence: t.maxLeaderSilence(), DiskStalled: n.leader.DiskStalled, Voting: n.store.Stable.Voting,
 		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
 		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
 		StartElection: func() bool { return n.transport.StartElection() },

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -65,6 +67,19 @@ type checkedStable struct {
 	watch   *watchdog
 	fault   *diskFault
 	damaged func(error)
+
+	writing   atomic.Bool
+	busyUntil atomic.Pointer[time.Time] // see [checkedStable.Voting]
+}
+
+// Voting reports whether the node is storing a term or a vote. A vote takes several writes, and requests
+// queue up behind them, so each write counts for a quarter longer than it took.
+func (s *checkedStable) Voting() bool {
+	if s.writing.Load() {
+		return true
+	}
+	until := s.busyUntil.Load()
+	return until != nil && time.Now().Before(*until)
 }
 
 // Set implements raft.StableStore. If the write fails, Set stops the node instead of returning an error,
@@ -84,10 +99,22 @@ func (s *checkedStable) Set(key, val []byte) error {
 	return nil
 }
 
+// write stores a value, which costs two fsyncs. It skips a value that is already stored: Raft sets the
+// same term again at each start and whenever a candidate finds a leader, and may vote for the same
+// candidate again. Opening the store has fsynced what an earlier process wrote.
 func (s *checkedStable) write(key, val []byte) error {
-	defer s.watch.begin("writing the vote")()
 	sealed := append(append(make([]byte, 0, len(val)+4), val...), 0, 0, 0, 0)
 	binary.BigEndian.PutUint32(sealed[len(val):], valueSum(key, val))
+	defer s.watch.begin("writing the vote")()
+	if stored, err := s.StableStore.Get(key); err == nil && bytes.Equal(stored, sealed) {
+		return nil
+	}
+	s.writing.Store(true)
+	defer func(begun time.Time) {
+		until := time.Now().Add(time.Since(begun) / 4)
+		s.busyUntil.Store(&until)
+		s.writing.Store(false)
+	}(time.Now())
 	return s.StableStore.Set(key, sealed)
 }
 

@@ -182,7 +182,7 @@ func (s *Directory) openVotes(cfg *Config, hooks Hooks) error {
 		if s.votes, err = openBolt(path); err != nil {
 			return asDamage(path, "it cannot be opened", err)
 		}
-		s.Stable = &checkedStable{s.votes, path, noted, s.Watch, s.Fault, hooks.Fatal}
+		s.Stable = &checkedStable{StableStore: s.votes, path: path, mark: noted, watch: s.Watch, fault: s.Fault, damaged: hooks.Fatal}
 		if cfg.WrapVotes != nil {
 			s.Stable.StableStore = cfg.WrapVotes(s.votes)
 		}

@@ -40,6 +40,7 @@ type FailoverConfig struct {
 	MaxSilence time.Duration
 
 	DiskStalled   func() bool
+	Voting        func() bool          // reports whether this node is storing a term or a vote, which means that an election has begun
 	LastHeartbeat func() time.Time     // see [peer.Transport.LastHeartbeat]
 	IsCalledBy    func(member.ID) bool // reports whether a member has a Raft connection to this node; see [peer.Transport.IsCalledBy]
 	StartElection func() bool          // see [peer.Transport.StartElection]
@@ -87,7 +88,7 @@ func (f *Failover) position() position {
 	if r == nil || f.cfg.DiskStalled() {
 		return position{}
 	}
-	lost := r.State() != raft.Leader && (f.silence() >= f.cfg.MaxSilence || f.hasExited(f.cfg.Raft.RemoteLeader()))
+	lost := r.State() != raft.Leader && !f.cfg.Voting() && (f.silence() >= f.cfg.MaxSilence || f.hasExited(f.cfg.Raft.RemoteLeader()))
 	return position{term: max(r.CurrentTerm(), f.proposed.Load()), lastIndex: r.LastIndex(), lost: lost}
 }
 

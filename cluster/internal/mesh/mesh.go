@@ -119,6 +119,13 @@ func (m *Mesh) Alive(id member.ID) bool {
 	return id == m.cfg.Raft.Self() || (m.Link(id) != nil && time.Since(m.Contact(id).Heard) < m.cfg.PeerTimeout)
 }
 
+// Responds reports whether a member keeps up with this node's pings. It notices a failure sooner than
+// [Mesh.Alive].
+func (m *Mesh) Responds(id member.ID) bool {
+	l := m.Link(id)
+	return l != nil && l.Silence() < 2*m.cfg.PingInterval
+}
+
 // Missing returns the members that have been unreachable for a while.
 func (m *Mesh) Missing() []member.ID {
 	return slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool { return m.Alive(id) || m.Silence(id) <= m.cfg.GoneAfter })

@@ -21,6 +21,7 @@ import (
 // the term nor the state, the inbox also acknowledges it at once, without waiting for Raft.
 type inbox struct {
 	config     *TransportConfig
+	campaign   *campaign
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // the channel that Raft reads
 
@@ -37,6 +38,7 @@ var errNotFromLeader = errors.New("only the current leader may request an electi
 
 func newInbox(c *TransportConfig) *inbox {
 	i := &inbox{config: c, heartbeats: make(chan raft.RPC, 1), requests: make(chan raft.RPC), turn: make(chan struct{}, 1)}
+	i.campaign = &campaign{config: c, open: make(map[*ballot]struct{})}
 	i.snapshot.Store(new(SnapshotState))
 	i.lastHeartbeat.Store(new(time.Time))
 	return i
@@ -65,6 +67,10 @@ func (i *inbox) run(others <-chan raft.RPC) {
 				rpc.Respond(new(raft.TimeoutNowResponse), errNotFromLeader)
 			}
 		default:
+			if rival, ok := request.(*raft.RequestPreVoteRequest); ok && i.campaign.opposes(rival) {
+				rpc.Respond(&raft.RequestPreVoteResponse{Term: rival.Term}, nil)
+				continue
+			}
 			admitUnknownCandidate(rpc, i.config.Raft.Load())
 			i.handOver(rpc)
 		}

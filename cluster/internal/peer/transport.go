@@ -52,6 +52,13 @@ type TransportConfig struct {
 	// AcceptsPipeline reports whether a member is known to understand append streams, the protocol that
 	// [pipeline] uses.
 	AcceptsPipeline func(member.ID) bool
+
+	// Voting reports whether this node is storing a term or a vote.
+	Voting func() bool
+	// Responds reports whether a member responds to this node's pings.
+	Responds func(member.ID) bool
+	// ExtendElections sets how much longer than usual Raft waits for the result of an election.
+	ExtendElections func(time.Duration)
 }
 
 // Transport is the Raft library's network transport with these changes:
@@ -59,6 +66,7 @@ type TransportConfig struct {
 //   - It splits large requests.
 //   - It retries replication without backoff.
 //   - It retries the requests of an election if they fail on a broken connection.
+//   - It lets an election run for as long as it makes progress; see [campaign].
 //   - It delivers all incoming requests through an [inbox].
 //   - It has its own [pipeline].
 type Transport struct {
@@ -166,14 +174,28 @@ func (t *Transport) replicates(id raft.ServerID, term uint64) bool {
 	return false
 }
 
-// RequestVote implements raft.Transport.
+// RequestVote implements raft.Transport. A slow disk can take longer than one timeout to store a vote, so
+// RequestVote asks a reachable voter again, which repeats its decision.
 func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+	c := t.inbox.campaign
+	return c.ask(&ballot{voter: member.ID(id)}, func() error {
+		for begun := time.Now(); ; {
+			asked := time.Now()
+			err := t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+			timedOut := err != nil && time.Since(asked) >= t.config.Timeout
+			needed := c.isCandidate() && t.config.Raft.Load().CurrentTerm() == args.Term
+			if !timedOut || !needed || !t.config.Responds(member.ID(id)) || time.Since(begun) > maxVoteTime {
+				return err
+			}
+		}
+	})
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+	return t.inbox.campaign.ask(&ballot{member.ID(id), args}, func() error {
+		return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+	})
 }
 
 // pastBrokenConnections retries a request that fails before its timeout, until the request has been tried

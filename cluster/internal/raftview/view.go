@@ -2,6 +2,7 @@ package raftview
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -19,6 +20,7 @@ type View struct {
 	committed  atomic.Pointer[Configuration]
 	leadership atomic.Pointer[Leadership] // nil unless this node leads and is ready to serve requests
 	changed    lifecycle.Broadcast
+	reloading  sync.Mutex
 }
 
 // New returns the view of the member self. The caller must store the Raft object in instance once Raft has

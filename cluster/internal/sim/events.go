@@ -143,16 +143,17 @@ func (l *observedLog) Close() error {
 	return l.LogStore.Close()
 }
 
-// observedVotes wraps the store of votes. It makes storing a vote take as long as an fsync, and emits
-// eventVote.
+// observedVotes wraps the store of votes. It charges each value the two fsyncs of a Bolt transaction, and
+// emits eventVote.
 type observedVotes struct {
 	raft.StableStore
 	process *process
 }
 
 func (v observedVotes) Set(key, value []byte) error {
+	v.process.awaitDisk()
+	v.process.awaitDisk()
 	if string(key) == "LastVoteCand" {
-		v.process.awaitDisk()
 		defer v.process.emit(eventVote)
 	}
 	return v.StableStore.Set(key, value)

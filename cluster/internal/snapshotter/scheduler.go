@@ -419,10 +419,8 @@ func (s *Scheduler) peerSaving() bool {
 func (s *Scheduler) Take(keepBytes int64, keepEntries uint64) error {
 	s.saving.Store(true)
 	defer s.saving.Store(false)
-	r := s.cfg.Raft.Instance()
-	c := r.ReloadableConfig()
-	c.TrailingLogs = s.trailing(keepBytes, keepEntries)
-	if err := r.ReloadConfig(c); err != nil {
+	r, trailing := s.cfg.Raft.Instance(), s.trailing(keepBytes, keepEntries)
+	if err := s.cfg.Raft.Reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err
 	}
 	moved := s.cfg.Replica.NextBatch()

@@ -117,10 +117,20 @@ func (f *Failover) Run(stop <-chan struct{}) {
 			supported = time.Time{}
 		case supported.IsZero() && rivals > 0:
 			supported = time.Now()
-		case time.Since(supported) >= time.Duration(rivals)*rivalTime:
+		case time.Since(supported) >= time.Duration(rivals)*(rivalTime+f.grace()):
 			f.stand()
 		}
 	}
+}
+
+// grace returns how much longer canvassTime and rivalTime are because of the most distant follower.
+func (f *Failover) grace() (longest time.Duration) {
+	for _, id := range f.cfg.Raft.PeerVoters() {
+		if id != f.cfg.Raft.RemoteLeader() && f.cfg.Mesh.Responds(id) {
+			longest = max(longest, f.cfg.Mesh.Grace(id))
+		}
+	}
+	return longest
 }
 
 // pause waits until this node may have lost its leader. It reports false if stop is closed first.
@@ -163,7 +173,7 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 }
 
 // ask asks each voter for its term, its last log index and whether it has lost the leader too. It returns
-// the responses that arrive within canvassTime. It skips voters that have no link to this node, and voters
+// the responses that arrive in time. It skips voters that have no link to this node, and voters
 // whose release is too old to support the request.
 func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]position {
 	type response struct {
@@ -180,11 +190,11 @@ func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]p
 			}))
 		}
 	}
-	positions, begun := make(map[member.ID]position), time.Now()
-	for timeout := time.After(canvassTime); open > 0; open-- {
+	positions, begun, limit := make(map[member.ID]position), time.Now(), canvassTime+f.grace()
+	for timeout := time.After(limit); open > 0; open-- {
 		select {
 		case r := <-responses:
-			if p, ok := decodePosition(r.frame); ok && time.Since(begun) < canvassTime {
+			if p, ok := decodePosition(r.frame); ok && time.Since(begun) < limit {
 				positions[r.from] = p
 			}
 		case <-timeout:

@@ -79,10 +79,11 @@ type Contact struct {
 	Failure error       // the error of the last dial
 
 	calledBack time.Time // when [Mesh.CallBack] last dialed the member
+	roundTrips roundTrips
 }
 
 const (
-	// DialTimeout bounds one attempt to connect to a peer.
+	// DialTimeout bounds each round trip of an attempt to connect to a peer.
 	DialTimeout = time.Second
 	// firstPongTimeout is the timeout of the first ping on a link. If this node has restarted, the peer may
 	// first dial the address of this node's previous process, to rule out that two processes run as the same
@@ -289,6 +290,7 @@ func (m *Mesh) SetView(id member.ID, v View) {
 	defer m.mu.Unlock()
 	c := m.contacts[id]
 	c.View, c.Heard, c.Knows, c.Partial = &v, v.At, VersionOf(v.Knows), v.PartialPayloads
+	c.roundTrips = c.roundTrips.with(v.RTT)
 	m.contacts[id] = c
 }
 
@@ -419,10 +421,11 @@ func (m *Mesh) ask(l *peer.Link, ping Status, done func(View, error)) {
 func (m *Mesh) Ping(l *peer.Link) { m.pingThen(l, func() {}) }
 
 // CloseIfSilent pings a member. It closes the member's link if nothing arrives before the link has been
-// silent for the given limit.
+// silent for the given limit plus the member's [Mesh.Grace].
 func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
 	if l := m.Link(id); l != nil {
 		m.Ping(l)
+		limit += m.Grace(id)
 		time.AfterFunc(limit-l.Silence(), func() {
 			if l.Silence() >= limit {
 				l.Close()

@@ -11,7 +11,8 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Dialer opens connections to peers. If a dial fails, the peer has received no request.
+// Dialer opens connections to peers. If a dial fails, the peer has received no request. The timeout of a
+// dial applies separately to each of its round trips: TCP, TLS and the preamble.
 type Dialer struct {
 	Self        member.ID
 	Started     int64 // the number that identifies this start of the node's process; see [Preamble]
@@ -49,14 +50,15 @@ func (d *Dialer) dial(address, cluster string, kind Kind, to member.ID, timeout 
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel = context.WithTimeout(context.Background(), timeout)
+	defer cancel()
 	conn, err := ClientHandshake(ctx, d.Credentials, raw, to.Node())
 	if err != nil {
 		raw.Close()
 		return nil, fmt.Errorf("%s: %w", to, err)
 	}
-	deadline, _ := ctx.Deadline()
 	p := Preamble{Version: d.Version(kind), Kind: kind, Cluster: cluster, From: d.Self, To: to, Address: d.Advertised(), Started: d.Started}
-	if err := d.sendPreamble(conn, p, deadline); err != nil {
+	if err := d.sendPreamble(conn, p, time.Now().Add(timeout)); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("%s: %w", to, err)
 	}

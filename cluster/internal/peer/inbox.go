@@ -25,7 +25,8 @@ type inbox struct {
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // the channel that Raft reads
 
-	lastHeartbeat atomic.Pointer[time.Time] // when the current leader's last heartbeat arrived
+	lastHeartbeat atomic.Pointer[time.Time]                 // when the current leader's last heartbeat arrived
+	echoed        atomic.Pointer[raft.AppendEntriesRequest] // the heartbeat that [inbox.echo] repeats
 
 	// turn is a lock that keeps the inbox from installing a snapshot while it delivers a request.
 	// [inbox.withoutCovered] trims a request to fit the current snapshot, so the inbox holds the lock from
@@ -51,6 +52,9 @@ func (i *inbox) run(others <-chan raft.RPC) {
 		var rpc raft.RPC
 		select {
 		case rpc = <-others:
+			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				i.echo(a) // A new leader's first entries can arrive long before its first heartbeat.
+			}
 		case rpc = <-i.heartbeats:
 		case <-i.config.Stop:
 			return
@@ -120,6 +124,7 @@ func (i *inbox) follows(id []byte) bool {
 
 func (i *inbox) heartbeat(rpc raft.RPC) {
 	a, r := rpc.Command.(*raft.AppendEntriesRequest), i.config.Raft.Load()
+	i.echo(a)
 	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != a.Term {
 		select {
 		case i.heartbeats <- rpc:
@@ -127,10 +132,15 @@ func (i *inbox) heartbeat(rpc raft.RPC) {
 		}
 		return
 	}
+	i.noteHeartbeat(a)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term, LastLog: r.LastIndex(), Success: true}, nil)
+}
+
+// noteHeartbeat tells Raft that the leader is alive, without waiting for it.
+func (i *inbox) noteHeartbeat(a *raft.AppendEntriesRequest) {
 	now := time.Now()
 	i.lastHeartbeat.Store(&now)
-	rpc.Respond(&raft.AppendEntriesResponse{Term: a.Term, LastLog: r.LastIndex(), Success: true}, nil)
-	select { // Raft still has to learn that the leader is alive.
+	select {
 	case i.heartbeats <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
 	default: // An earlier heartbeat is already queued for Raft.
 	}

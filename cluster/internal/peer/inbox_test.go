@@ -7,15 +7,18 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
 // newTestInbox returns the inbox of a node whose snapshot ends with the given entry.
 func newTestInbox(t *testing.T, index, term uint64) *inbox {
 	return newInbox(&TransportConfig{
-		Raft: new(atomic.Pointer[raft.Raft]), Stop: t.Context().Done(),
+		Raft: new(atomic.Pointer[raft.Raft]), Stop: t.Context().Done(), Grace: func(member.ID) time.Duration { return 0 },
 		Snapshot: func() (uint64, uint64) { return index, term }, AcceptsSnapshot: func() bool { return true },
 	})
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,6 +54,8 @@ type TransportConfig struct {
 	// [pipeline] uses.
 	AcceptsPipeline func(member.ID) bool
 
+	// Grace returns how much longer than usual to wait for a member because of its distance.
+	Grace func(member.ID) time.Duration
 	// Voting reports whether this node is storing a term or a vote.
 	Voting func() bool
 	// Responds reports whether a member responds to this node's pings.
@@ -76,7 +79,8 @@ type Transport struct {
 	inbox  *inbox
 	delays delays
 
-	notices notices
+	notices    notices
+	heartbeats sync.Map // the latest *sentHeartbeat of each distant follower, by raft.ServerID
 }
 
 // NewTransport returns a transport. It delivers requests to Raft while [Transport.Run] runs.
@@ -107,7 +111,7 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // failed.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
-		return t.NetworkTransport.AppendEntries(id, to, args, resp)
+		return t.heartbeat(id, to, *args, resp)
 	}
 	part, rest := *args, args.Entries
 	for {

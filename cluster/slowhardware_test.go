@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+// slowVotes and slowEntries add the time of their fsyncs to a node's writes.
+type (
+	slowVotes struct {
+		raft.StableStore
+		fsync func()
+	}
+	slowEntries struct {
+		storage.LogStore
+		fsync func()
+	}
+)
+
+func (s slowVotes) Set(key, value []byte) error {
+	s.fsync()
+	s.fsync()
+	return s.StableStore.Set(key, value)
+}
+
+func (s slowEntries) StoreLogs(entries []*raft.Log) error {
+	s.fsync()
+	return s.LogStore.StoreLogs(entries)
+}
+
+// slowDials adds the round trip of TCP's handshake to each dial.
+type slowDials struct {
+	Network
+	roundTrip time.Duration
+}
+
+func (s slowDials) Dial(ctx context.Context, address string) (net.Conn, error) {
+	time.Sleep(s.roundTrip)
+	return s.Network.Dial(ctx, address)
+}
+
+// newSlowCluster returns a cluster with peer TLS and the queue "q", whose hardware has just become slow.
+func newSlowCluster(t *testing.T, voters int, fsync, roundTrip time.Duration) *testCluster {
+	var delay atomic.Int64
+	ca, wait := newAuthority(t), func() { time.Sleep(time.Duration(delay.Load())) }
+	c := newCluster(t, voters, func(name string, cfg *Config) {
+		cfg.Credentials, cfg.Network = ca.issue(name), slowDials{cfg.Network, roundTrip}
+		cfg.tuning.WrapVotes = func(s raft.StableStore) raft.StableStore { return slowVotes{s, wait} }
+		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return slowEntries{s, wait} }
+	})
+	makeQueue(t, c.leader(), "q")
+	c.delayLinks(roundTrip / 2)
+	time.Sleep(3 * time.Second) // The nodes measure the round trip.
+	delay.Store(int64(fsync))
+	return c
+}
+
+// leaderLosses are the ways in which a cluster can lose its leader.
+var leaderLosses = map[string]func(c *testCluster, leader string){
+	"stops":        (*testCluster).stop,
+	"falls silent": func(c *testCluster, leader string) { c.net.Isolate(leader, c.otherNames(leader)...) },
+	"exits": func(c *testCluster, leader string) {
+		for _, other := range c.otherNames(leader) {
+			c.net.Refuse(leader, other)
+			c.net.Refuse(other, leader)
+		}
+	},
+}
+
+func TestSlowHardwareNeedsOneElection(t *testing.T) {
+	t.Parallel()
+	for _, x := range []struct{ fsync, roundTrip time.Duration }{{time.Second, 0}, {0, 300 * time.Millisecond}, {time.Second, 300 * time.Millisecond}} {
+		for how, lose := range leaderLosses {
+			runVirtual(t, fmt.Sprintf("fsync %v, round trip %v, the leader %s", x.fsync, x.roundTrip, how), func(t *testing.T) {
+				c := newSlowCluster(t, 3, x.fsync, x.roundTrip)
+				old, term := name(c.leader()), c.leader().raft.Term()
+				lose(c, old)
+				next := c.leader(old)
+				for i, n := range c.others(old) {
+					mustDo(t, n, keyed("q", key(i), ""))
+				}
+				if elections := next.raft.Term() - term; elections != 1 {
+					t.Errorf("there were %d elections", elections)
+				}
+			})
+		}
+	}
+}
+
+func TestADistantLeaderWithoutAQuorumStepsDown(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"falls silent", "exits"} {
+		runVirtual(t, how, func(t *testing.T) {
+			c := newSlowCluster(t, 3, 0, 300*time.Millisecond)
+			old, begun := c.leader(), time.Now()
+			leaderLosses[how](c, name(old))
+			await.Until(t, "the leader steps down", func() bool { return !old.raft.IsLeader() })
+			if took := time.Since(begun); took > 2500*time.Millisecond {
+				t.Errorf("it led for another %v", took)
+			}
+		})
+	}
+}

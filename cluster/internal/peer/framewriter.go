@@ -177,9 +177,9 @@ func (w *frameWriter) more() bool {
 	return w.take(writtenByRun)
 }
 
-// write writes all of w.out, and fails if that takes longer than writeTimeout.
+// write writes all of w.out, and fails if that takes longer than writeTimeout plus the time for its size.
 func (w *frameWriter) write() error {
-	if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+	if err := w.conn.SetWriteDeadline(time.Now().Add(writeTimeout + time.Duration(len(w.out))*time.Second/minBytesPerSecond)); err != nil {
 		return err
 	}
 	if _, err := w.conn.Write(w.out); err != nil {

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -29,7 +30,7 @@ type Link struct {
 	w    *frameWriter
 	done chan struct{}
 
-	lastFrame atomic.Int64 // when the last frame arrived, in Unix nanoseconds
+	lastRead  atomic.Int64 // when the last bytes arrived, in Unix nanoseconds
 	roundTrip atomic.Int64 // see [Link.RoundTrip]
 	process   atomic.Pointer[Process]
 
@@ -58,7 +59,7 @@ func NewLink(peer member.ID, conn net.Conn) *Link {
 		Peer: peer, conn: conn, w: newFrameWriter(conn), done: make(chan struct{}),
 		pending: make(map[uint64]ResponseFunc), nextID: rand.Uint64() / 2,
 	}
-	l.lastFrame.Store(time.Now().UnixNano())
+	l.lastRead.Store(time.Now().UnixNano())
 	go func() {
 		if l.w.run() != nil {
 			l.Close()
@@ -135,15 +136,28 @@ func (l *Link) Abandon(id uint64) {
 	l.mu.Unlock()
 }
 
+// progressReader calls a function whenever bytes have arrived.
+type progressReader struct {
+	io.Reader
+	arrived func()
+}
+
+func (r progressReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	if n > 0 {
+		r.arrived()
+	}
+	return n, err
+}
+
 func (l *Link) read() {
 	defer l.Close()
-	r := bufio.NewReaderSize(l.conn, coalesceBytes)
+	r := bufio.NewReaderSize(progressReader{l.conn, func() { l.lastRead.Store(time.Now().UnixNano()) }}, coalesceBytes)
 	for {
 		f, err := ReadFrame(r)
 		if err != nil {
 			return
 		}
-		l.lastFrame.Store(time.Now().UnixNano())
 		l.mu.Lock()
 		respond := l.pending[f.ID]
 		l.mu.Unlock()
@@ -191,5 +205,5 @@ func (l *Link) Alive() bool {
 	}
 }
 
-// Silence returns the time since the last frame arrived.
-func (l *Link) Silence() time.Duration { return time.Since(time.Unix(0, l.lastFrame.Load())) }
+// Silence returns the time since the last bytes arrived, so a link that carries a long frame is not silent.
+func (l *Link) Silence() time.Duration { return time.Since(time.Unix(0, l.lastRead.Load())) }

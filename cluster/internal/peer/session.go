@@ -33,14 +33,14 @@ func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 			s.conn.Close()
 		}
 	}()
-	r := bufio.NewReaderSize(s.conn, coalesceBytes)
-	for pings := false; ; {
+	requests := &requestReader{session: s, timeout: timeout}
+	for r := bufio.NewReaderSize(requests, coalesceBytes); ; {
 		f, err := ReadFrame(r)
 		if err == nil {
 			err = handle(f)
 		}
-		if pings = pings || f.Type == FramePing; err == nil && pings {
-			err = s.conn.SetReadDeadline(time.Now().Add(timeout))
+		if f.Type == FramePing {
+			requests.ponged = time.Now()
 		}
 		if err != nil {
 			break
@@ -49,6 +49,31 @@ func (s *Session) Serve(handle func(Frame) error, timeout time.Duration) {
 	s.conn.Close()
 	s.w.close()
 	<-written
+}
+
+// requestReader reads a session's connection, and keeps both ends from taking a slow transfer for silence.
+// The peer's pings wait behind its long requests, so requestReader sends pongs unasked while bytes arrive.
+// They have the id 0, which no request has, so every release discards them.
+type requestReader struct {
+	session *Session
+	timeout time.Duration
+	ponged  time.Time // when the last pong was due; zero until the first ping
+}
+
+func (r *requestReader) Read(b []byte) (int, error) {
+	conn := r.session.conn
+	if r.ponged.IsZero() {
+		return conn.Read(b)
+	}
+	now := time.Now()
+	if now.Sub(r.ponged) > r.timeout/4 {
+		r.ponged = now
+		r.session.Respond(0, FramePong, nil)
+	}
+	if err := conn.SetReadDeadline(now.Add(r.timeout)); err != nil {
+		return 0, err
+	}
+	return conn.Read(b)
 }
 
 // Respond sends a response to the request with the given id, without blocking.

@@ -10,28 +10,54 @@ import (
 // fresh one.
 const deadlineStep = time.Second
 
-// deadlines provides contexts that expire after brokerTimeout, or up to deadlineStep later. Requests that
+const (
+	// slowestLink is the lowest supported bandwidth between nodes, 10 Mbit/s, in bytes per second.
+	slowestLink = 1_250_000
+	// bodyTransfers is how often a request's body crosses the leader's link: from one follower, and to two.
+	bodyTransfers = 3
+	// A timeout grows by whole transferSteps, so that requests of similar sizes can share a context. The rest
+	// of the transfer fits into brokerTimeout.
+	transferStep     = 5 * time.Second
+	maxTransferSteps = 16 // enough for the largest body, and within writeTimeout
+)
+
+// transferSteps returns how many whole steps the slowest link needs for so many bytes.
+func transferSteps(bytes int64) time.Duration {
+	return min(time.Duration(bytes)*time.Second/slowestLink/transferStep, maxTransferSteps)
+}
+
+// deadlines provides contexts that expire after brokerTimeout and the time for a transfer between nodes,
+// or up to deadlineStep later. Requests that
 // start within one deadlineStep share a context, because a separate timer would be a large part of a
 // request's cost.
-type deadlines struct{ latest atomic.Pointer[deadline] }
+type deadlines struct {
+	latest [maxTransferSteps + 1]atomic.Pointer[deadline]
+}
 
 type deadline struct {
 	context.Context
 	sharedUntil time.Time // when the context stops being shared
 }
 
-func (d *deadlines) next() context.Context {
-	now := time.Now()
-	if latest := d.latest.Load(); latest != nil && now.Before(latest.sharedUntil) {
+func (d *deadlines) next(bytes int64) context.Context {
+	now, steps := time.Now(), transferSteps(bytes)
+	if latest := d.latest[steps].Load(); latest != nil && now.Before(latest.sharedUntil) {
 		return latest
 	}
-	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+brokerTimeout))
+	ctx, cancel := context.WithDeadline(context.Background(), now.Add(deadlineStep+brokerTimeout+steps*transferStep))
 	_ = cancel // No request knows whether it is the last user of the shared context, so only the deadline ends it.
 	made := &deadline{ctx, now.Add(deadlineStep)}
-	d.latest.Store(made)
+	d.latest[steps].Store(made)
 	return made
 }
 
 // commandContext returns the context for a command. The context does not end if the client disconnects, so
 // that a change that has begun reaches a known outcome.
-func (c *request) commandContext() context.Context { return c.traced(c.s.deadlines.next()) }
+func (c *request) commandContext() context.Context {
+	return c.transferContext(bodyTransfers * c.bytesIn)
+}
+
+// transferContext returns the context for a command that may move so many bytes between nodes.
+func (c *request) transferContext(bytes int64) context.Context {
+	return c.traced(c.s.deadlines.next(bytes))
+}

@@ -9,9 +9,9 @@ import (
 func TestDeadlinesAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d deadlines
-		first := d.next()
+		first := d.next(0)
 		time.Sleep(deadlineStep - time.Nanosecond)
-		last := d.next()
+		last := d.next(0)
 		if last != first {
 			t.Error("two within a step have deadlines of their own")
 		}
@@ -19,13 +19,25 @@ func TestDeadlinesAreShared(t *testing.T) {
 			t.Errorf("the last to share a deadline has only %v", time.Until(at))
 		}
 		time.Sleep(time.Nanosecond)
-		if d.next() == first {
+		if d.next(0) == first {
 			t.Error("a deadline is shared for longer than a step")
 		}
 		time.Sleep(brokerTimeout)
 		synctest.Wait()
 		if first.Err() == nil {
 			t.Error("a deadline has passed, and its context goes on")
+		}
+	})
+}
+
+func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := new(Server)
+		for bytes, want := range map[int64]time.Duration{DefaultMaxPayloadBytes: 11 * time.Second, 8 << 20: 31 * time.Second, maxBatchBytes: 91 * time.Second} {
+			at, _ := (&request{s: s, bytesIn: bytes}).commandContext().Deadline()
+			if got := time.Until(at); got != want || bodyTimeout+got > writeTimeout {
+				t.Errorf("a body of %d bytes gets %v, want %v and time to write the response", bytes, got, want)
+			}
 		}
 	})
 }

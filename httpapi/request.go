@@ -317,7 +317,11 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 		// disconnects.
 		parent = c.r.Context()
 	}
-	ctx, cancel := context.WithTimeout(parent, brokerTimeout)
+	timeout := brokerTimeout
+	if q.Kind == fsm.QueryInspect {
+		timeout += transferSteps(c.s.maxPayloadBytes) * transferStep
+	}
+	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
 	q.Spool = c.spool
 	read := c.s.broker.Read

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -109,4 +110,32 @@ func TestADistantLeaderWithoutAQuorumStepsDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Node b has the smallest id among the followers, but is still fetching its payloads over slow links.
+func TestAFailoverPrefersAVoterWithAllPayloads(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, smallMemory)
+		stockBacklog(t, c, 1000)
+		b := c.nodes["b"]
+		if err := b.snapshots.Take(1, 1); err != nil {
+			t.Fatal(err)
+		}
+		c.stop("b")
+		for _, path := range payloadFiles(t, b.cfg.DataDir) {
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.net.Limit("a", "b", 200<<10)
+		c.net.Limit("c", "b", 200<<10)
+		b = c.start("b")
+		term := c.leader().raft.Term()
+		c.settled()
+		await.Until(t, "b misses its payloads", func() bool { return b.repair.Status().MissingBytes > 0 })
+		leaderLosses["exits"](c, "a")
+		if next := c.leader("a"); name(next) != "c" || next.raft.Term() != term+1 {
+			t.Errorf("%s leads after %d elections, want c after one", name(next), next.raft.Term()-term)
+		}
+	})
 }

@@ -144,6 +144,7 @@ func (n *Node) wireBackground() {
 	})
 	n.failover = leadership.NewFailover(leadership.FailoverConfig{
 		Raft: n.raft, Mesh: n.mesh, Log: n.log, MaxSilence: t.maxLeaderSilence(), DiskStalled: n.leader.DiskStalled, Voting: n.store.Stable.Voting,
+		LacksPayloads: func() bool { return n.repair.Status().MissingBytes > 0 },
 		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
 		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
 		StartElection: func() bool { return n.transport.StartElection() },

@@ -40,6 +40,7 @@ type FailoverConfig struct {
 	MaxSilence time.Duration
 
 	DiskStalled   func() bool
+	LacksPayloads func() bool
 	Voting        func() bool          // reports whether this node is storing a term or a vote, which means that an election has begun
 	LastHeartbeat func() time.Time     // see [peer.Transport.LastHeartbeat]
 	IsCalledBy    func(member.ID) bool // reports whether a member has a Raft connection to this node; see [peer.Transport.IsCalledBy]
@@ -169,7 +170,11 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 	if f.position() != own {
 		return false, 0
 	}
-	return tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
+	elected, rivals = tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
+	if f.cfg.LacksPayloads() {
+		rivals += len(voters) // Go last, because such a leader would transfer leadership at once.
+	}
+	return elected, rivals
 }
 
 // ask asks each voter for its term, its last log index and whether it has lost the leader too. It returns

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,11 +51,15 @@ func (s slowDials) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // newSlowCluster returns a cluster with peer TLS and the queue "q", whose hardware has just become slow.
-func newSlowCluster(t *testing.T, voters int, fsync, roundTrip time.Duration) *testCluster {
+// The named nodes keep their fast disks.
+func newSlowCluster(t *testing.T, voters int, fsync, roundTrip time.Duration, fast ...string) *testCluster {
 	var delay atomic.Int64
 	ca, wait := newAuthority(t), func() { time.Sleep(time.Duration(delay.Load())) }
 	c := newCluster(t, voters, func(name string, cfg *Config) {
 		cfg.Credentials, cfg.Network = ca.issue(name), slowDials{cfg.Network, roundTrip}
+		if slices.Contains(fast, name) {
+			return
+		}
 		cfg.tuning.WrapVotes = func(s raft.StableStore) raft.StableStore { return slowVotes{s, wait} }
 		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return slowEntries{s, wait} }
 	})
@@ -97,11 +102,28 @@ func TestSlowHardwareNeedsOneElection(t *testing.T) {
 	}
 }
 
+// The old leader elects its successor and leaves, while the third node is still storing the new term.
+func TestAFollowerThatStoresTheTermKeepsTheLeaseAlive(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newSlowCluster(t, 3, time.Second, 0, "a")
+		term := c.leader().raft.Term()
+		if err := c.nodes["a"].transport.RequestElection(c.nodes["b"].self); err != nil {
+			t.Fatal(err)
+		}
+		await.Until(t, "a has voted", func() bool { return c.nodes["a"].raft.Term() > term })
+		time.Sleep(10 * time.Millisecond) // Let the vote arrive.
+		leaderLosses["exits"](c, "a")
+		if elections := c.leader("a").raft.Term() - term; elections != 1 {
+			t.Errorf("there were %d elections", elections)
+		}
+	})
+}
+
 func TestADistantLeaderWithoutAQuorumStepsDown(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"falls silent", "exits"} {
 		runVirtual(t, how, func(t *testing.T) {
-			c := newSlowCluster(t, 3, 0, 300*time.Millisecond)
+			c := newSlowCluster(t, 5, 0, 300*time.Millisecond)
 			old, begun := c.leader(), time.Now()
 			leaderLosses[how](c, name(old))
 			await.Until(t, "the leader steps down", func() bool { return !old.raft.IsLeader() })

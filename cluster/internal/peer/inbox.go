@@ -17,8 +17,9 @@ import (
 // and term (hashicorp/raft#695). Checking Raft's state first does not help, because the state can change
 // right after the check.
 //
-// The inbox therefore passes every heartbeat to the main goroutine. If a heartbeat would change neither
-// the term nor the state, the inbox also acknowledges it at once, without waiting for Raft.
+// The inbox therefore passes every heartbeat to the main goroutine. A node that does not lead also
+// acknowledges it at once, unless the heartbeat's term is outdated, because storing a term or a vote can
+// take longer than the new leader's lease.
 type inbox struct {
 	config     *TransportConfig
 	campaign   *campaign
@@ -125,7 +126,7 @@ func (i *inbox) follows(id []byte) bool {
 func (i *inbox) heartbeat(rpc raft.RPC) {
 	a, r := rpc.Command.(*raft.AppendEntriesRequest), i.config.Raft.Load()
 	i.echo(a)
-	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != a.Term {
+	if r == nil || r.State() != raft.Follower && r.State() != raft.Candidate || r.CurrentTerm() > a.Term {
 		select {
 		case i.heartbeats <- rpc:
 		case <-i.config.Stop:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,6 +69,7 @@ type checkedStable struct {
 	fault   *diskFault
 	damaged func(error)
 
+	written   sync.Map // the last value that this process has fsynced for each key, as strings
 	writing   atomic.Bool
 	busyUntil atomic.Pointer[time.Time] // see [checkedStable.Voting]
 }
@@ -99,14 +101,14 @@ func (s *checkedStable) Set(key, val []byte) error {
 	return nil
 }
 
-// write stores a value, which costs two fsyncs. It skips a value that is already stored: Raft sets the
-// same term again at each start and whenever a candidate finds a leader, and may vote for the same
-// candidate again. Opening the store has fsynced what an earlier process wrote.
+// write stores a value, which costs two fsyncs. It skips a value that this process has already written: Raft
+// sets the same term again whenever a candidate finds a leader, and may vote for the same candidate again.
+// What an earlier process wrote may be only in the page cache, so it is written again.
 func (s *checkedStable) write(key, val []byte) error {
 	sealed := append(append(make([]byte, 0, len(val)+4), val...), 0, 0, 0, 0)
 	binary.BigEndian.PutUint32(sealed[len(val):], valueSum(key, val))
 	defer s.watch.begin("writing the vote")()
-	if stored, err := s.StableStore.Get(key); err == nil && bytes.Equal(stored, sealed) {
+	if last, _ := s.written.Load(string(key)); last == string(val) {
 		return nil
 	}
 	s.writing.Store(true)
@@ -115,7 +117,11 @@ func (s *checkedStable) write(key, val []byte) error {
 		s.busyUntil.Store(&until)
 		s.writing.Store(false)
 	}(time.Now())
-	return s.StableStore.Set(key, sealed)
+	if err := s.StableStore.Set(key, sealed); err != nil {
+		return err
+	}
+	s.written.Store(string(key), string(val))
+	return nil
 }
 
 // Get implements raft.StableStore.

@@ -57,6 +57,12 @@ func (c *request) commandContext() context.Context {
 	return c.transferContext(bodyTransfers * c.bytesIn)
 }
 
+// receiveContext returns the context for a receive of at most so many bytes. A full batch crosses the slowest
+// link within brokerTimeout, so only a raised payload limit makes a receive outlast the clients' timeouts.
+func (c *request) receiveContext(maxBytes int64) context.Context {
+	return c.transferContext(max(maxBytes-maxDeliveredBytes, 0))
+}
+
 // transferContext returns the context for a command that may move so many bytes between nodes.
 func (c *request) transferContext(bytes int64) context.Context {
 	return c.traced(c.s.deadlines.next(bytes))

@@ -41,3 +41,14 @@ func TestOnlyLargeBodiesGetMoreTime(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyARaisedPayloadLimitGivesAReceiveMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &request{s: new(Server)}
+		for bytes, want := range map[int64]time.Duration{1: 11 * time.Second, maxDeliveredBytes + DefaultMaxPayloadBytes: 11 * time.Second, 32 << 20: 31 * time.Second} {
+			if at, _ := c.receiveContext(bytes).Deadline(); time.Until(at) != want {
+				t.Errorf("a receive of %d bytes gets %v, want %v", bytes, time.Until(at), want)
+			}
+		}
+	})
+}

@@ -56,7 +56,7 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 	}
 	begun := time.Now()
 	attempt := func() (fsm.Result, error) {
-		return c.receiveWithinBudget(maxBytes, func() (fsm.Result, error) { return tryReceive(c.transferContext(maxBytes)) })
+		return c.receiveWithinBudget(maxBytes, func() (fsm.Result, error) { return tryReceive(c.receiveContext(maxBytes)) })
 	}
 	result, err := attempt()
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {

@@ -227,6 +227,9 @@ func TestRecordsThatReplaceATruncatedTailAreRead(t *testing.T) {
 		b.produce(0, "b", "c", "d")
 		i := b.consume()
 		b.awaitBegun(backlog)
+		if steps && backlog {
+			b.awaitCommitted(0, 2) // Such a channel may repeat an uncommitted record after an outage of Kafka.
+		}
 		b.crash(true, "1", "2", "3", "4", "5")
 		release()
 		await.Until(b, "the last record", func() bool { return slices.Contains(b.stored(), "5") })

@@ -44,7 +44,7 @@ func TestBadRules(t *testing.T) {
 		{`{"fault":"drop","probability":"1"}`, "above 0"},
 		{`{"fault":"drop","count":0}`, "count must be"},
 		{`{"fault":"drop","seed":-1}`, "seed must be"},
-		{`{"fault":"drop","operation":"sned"}`, "use one of send, receive"},
+		{`{"fault":"drop","operation":"sned"}`, " send, receive, "},
 		{`{"fault":"drop","operation":"ack","queue":"orders"}`, "names no queue"},
 		{`{"fault":"drop","queue":"a/b"}`, "spool and queue must have"},
 		{`{"fault":"drop","spool":"a b"}`, "spool and queue must have"},

@@ -1,11 +1,12 @@
 package faults
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -38,19 +39,16 @@ func TestLongestWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := start(t)
-			impatient := *s.Client()
-			impatient.Timeout = 50 * time.Millisecond
 			var calls sync.WaitGroup
 			for i, tt := range tests {
 				s.add(fmt.Sprintf(`{"fault":"delay","delayMs":%d,"queue":%q,"count":1}`, delayMs, tt.name))
 				path := "/v1/spools/default/queues/" + tt.name + "/" + tt.call
+				if tt.leaves {
+					s.postAndLeave(t, i, path, tt.body)
+					continue
+				}
 				calls.Go(func() {
-					if tt.leaves {
-						if res, err := impatient.Post(s.URL+path, "", strings.NewReader(tt.body)); err == nil {
-							res.Body.Close()
-							t.Errorf("%s: answered %s", tt.name, res.Status)
-						}
-					} else if _, err := s.call("POST", path, tt.body, keyed(tt.key)...); err != nil {
+					if _, err := s.call("POST", path, tt.body, keyed(tt.key)...); err != nil {
 						t.Errorf("%s: %v", tt.name, err)
 					}
 				})
@@ -72,6 +70,26 @@ func TestLongestWait(t *testing.T) {
 			}
 		})
 	}
+}
+
+// postAndLeave sends a request, and disconnects as soon as the rule with the given index delays it.
+func (s *server) postAndLeave(t *testing.T, rule int, path, body string) {
+	var call sync.WaitGroup
+	defer call.Wait()
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	req, err := http.NewRequestWithContext(ctx, "POST", s.URL+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer k")
+	call.Go(func() {
+		if res, err := s.Client().Do(req); err == nil {
+			res.Body.Close()
+			t.Errorf("%s: got %s before the delay was over", path, res.Status)
+		}
+	})
+	await.Until(t, "the request is delayed", func() bool { return s.rules()[rule].Injected == 1 })
 }
 
 func keyed(key string) []string {

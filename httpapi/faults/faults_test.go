@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -292,11 +291,8 @@ func TestDelayThenFault(t *testing.T) {
 func TestADelayOutlivesItsClient(t *testing.T) {
 	s := newServer(t)
 	s.broker.did = make(chan struct{}, 1)
-	s.add(`{"fault":"delay","delayMs":1000}`)
-	s.Client().Timeout = 50 * time.Millisecond
-	if got, err := s.call("POST", sendPath, "x"); err == nil {
-		t.Fatalf("answered %+v, before the delay was over", got)
-	}
+	s.add(`{"fault":"delay","delayMs":2000}`)
+	s.postAndLeave(t, 0, sendPath, "x")
 	<-s.broker.did
 }
 

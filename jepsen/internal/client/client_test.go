@@ -82,9 +82,13 @@ func TestTimeoutIsUnknown(t *testing.T) {
 	defer srv.Close()
 	defer close(release)
 	c := newTestClient(t)
-	c.Timeout = 10 * time.Millisecond
-	if o := c.Send(context.Background(), Target{Node: "n1", URL: srv.URL}, 0, SendRequest{Queue: "q"}); o.Outcome != history.Unknown {
-		t.Errorf("outcome is %s", o.Outcome)
+	for c.Timeout = 10 * time.Millisecond; ; c.Timeout *= 2 { // A timeout before the connection is open sends nothing.
+		o := c.Send(context.Background(), Target{Node: "n1", URL: srv.URL}, 0, SendRequest{Queue: "q"})
+		if o.Outcome == history.Unknown {
+			return
+		} else if c.Timeout > 10*time.Second {
+			t.Fatalf("outcome is %s", o.Outcome)
+		}
 	}
 }
 

@@ -38,7 +38,7 @@ SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/worke
 # These are the parts of make test, and each can run alone. A large stage keeps two cores busy. The small
 # ones mostly wait or use one core, so three run at a time. Docker must not run beside the console's tests,
 # because Chromium drops its requests when a network interface appears.
-LARGE_STAGES = test-race test-norace
+LARGE_STAGES = test-norace test-race
 SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-exhaustive test-compare
 NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades \
                test-sqs-clients test-workers test-fanout test-kafka test-kubernetes test-restore
@@ -71,8 +71,8 @@ down: ## Stop the Compose cluster and keep its volumes
 
 test: ## Run every test that this machine can run, and list the ones that were skipped
 	@rm -rf out/test && mkdir -p out/test
-	$(MAKE) --no-print-directory -j1 $(LARGE_STAGES)
 	echo $(SMALL_STAGES) | xargs -n 1 -P 3 $(MAKE) --no-print-directory
+	$(MAKE) --no-print-directory -j1 $(LARGE_STAGES)
 	@tools/list-skipped.sh
 
 nightly: ## Run the checks that are too slow for CI, and continue after a failure; takes hours, and needs root and Docker

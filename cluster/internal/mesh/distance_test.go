@@ -8,7 +8,7 @@ import (
 func TestGraceFollowsLastingDistanceOnly(t *testing.T) {
 	for name, c := range map[string]struct {
 		pingsMs []time.Duration
-		wantMs  time.Duration
+		want    time.Duration
 	}{
 		"unknown":        {nil, 0},
 		"near":           {[]time.Duration{50}, 0},
@@ -21,8 +21,8 @@ func TestGraceFollowsLastingDistanceOnly(t *testing.T) {
 		for _, ms := range c.pingsMs {
 			r = r.with(ms * time.Millisecond)
 		}
-		if got := r.grace(); got != c.wantMs*time.Millisecond {
-			t.Errorf("%s: the grace is %v, want %d ms", name, got, c.wantMs)
+		if got := r.grace(); got != c.want*time.Millisecond {
+			t.Errorf("%s: the grace is %v, want %d ms", name, got, c.want)
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// pageTimeout bounds the examples of one page.
-const pageTimeout = 5 * time.Minute
+// pageTimeout bounds the examples of one page. Installing Python packages takes minutes on a busy machine.
+const pageTimeout = 15 * time.Minute
 
 // pagePorts lists the addresses that the examples on a page may use. Each address lacks the last digit of
 // its port, so it stands for ten ports.

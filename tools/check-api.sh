@@ -31,8 +31,8 @@ releases=$(grep -v '^#' internal/releases/releases.txt)
 status=0
 while read -r release commit _; do
   if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-    echo "Skipped the Go API of release $release, which is not in the Git history. Run: git fetch --unshallow"
-    continue
+    echo "Release $release is not in this clone's history. Run: git fetch --unshallow" >&2
+    exit 1
   fi
   exceptions=tools/api-exceptions/$release
   [ -f "$exceptions" ] || exceptions=/dev/null

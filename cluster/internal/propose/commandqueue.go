@@ -23,7 +23,7 @@ type commandQueue struct {
 // of a publish fit as long as some of that budget is left, even if they exceed it. Otherwise a publish
 // with many copies would have to wait until the queue is empty.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
-	if i.copyBytes > 0 && q.copyBytes >= maxBytes || !q.pace.admits(i.encodedBytes()) {
+	if i.copyBytes > 0 && q.copyBytes >= maxBytes || !q.pace.admits(i) {
 		return false
 	}
 	return len(q.items) == 0 || q.commands+i.cmd.Len() <= maxQueueCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
@@ -34,7 +34,7 @@ func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
 	q.count(i, 1)
-	i.mark = q.pace.enter(i.encodedBytes())
+	i.mark = q.pace.enter(i)
 }
 
 func (q *commandQueue) count(i *Item, sign int) {

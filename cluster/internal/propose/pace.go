@@ -10,7 +10,7 @@ const (
 )
 
 // pace limits the bytes that are queued or in flight to what the disks and links complete within
-// targetDelay. It ignores commands of up to smallCommandBytes. The zero value sets no limit.
+// targetDelay. The zero value sets no limit.
 type pace struct {
 	open      int // the bytes that are queued or in flight
 	completed int // the bytes that have had an outcome so far
@@ -25,12 +25,22 @@ type paceMark struct {
 	completed int
 }
 
-func (p *pace) admits(bytes int) bool {
-	return bytes <= smallCommandBytes || p.limit == 0 || p.open < p.limit || time.Since(p.measured) > paceLife
+// pacedBytes returns how much an item counts toward the limit. Small commands are exempt, and so are those
+// that store nothing: refusing acks would only cause more deliveries.
+func pacedBytes(i *Item) int {
+	if bytes := i.encodedBytes(); bytes > smallCommandBytes && i.cmd.Stores() {
+		return bytes
+	}
+	return 0
 }
 
-func (p *pace) enter(bytes int) paceMark {
-	if bytes <= smallCommandBytes {
+func (p *pace) admits(i *Item) bool {
+	return p.limit == 0 || p.open < p.limit || pacedBytes(i) == 0 || time.Since(p.measured) > paceLife
+}
+
+func (p *pace) enter(i *Item) paceMark {
+	bytes := pacedBytes(i)
+	if bytes == 0 {
 		return paceMark{}
 	}
 	p.open += bytes

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -282,4 +283,19 @@ func TestOverloadedHardwareStillCompletesSends(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestATransferThatOutlastsItsRequestIsUnconfirmed(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newAilingCluster(t)
+		for _, d := range c.disks {
+			d.delay.Store(int64(time.Second))
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
+		defer cancel()
+		_, err := c.nodes["a"].Transfer(ctx, "b")
+		if leader := name(c.leader()); leader != "b" || err == nil || errors.Is(err, fsm.ErrNotApplied) {
+			t.Errorf("%s leads after a transfer that ended with: %v", leader, err)
+		}
+	})
 }

@@ -19,6 +19,8 @@ var (
 	// ErrRetry means that the request has not been completed here, and should be repeated at the
 	// current leader.
 	ErrRetry = errors.New("the request must be repeated at the current leader")
+	// ErrHandedOver is like ErrRetry, but this node has given up its leadership for the request.
+	ErrHandedOver = errors.New("the request must be repeated at the next leader")
 	// ErrUnknown means that the request may still take effect.
 	ErrUnknown = errors.New("the outcome of the request is unknown")
 )
@@ -113,7 +115,7 @@ func (m *Manager) remove(ctx context.Context, id member.ID, all []member.ID) err
 
 // Transfer moves leadership from one member to another. If the argument "to" is empty, any up-to-date
 // voter may take over, and the request is complete once the member "from" no longer leads. After a
-// successful transfer, Transfer returns [ErrRetry]. The caller then repeats the request at the new leader,
+// successful transfer, Transfer returns [ErrHandedOver]. The caller then repeats the request at the new leader,
 // where Transfer returns nil.
 func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 	return m.exclusively(ctx, func() error {
@@ -135,13 +137,13 @@ func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 	})
 }
 
-// handOver transfers leadership. After a success it returns [ErrRetry], because the operator's request
+// handOver transfers leadership. After a success it returns [ErrHandedOver], because the operator's request
 // must be repeated at the new leader.
 func (m *Manager) handOver(ctx context.Context, eligible mesh.Eligibility) error {
 	err := m.cfg.Leader.HandOver(ctx, eligible)
 	switch self := m.cfg.Raft.Self().Node(); err {
 	case nil:
-		return ErrRetry
+		return ErrHandedOver
 	case mesh.ErrNoSuccessor:
 		return refusal(RefusedNoSuccessor, self,
 			"%s is the leader, and no other voter is reachable and up to date. Nothing was changed. Bring another voter back first.", self)

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -59,7 +60,7 @@ func TestFullNodesStayWithinMemory(t *testing.T) {
 		m.remembers("first", first)
 	}
 	for i, left := 0, stored.Load()+1; left > 0; i++ {
-		left -= members[i%len(members)].drain()
+		left -= members[i%len(members)].drain(i)
 	}
 	members[0].sendUntilStored("the cluster has capacity again")
 	for _, m := range members {
@@ -191,9 +192,10 @@ func (m *member) sendUntilKnown(body string, unconfirmed *atomic.Int64) (got bat
 	return got, fmt.Errorf("%s responds to a batch with %d %.200s", m.id, a.status, a.body)
 }
 
-// drain receives messages, acks them and returns how many there were.
-func (m *member) drain() (acked int64) {
-	got := m.batch(queuePath+"/recv-batch?max=1000&waitSeconds=5", "")
+// drain receives messages, acks them and returns how many there were. Both requests are safe to repeat
+// after an election.
+func (m *member) drain(round int) int64 {
+	got := m.batch(fmt.Sprint(queuePath, "/recv-batch?max=1000&waitSeconds=5&receiveKey=round-", round), "")
 	if len(got.Items) == 0 {
 		m.t.Fatal("messages are missing")
 	}
@@ -201,11 +203,20 @@ func (m *member) drain() (acked int64) {
 	for i, item := range got.Items {
 		acks[i] = fmt.Sprintf(`{"lease":%q,"op":"ack"}`, item.Lease)
 	}
-	for i, item := range m.batch("/v1/spools/default/settle-batch", `{"items":[`+strings.Join(acks, ",")+`]}`).Items {
-		if item.Status != http.StatusNoContent {
-			m.t.Fatalf("ack %d of %d at %s: %+v", i, len(acks), m.id, item)
+	statuses := make([]int, len(acks))
+	await.Until(m.t, "a known outcome for each ack", func() bool {
+		for i, item := range m.batch("/v1/spools/default/settle-batch", `{"items":[`+strings.Join(acks, ",")+`]}`).Items {
+			switch {
+			case statuses[i] == http.StatusNoContent, item.Status == http.StatusServiceUnavailable:
+			case statuses[i] == http.StatusInternalServerError && item.Status == http.StatusGone:
+				statuses[i] = http.StatusNoContent // The unconfirmed attempt took effect.
+			case item.Status == http.StatusNoContent, item.Status == http.StatusInternalServerError:
+				statuses[i] = item.Status
+			default:
+				m.t.Fatalf("ack %d of %d at %s: %+v", i, len(acks), m.id, item)
+			}
 		}
-		acked++
-	}
-	return acked
+		return !slices.ContainsFunc(statuses, func(status int) bool { return status != http.StatusNoContent })
+	})
+	return int64(len(acks))
 }

@@ -31,7 +31,8 @@ SEQUENTIAL    = ./fsm ./snapshot ./cluster/internal/stalecopy ./test/arch
 DRIVERS       = ./test/console ./test/limits ./test/monitoring ./test/operations ./test/readme ./docs/examples ./fsm/internal/planted
 # The race detector makes these take minutes, so only make nightly runs them with it.
 SIMULATOR     = ./cluster/internal/sim
-EXHAUSTIVE    = SQSReachesEveryMessage|CrashPoints.*|EveryCorruptedByte.*
+EXHAUSTIVE    = SQSReachesEveryMessage|CrashPoints.*|EveryCorruptedByte.*|$(BULKY)
+BULKY         = OverloadedHardwareStillCompletesSends|OnlyTheLargestHolderOfKeysIsRefused|RequestsAreChargedBeforeTheyAreProposed
 RACE_PACKAGES = $$($(GO) list ./... | grep -vFx "$$($(GO) list $(SEQUENTIAL) $(DRIVERS) $(SIMULATOR))")
 # go test starts packages in the order given. These go first, so that none of them ends up running alone.
 SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/workers ./cmd/spoolraft/internal/cli

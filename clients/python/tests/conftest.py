@@ -146,10 +146,14 @@ def unpack_release(name: str, to: Path) -> None:
     subprocess.run(["tar", "-x"], cwd=to, input=archive.stdout, check=True)
 
 
+def build(source: Path, work: Path) -> Path:
+    subprocess.run(["go", "build", "-o", work / "spoolraft", "./cmd/spoolraft"], cwd=source, check=True)
+    return work / "spoolraft"
+
+
 @contextlib.contextmanager
-def dev_cluster(source: Path, work: Path, size: int) -> Iterator[list[str]]:
-    binary, log = work / "spoolraft", work / "log"
-    subprocess.run(["go", "build", "-o", binary, "./cmd/spoolraft"], cwd=source, check=True)
+def dev_cluster(binary: Path, work: Path, size: int) -> Iterator[list[str]]:
+    log = work / "log"
     command = [binary, "dev", "--nodes", str(size), "--faults", "--listen", "127.0.0.1:0", "--data", work / "data"]
     with log.open("w") as output, subprocess.Popen(command, stdout=output, stderr=output) as process:
         try:
@@ -162,8 +166,13 @@ def dev_cluster(source: Path, work: Path, size: int) -> Iterator[list[str]]:
 
 
 @pytest.fixture(scope="session")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
-    with dev_cluster(ROOT, tmp_path_factory.mktemp("current"), 3) as nodes:
+def binary(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build(ROOT, tmp_path_factory.mktemp("binary"))
+
+
+@pytest.fixture(scope="session")
+def cluster(binary: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
+    with dev_cluster(binary, tmp_path_factory.mktemp("current"), 3) as nodes:
         yield nodes
 
 
@@ -171,7 +180,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
 def released_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
     source = tmp_path_factory.mktemp("release")
     unpack_release("175251d", source)
-    with dev_cluster(source, source, 1) as nodes:
+    with dev_cluster(build(source, source), source, 1) as nodes:
         yield nodes
 
 

@@ -79,3 +79,8 @@ async def async_request() -> AsyncIterator[None]:
             yield
         finally:
             await asgiref.sync_to_async(close_connections)()
+
+
+def with_this_connection(function: Callable[..., object]) -> Any:
+    """Returns a blocking form of a coroutine function whose queries use this thread's connection, or None."""
+    return importlib.import_module("asgiref.sync").async_to_sync(function) if _loaded("django.db") else None

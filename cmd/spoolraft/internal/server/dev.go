@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -40,6 +41,8 @@ type devConfig struct {
 	faults bool
 	queues string
 	sqs    SQS
+
+	fixture bool // whether a test fixture has started this process
 }
 
 func devCommand() *cobra.Command {
@@ -53,7 +56,10 @@ temporary unless --data is set.
 
 --faults enables fault injection (see spoolraft faults). All nodes share the fault rules.
 
-If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.`,
+If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.
+
+Test fixtures set SPOOLRAFT_DEV_FIXTURE=1. The cluster then prints only its first address,
+and stops when its standard input closes.`,
 		Example: `  spoolraft dev
   spoolraft dev --nodes 3
   spoolraft dev --faults
@@ -72,7 +78,16 @@ If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.`,
 		if err := config.check(); err != nil {
 			return err
 		}
-		return runDev(c.Context(), config, c.OutOrStdout(), c.ErrOrStderr())
+		ctx, stop := context.WithCancel(c.Context())
+		defer stop()
+		if config.fixture = os.Getenv("SPOOLRAFT_DEV_FIXTURE") == "1"; config.fixture {
+			signal.Ignore(syscall.SIGPIPE) // The data must be removed even if the reader of the output was killed.
+			go func() {
+				_, _ = io.Copy(io.Discard, c.InOrStdin())
+				stop()
+			}()
+		}
+		return runDev(ctx, config, c.OutOrStdout(), c.ErrOrStderr())
 	}
 	return c
 }
@@ -276,6 +291,9 @@ func (c devConfig) welcome(listeners []apiListeners) string {
 	urls := make([]string, len(listeners))
 	for i, l := range listeners {
 		urls[i] = "http://" + reachable(l[0].Addr().String())
+	}
+	if c.fixture {
+		return urls[0] + "\n"
 	}
 	var b strings.Builder
 	where := "temporary data"

@@ -1,0 +1,182 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"time"
+)
+
+const (
+	testLease         = 24 * time.Hour // outlasts a session in a debugger without renewals
+	maxTestDeliveries = 100            // of one message, after which a drain is considered endless
+)
+
+// TestingT is the part of testing.TB that a [TestSpool] uses.
+type TestingT interface {
+	Cleanup(func())
+	Context() context.Context
+	Fatalf(format string, args ...any)
+	Helper()
+}
+
+// TestSpool is one test's own spool on a real server. Its methods end the test if they fail, so call them
+// from the test's goroutine.
+type TestSpool struct {
+	Client *Client // a client of this spool
+	URL    string  // the server's address; it accepts any API key
+	Name   string
+
+	t TestingT
+}
+
+// NewTestSpool creates an empty spool, which is deleted when the test ends. Tests may run in parallel.
+//
+// The first call starts a server, which stops with the process. Its program is $SPOOLRAFT_BINARY, or else the
+// tool spoolraft of the current module, or else spoolraft in PATH.
+func NewTestSpool(t TestingT) *TestSpool {
+	t.Helper()
+	url, err := testServerURL()
+	s := &TestSpool{URL: url, Name: "test-" + rand.Text(), t: t}
+	s.must(err)
+	s.Client, err = New(Config{Nodes: []string{url}, Key: "test", Spool: s.Name})
+	s.must(err)
+	_, err = s.Client.CreateSpool(t.Context(), s.Name, SpoolSettings{})
+	s.must(err)
+	t.Cleanup(s.remove)
+	return s
+}
+
+func (s *TestSpool) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatalf("spoolraft: %v", err)
+	}
+}
+
+// remove keeps a large suite below the server's limits. It ignores errors, because no other test sees what is left.
+func (s *TestSpool) remove() {
+	ctx, cancel := context.WithTimeout(context.Background(), DefaultRetryFor)
+	defer cancel()
+	all := List{Limit: 1000}
+	topics, _ := s.Client.Topics(ctx, all)
+	for _, topic := range topics.Items {
+		_ = s.Client.DeleteTopic(ctx, topic.Name, "")
+	}
+	queues, _ := s.Client.Queues(ctx, all)
+	for _, queue := range queues.Items {
+		_ = s.Client.DeleteQueue(ctx, queue.Name, "")
+	}
+	_ = s.Client.DeleteSpool(ctx, s.Name)
+}
+
+// Sent returns the messages that are in a queue, in any state and oldest first. It changes nothing.
+func (s *TestSpool) Sent(queue string) (messages []Inspected) {
+	s.t.Helper()
+	list := MessageList{Handles: true}
+	for {
+		page, err := s.Client.Messages(s.t.Context(), queue, list)
+		s.must(err)
+		for _, item := range page.Items {
+			if m, err := s.Client.Inspect(s.t.Context(), item.Handle); !errors.Is(err, StaleToken) {
+				s.must(err)
+				messages = append(messages, m)
+			}
+		}
+		if list.After = page.Next; page.Next == "" {
+			return messages
+		}
+	}
+}
+
+// DrainOptions are the options of [TestSpool.DrainWith].
+type DrainOptions struct {
+	Twice         bool // repeat each successful call of the handler, as if its ack had been lost
+	AllowFailures bool // do not end the test if a message fails for good
+}
+
+// Attempt is one call of a handler by a [TestSpool].
+type Attempt struct {
+	Delivery *Delivery
+	Err      error // nil if the call succeeded
+}
+
+// Drain calls a handler in this goroutine until the queue has nothing to deliver, and returns the calls. The
+// handler's results are those of [Consumer.Handle], except that retries have no backoff and a panic is not
+// recovered. Delayed messages stay. If a message fails for good, the test ends with its first error.
+func (s *TestSpool) Drain(queue string, handle func(context.Context, *Delivery) error) []Attempt {
+	s.t.Helper()
+	return s.DrainWith(queue, handle, DrainOptions{})
+}
+
+// DrainWith is [TestSpool.Drain] with options.
+func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delivery) error, o DrainOptions) (attempts []Attempt) {
+	s.t.Helper()
+	deliveries, latest := map[string]int{}, map[string]error{}
+	for d := s.next(queue); d != nil; d = s.next(queue) {
+		if deliveries[d.ID]++; deliveries[d.ID] == maxTestDeliveries {
+			s.t.Fatalf("spoolraft: message %s was delivered %d times, so the queue would never be empty; last error: %v", d.ID, maxTestDeliveries, latest[d.ID])
+		}
+		settled := false
+		call := func() error {
+			own := *d
+			own.Payload, own.Attributes = bytes.Clone(d.Payload), maps.Clone(d.Attributes)
+			err := handle(s.t.Context(), &own)
+			if errors.Is(err, ErrSettled) || settled && errors.Is(err, StaleToken) {
+				settled, err = true, nil
+			} else if isDuplicate(d, err) {
+				err = nil
+			}
+			attempts = append(attempts, Attempt{d, err})
+			return err
+		}
+		err := call()
+		if err == nil && o.Twice {
+			err = call()
+		}
+		if latest[d.ID] = err; !settled {
+			s.settle(d, err)
+		}
+	}
+	for _, a := range attempts {
+		if a.Err != nil && latest[a.Delivery.ID] != nil && !o.AllowFailures {
+			s.t.Fatalf("spoolraft: message %s of queue %s failed: %v", a.Delivery.ID, queue, a.Err)
+		}
+	}
+	return attempts
+}
+
+// next leases a message, or returns nil if none is deliverable.
+func (s *TestSpool) next(queue string) *Delivery {
+	s.t.Helper()
+	ctx := s.t.Context()
+	for {
+		d, err := s.Client.ReceiveWith(ctx, queue, ReceiveOptions{LeaseFor: testLease})
+		if e, ok := errors.AsType[*Error](err); ok && e.Kind == RateLimited && sleep(ctx, cmp.Or(e.RetryAfter, errorPause)) {
+			continue
+		}
+		s.must(err)
+		if d == nil {
+			q, err := s.Client.Queue(ctx, queue)
+			s.must(err)
+			if q.Settings.Paused {
+				s.t.Fatalf("spoolraft: queue %s is paused, so it cannot be drained", queue)
+			}
+		}
+		return d
+	}
+}
+
+func (s *TestSpool) settle(d *Delivery, result error) {
+	s.t.Helper()
+	settle := Settle{Lease: d.Lease, Op: OpAck}
+	if _, permanent := errors.AsType[permanentError](result); permanent {
+		settle.Op, settle.Reason = OpFail, failureReason(result)
+	} else if result != nil {
+		settle.Op, settle.Reason, settle.Backoff = OpNack, failureReason(result), new(time.Duration)
+	}
+	s.must(s.Client.Settle(s.t.Context(), settle))
+}

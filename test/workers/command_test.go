@@ -211,6 +211,7 @@ func commandExitCodes(t *testing.T, s shellSite) {
 	s.send("order")
 	for line, want := range map[string]int{
 		"q": 2, "q cat": 2, "q -- no-such-program": 2, "q --concurrency 0 -- cat": 2, "q --timeout soon -- cat": 2, "missing -- cat": 4,
+		"q --url=": 2, "q --url " + s.nodes[0] + " -- cat": 2, "q --header A:b -- cat": 2,
 	} {
 		if state := s.work(strings.Fields(line)...).wait(); state.ExitCode() != want {
 			t.Errorf("work %s ended with %v, want %d", line, state, want)

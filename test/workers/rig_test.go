@@ -58,6 +58,9 @@ func workerKinds(t *testing.T, binary string) []kind {
 		{"shell", func(queue string, flags []string) *exec.Cmd {
 			return exec.Command(binary, slices.Concat([]string{"work", queue}, flags, []string{"--", "sh", filepath.Join(testdata, "handler.sh")})...)
 		}},
+		{urlKind, func(queue string, flags []string) *exec.Cmd {
+			return exec.Command(binary, append([]string{"work", queue}, flags...)...)
+		}},
 	}
 }
 
@@ -228,6 +231,9 @@ type process struct {
 
 func (s *site) start(flags ...string) *process {
 	s.t.Helper()
+	if s.kind.name == urlKind {
+		return s.startPosting(s.serve, flags...)
+	}
 	return s.run(s.kind.command("q", append([]string{"--spool", s.spool}, flags...)))
 }
 

@@ -56,6 +56,10 @@ func TestWorkers(t *testing.T) {
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
+				if k.name == urlKind {
+					each.runInTurn("broken-service/"+k.name, func(t *testing.T) { brokenService(t, k, on) })
+					each.runInTurn("retry-after/"+k.name, func(t *testing.T) { retryAfter(t, k, on) })
+				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
 					each.runInTurn("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
 				}
@@ -88,7 +92,14 @@ func outage(t *testing.T, k kind, on target) {
 	stats := s.awaitIdle()
 	worker.stop()
 	t.Logf("%d of 100 failed, after %d nacks", stats.FailedTotal, stats.NackedTotal)
-	if stats.FailedTotal != 0 || stats.AckedTotal != 100 || stats.NackedTotal < 100 {
+	returned := stats.NackedTotal
+	if k.name == urlKind { // This worker recognizes the outage, and then stops counting retries.
+		returned += stats.ReleasedTotal
+		if stats.NackedTotal >= 100 {
+			t.Error("the outage cost every message a retry")
+		}
+	}
+	if stats.FailedTotal != 0 || stats.AckedTotal != 100 || returned < 100 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 	s.wantOnce("done ", orders...)

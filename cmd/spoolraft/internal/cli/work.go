@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/push"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/internal/throttle"
 )
@@ -40,16 +41,20 @@ type workFlags struct {
 	drain        seconds
 	lease        seconds
 	linger       seconds
+	url          string
+	headers      []string
 
-	log     *slog.Logger
-	outages throttle.Log
+	log            *slog.Logger
+	outages        throttle.Log
+	serviceOutages throttle.Log
+	started        atomic.Int64 // how many commands or requests
 }
 
 func workCommand() *cobra.Command {
 	w := &workFlags{drain: seconds(client.DefaultDrainFor), linger: seconds(5 * time.Second)}
 	c := &cobra.Command{
-		Use:        "work QUEUE -- COMMAND [ARG...]",
-		Short:      "Run a command for each message",
+		Use:        "work QUEUE (-- COMMAND [ARG...] | --url URL)",
+		Short:      "Run a command or call an HTTP service for each message",
 		GroupID:    groupMessages,
 		SuggestFor: []string{"worker", "exec", "run"},
 		Long: `Run a command for each message of a queue, until SIGINT or SIGTERM. The command gets the
@@ -73,18 +78,29 @@ These variables describe the message, and are empty if they do not apply:
   SPOOLER_PUBLISH_ID, SPOOLER_REASON, TRACEPARENT,
   SPOOLER_ATTRIBUTES (JSON), SPOOLER_ATTRIBUTES_OMITTED, SPOOLER_MOVED_FROM (JSON)
 
-The first signal stops receiving and lets running commands finish. A second signal, or the
+With --url, each message is posted to a service instead, and the status settles it:
+  2xx    ack
+  422    fail
+  other  nack, with the delay in Retry-After if there is one
+While the service is down, overloaded or misconfigured, messages return to the queue without
+using up their retries. Redirects are not followed. If SPOOLER_WEBHOOK_SECRET is set, requests
+are signed as Standard Webhooks.
+
+The first signal stops receiving and lets running jobs finish. A second signal, or the
 end of --drain-timeout, stops them and releases their messages without counting a retry.
 
 ` + exitCodesHelp,
 		Example: `  spoolraft work mails -- ./send-mail
   spoolraft work images --concurrency 4 --timeout 5m -- python3 resize.py --width 800
-  spoolraft work orders -- sh -c 'cat > "orders/$SPOOLER_MESSAGE_ID"'`,
-		Args: cobra.MinimumNArgs(2),
+  spoolraft work orders -- sh -c 'cat > "orders/$SPOOLER_MESSAGE_ID"'
+  spoolraft work orders --url https://shop.example.com/jobs --concurrency 16`,
+		Args: cobra.MinimumNArgs(1),
 	}
 	f := c.Flags()
-	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands run at a time")
-	f.Var(&w.drain, "drain-timeout", "how long running commands may continue after the first signal")
+	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands or requests run at a time")
+	f.StringVar(&w.url, "url", "", "post each message to this `URL` instead of running a command")
+	f.StringArrayVar(&w.headers, "header", nil, "add a `header`, like 'Name: value', to each request of --url; repeatable")
+	f.Var(&w.drain, "drain-timeout", "how long running commands or requests may continue after the first signal")
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
 	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited")
 	c.PreRun = func(*cobra.Command, []string) {
@@ -96,23 +112,24 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	// sets that limit instead of the usual request timeout.
 	timeout := f.Lookup("timeout")
 	timeout.Value, timeout.DefValue = &w.commandLimit, "0"
-	timeout.Usage = "stop a command that runs longer than this, and retry its message (default: no limit)"
+	timeout.Usage = "stop a command or request that runs longer than this, and retry its message (default: no limit, or 5m with --url)"
 	f.Lookup("json").Usage = "log in JSON"
 	return c
 }
 
 func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) error {
+	var service *push.Service
+	var err error
 	switch {
-	case c.ArgsLenAtDash() != 1:
-		return usagef("put -- between the queue and the command, as in: spoolraft work QUEUE -- COMMAND")
 	case w.concurrency < 1:
-		return usagef("--concurrency must be at least 1")
+		err = usagef("--concurrency must be at least 1")
+	case c.Flags().Changed("url"):
+		service, err = w.newService(c, args)
+	default:
+		err = w.prepareCommand(c, args)
 	}
-	if _, err := exec.LookPath(args[1]); err != nil {
-		return usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
-	}
-	if err := proctree.RunAsInit(); err != nil {
-		return Failure{fmt.Errorf("the worker cannot run as process 1; start it with an init process, such as docker run --init: %w", err)}
+	if err != nil {
+		return err
 	}
 
 	aborted, abort := context.WithCancel(context.WithoutCancel(c.Context()))
@@ -136,46 +153,30 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 		w.log = slog.New(slog.NewJSONHandler(log, nil))
 	}
 
-	job := workJob{
-		argv: args[1:], spool: w.spool, queue: args[0], stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
-		linger: time.Duration(w.linger), lingerIsSet: c.Flags().Changed("linger"), log: w.log, aborted: aborted,
-	}
-	var started atomic.Int64
 	consumer := client.Consumer{
 		Client: api, Queue: args[0], Workers: w.concurrency,
-		Timeout: time.Duration(w.commandLimit), LeaseFor: time.Duration(w.lease),
-		DrainFor:     max(time.Duration(w.drain), time.Nanosecond), // Zero would select the default.
-		AbandonAfter: stopJobWithin,
-		OnError:      w.noteOutage,
-		OnDeliveryError: func(d *client.Delivery, err error) {
-			w.log.Warn("processing failed", "id", d.ID, "retries", d.Retries, "error", err.Error())
-		},
-		Handle: func(ctx context.Context, d *client.Delivery) error {
-			err := job.run(ctx, d)
-			if failure, ok := errors.AsType[Failure](err); ok {
-				if errors.Is(err, errOutputClosed) {
-					started.Add(1)
-				}
-				giveUp(failure)
-				return releaseDelivery(ctx, api, d)
-			}
-			started.Add(1)
-			// Some supervisors signal every process of a service, so wait briefly to see whether the worker gets the
-			// signal too. If it does, the message is released below.
-			if errors.Is(err, errStopSignal) {
-				sleep.For(signaled, sharedSignalWait)
-			}
-			if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {
-				return releaseDelivery(ctx, api, d)
-			}
-			return err
-		},
+		LeaseFor:        time.Duration(w.lease),
+		DrainFor:        max(time.Duration(w.drain), time.Nanosecond), // Zero would select the default.
+		AbandonAfter:    stopJobWithin,
+		OnError:         w.noteOutage,
+		OnDeliveryError: w.noteFailure,
+	}
+	jobs, done := "commands", "commands run"
+	if service != nil {
+		jobs, done = "requests", "requests made"
+		consumer.Handle = w.postTo(signaled, aborted, service, api)
+	} else {
+		job := workJob{
+			argv: args[1:], spool: w.spool, queue: args[0], stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
+			linger: time.Duration(w.linger), lingerIsSet: c.Flags().Changed("linger"), log: w.log, aborted: aborted,
+		}
+		consumer.Handle, consumer.Timeout = w.runJob(signaled, job, api, giveUp), time.Duration(w.commandLimit)
 	}
 	w.log.Info("waiting for messages", "spool", w.spool, "queue", args[0], "concurrency", w.concurrency)
 	defer context.AfterFunc(signaled, func() {
-		w.log.Info("stopping after the running commands finish; signal again to stop them now")
+		w.log.Info("stopping after the running " + jobs + " finish; signal again to stop them now")
 	})()
-	err := consumer.Run(receiving)
+	err = consumer.Run(receiving)
 	close(finished)
 	if aborted.Err() != nil {
 		return context.Cause(signaled)
@@ -183,7 +184,54 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	if failure, ok := errors.AsType[Failure](context.Cause(receiving)); ok {
 		err = failure
 	}
-	return afterSome(err, int(started.Load()), "commands run")
+	return afterSome(err, int(w.started.Load()), done)
+}
+
+// prepareCommand checks the arguments of "spoolraft work -- COMMAND", and prepares this process for children.
+func (w *workFlags) prepareCommand(c *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 1:
+		return usagef("name a command or a service, as in: spoolraft work QUEUE -- COMMAND, or: spoolraft work QUEUE --url URL")
+	case c.ArgsLenAtDash() != 1:
+		return usagef("put -- between the queue and the command, as in: spoolraft work QUEUE -- COMMAND")
+	case len(w.headers) > 0:
+		return usagef("--header requires --url")
+	}
+	if _, err := exec.LookPath(args[1]); err != nil {
+		return usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
+	}
+	if err := proctree.RunAsInit(); err != nil {
+		return Failure{fmt.Errorf("the worker cannot run as process 1; start it with an init process, such as docker run --init: %w", err)}
+	}
+	return nil
+}
+
+// runJob returns the handler of "spoolraft work -- COMMAND". It calls giveUp if no message can succeed.
+func (w *workFlags) runJob(signaled context.Context, job workJob, api *client.Client, giveUp func(error)) func(context.Context, *client.Delivery) error {
+	return func(ctx context.Context, d *client.Delivery) error {
+		err := job.run(ctx, d)
+		if failure, ok := errors.AsType[Failure](err); ok {
+			if errors.Is(err, errOutputClosed) {
+				w.started.Add(1)
+			}
+			giveUp(failure)
+			return releaseDelivery(ctx, api, d)
+		}
+		w.started.Add(1)
+		// Some supervisors signal every process of a service, so wait briefly to see whether the worker gets the
+		// signal too. If it does, the message is released below.
+		if errors.Is(err, errStopSignal) {
+			sleep.For(signaled, sharedSignalWait)
+		}
+		if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {
+			return releaseDelivery(ctx, api, d)
+		}
+		return err
+	}
+}
+
+func (w *workFlags) noteFailure(d *client.Delivery, err error) {
+	w.log.Warn("processing failed", "id", d.ID, "retries", d.Retries, "error", err.Error())
 }
 
 func releaseDelivery(ctx context.Context, api *client.Client, d *client.Delivery) error {

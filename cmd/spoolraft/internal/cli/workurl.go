@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/push"
+)
+
+const (
+	// defaultPostTimeout keeps a service that never responds from holding messages forever.
+	defaultPostTimeout = 5 * time.Minute
+	// settleFailover is how long a settlement waits for a silent node before it tries the next one.
+	settleFailover = 2 * time.Second
+)
+
+// newService checks the arguments of "spoolraft work --url".
+func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.Service, err error) {
+	if len(args) > 1 || c.Flags().Changed("linger") {
+		return nil, usagef("--url cannot be combined with a command or --linger")
+	}
+	config := push.Config{URL: w.url, Headers: w.headers, Timeout: defaultPostTimeout, Concurrency: w.concurrency, Spool: w.spool, Queue: args[0]}
+	if c.Flags().Changed("timeout") {
+		config.Timeout = time.Duration(w.commandLimit)
+	}
+	if secrets, set := os.LookupEnv(push.SecretVariable); set {
+		if config.Keys, err = push.ParseSecrets(secrets); err != nil {
+			return nil, usageError{err.Error()}
+		}
+	}
+	if service, err = push.New(config); err != nil {
+		return nil, usageError{err.Error()}
+	}
+	return service, nil
+}
+
+// postTo returns the handler of "spoolraft work --url". The first stop signal ends signaled, and the second
+// ends aborted.
+func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Service, api *client.Client) func(context.Context, *client.Delivery) error {
+	settler := api.WithRetries(client.DefaultRetryFor, settleFailover, w.onRetry)
+	return func(ctx context.Context, d *client.Delivery) error {
+		if !service.Wait(signaled) {
+			return releaseDelivery(ctx, api, d)
+		}
+		posting, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(aborted, cancel)()
+		w.started.Add(1)
+		settle, err := service.Post(posting, d)
+		switch {
+		case settle.Op == client.OpFail:
+			return client.Permanent(err)
+		case err == nil, ctx.Err() != nil, settle.Op == client.OpNack && settle.Delay == 0:
+			return err
+		case aborted.Err() != nil:
+			return releaseDelivery(ctx, api, d)
+		}
+		if failure := settler.Settle(ctx, settle); failure != nil {
+			w.noteOutage(failure)
+			return err
+		}
+		if settle.Op == client.OpNack {
+			w.noteFailure(d, err)
+		} else if w.serviceOutages.Allow(outageLogEvery) {
+			w.log.Warn("the service is failing, so messages return to the queue without using a retry", "id", d.ID, "error", err.Error())
+		}
+		return client.ErrSettled
+	}
+}

@@ -23,6 +23,7 @@ NEED       = $(GO) run ./internal/testtool/need
 GOTEST     = $(TOOL) gotestsum --format standard-quiet --hide-summary skipped --jsonfile out/test/$(1).json --raw-command -- $(HIDE) $(GO) -C $(or $(2),.) test -json -vet=off
 COMPOSE    = $(shell docker compose version >/dev/null 2>&1 && echo docker compose || echo docker-compose)
 VENV       = out/python/venv
+TS         = clients/typescript
 PYTHON_SRC = $$(git ls-files --cached --others --exclude-standard '*.py')
 MODULES    = $(dir $(shell git ls-files '*go.mod' ':!tools'))
 # These packages start no goroutines, and the race detector makes their tests several times slower.
@@ -40,9 +41,9 @@ SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/worke
 # ones mostly wait or use one core, so three run at a time. Docker must not run beside the console's tests,
 # because Chromium drops its requests when a network interface appears.
 LARGE_STAGES = test-norace test-race
-SMALL_STAGES = test-containers test-clients test-deploy test-python test-sqs test-race-fsm test-exhaustive test-compare
+SMALL_STAGES = test-containers test-clients test-deploy test-python test-typescript test-sqs test-race-fsm test-exhaustive test-compare
 NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades \
-               test-sqs-clients test-workers test-limits test-overload test-fanout test-kafka test-kubernetes test-restore
+               test-sqs-clients test-workers test-npm-git test-limits test-overload test-fanout test-kafka test-kubernetes test-restore
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
 # object files, all of these builds share one cache. Without debug information, they compile and link faster.
@@ -134,7 +135,7 @@ test-sqs-clients: ## Lint and run the SQS and SNS clients in every language; als
 	test/sqs/clients/lint.sh
 	$(GO) -C test/sqs test -count=1 -v -timeout 1h -run 'TestClients|TestTheDeathOfALeader' . -all-clients
 
-test-workers: ## Run the scenarios for the Go, Python and shell workers, with STOPS (100) stops under load; needs Python
+test-workers: ## Run the scenarios for all workers, with STOPS (100) stops under load; needs Python and Node
 	$(GO) test -count=1 -v -timeout 20m ./test/workers -stops $(STOPS)
 
 python-env: $(VENV)/installed
@@ -143,6 +144,26 @@ $(VENV)/installed: clients/python/requirements-dev.txt
 	$(PYTHON) -m venv --clear $(VENV)
 	$(VENV)/bin/pip install -q --disable-pip-version-check -r $<
 	@touch $@
+
+.PHONY: typescript test-typescript test-npm-git compare-bullmq
+typescript: $(TS)/dist/index.js ## Check and compile the TypeScript package; needs Node
+
+$(TS)/dist/index.js: $(TS)/node_modules/.package-lock.json $(TS)/tsconfig.json $(wildcard $(TS)/src/*.ts $(TS)/src/*/*.ts)
+	rm -rf $(TS)/dist
+	$(TS)/node_modules/.bin/tsc --project $(TS) --strict --noEmitOnError
+
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && npm ci --ignore-scripts --no-audit --no-fund --loglevel error >&2
+
+test-typescript: ## Test the TypeScript package against a real server, and its installation; needs Node
+	mkdir -p out/typescript && $(GO) run -exec cp ./cmd/spoolraft out/typescript/spoolraft # unlike build, run caches the linked program
+	SPOOLRAFT_BINARY="$(CURDIR)/out/typescript/spoolraft" $(NEED) node npm -- sh -c 'make -s typescript && cd $(TS) && node --test --test-reporter spec --test-timeout 600000 test/*.test.mjs'
+
+test-npm-git: ## Run the tutorial with the TypeScript package installed from a Git URL
+	FROM_GIT=1 $(GO) test -count=1 ./test/operations -run TestPages/tutorial
+
+compare-bullmq: build typescript test/compare/bullmq/node_modules/.package-lock.json ## Compare the TypeScript worker with BullMQ; needs Node and Redis
+	$(NEED) node redis-server -- node test/compare/bullmq/compare.mjs bin/spoolraft $(ARGS)
 
 test-short: ## Run the tests that start no processes or containers
 	$(GO) test -short ./...
@@ -209,7 +230,7 @@ planted-fsm: ## Plant bugs in the state machine, one at a time, and check that i
 planted: ## Plant bugs in the server, one at a time, and check that the fault harness or the simulator finds each; needs /dev/fuse and root
 	$(GO) run ./jepsen planted --out out/planted
 
-lint: lint-python ## Check the Go modules, Python, JavaScript, shell scripts and workflows, the architecture and the exported Go API
+lint: lint-python typescript ## Check the Go modules, Python, TypeScript, JavaScript, shell scripts and workflows, the architecture and the exported Go API
 	@files=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$files" ] || { echo "not formatted, run make fmt:"; echo "$$files"; exit 1; }
 	tools/lint-scripts.sh
 	$(GO) -C tools mod tidy -diff
@@ -268,4 +289,4 @@ release: ## Build dist/: binaries for Linux and macOS with SBOMs, images, the ch
 	tools/release.sh $(VERSION)
 
 clean: ## Remove what was built here
-	rm -rf bin out dist
+	rm -rf bin out dist $(TS)/dist $(TS)/node_modules test/compare/bullmq/node_modules

@@ -113,6 +113,7 @@ fi
 
 [ -z "$(changed '\.py$|^ruff\.toml$|^clients/python/')" ] || run make --no-print-directory lint-python
 [ -z "$(changed '^clients/python/')" ] || run make --no-print-directory test-python
+[ -z "$(changed '^clients/typescript/')" ] || run make --no-print-directory test-typescript
 
 [ -z "$(changed '\.md$')" ] || run go test -short ./test/operations
 [ -z "$(changed '^README\.md$')" ] || run "$hide" go test ./test/readme
@@ -120,7 +121,7 @@ pages=$(changed '^docs/.*\.md$' | existing | sed 's|^docs/|TestPages/|' | paste 
 [ -z "$pages" ] || run "$hide" go test ./test/operations -run "$pages"
 
 unchecked=$(changed . | while read -r file; do
-  [[ $file =~ \.(md|py)$|go\.(mod|sum)$|^ruff\.toml$|^clients/python/ ]] || [ -n "$(packages <<<"$file")" ] || echo "  $file"
+  [[ $file =~ \.(md|py)$|go\.(mod|sum)$|^ruff\.toml$|^clients/(python|typescript)/ ]] || [ -n "$(packages <<<"$file")" ] || echo "  $file"
 done)
 [ -z "$unchecked" ] || printf '\nThese files belong to no Go package, so only make test can check them:\n%s\n' "$unchecked"
 

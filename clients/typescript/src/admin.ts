@@ -1,0 +1,263 @@
+import { randomUUID } from "node:crypto";
+import { checkMs, checkOptions, checkText } from "./check.js";
+import { type ClientOptions, type Config, configure } from "./config.js";
+import { hasKind, OutcomeUnknownError, requestError } from "./errors.js";
+import type { Fields } from "./link.js";
+import { encode, type MessageOptions } from "./message.js";
+import { expectStatus, Requests, resource } from "./requests.js";
+import type * as api from "./resources.js";
+import { History } from "./retry.js";
+import { sleep, TICK } from "./time.js";
+import { type Request, Transport } from "./transport.js";
+
+/** A client's type parameter maps the names of queues and topics to their payload types. This default allows all. */
+export type AnyPayloads = Record<string, unknown>;
+export type Name<P> = keyof P & string;
+
+export interface CallOptions {
+  /** Ends the whole call with its retries. The class of the error still says what became of the change. */
+  signal?: AbortSignal;
+}
+
+export interface DeleteOptions extends CallOptions {
+  /** Accepts that it does not exist, which also makes the deletion safe to retry. */
+  missingOk?: boolean;
+}
+
+export type ScheduleDefinition<Q extends string = string, T = unknown> = Omit<
+  MessageOptions,
+  "dedupKey" | "traceparent"
+> &
+  ({ cron: string; timeZone?: string; everyMs?: never } | { everyMs: number; cron?: never; timeZone?: never }) &
+  ({ queue: Q; topic?: never } | { topic: Q; queue?: never }) & {
+    payload?: T;
+    /** Which of the ticks that an outage has delayed by over a minute are sent. The default is "latest". */
+    missed?: "latest" | "all" | "skip";
+  };
+
+/** The methods of a Client that manage queues, topics and schedules. */
+export class Admin<P extends object> {
+  readonly #transport: Transport;
+  /** @internal */
+  readonly requests: Requests;
+
+  constructor(options: ClientOptions = {}) {
+    this.#transport = new Transport(configure(options));
+    this.requests = new Requests(this.config.spool);
+  }
+
+  /** @internal It is not a field, so that printing a client does not show the API key. */
+  get transport(): Transport {
+    return this.#transport;
+  }
+
+  /** @internal */
+  get config(): Config {
+    return this.transport.config;
+  }
+
+  /** Closes idle connections. They do not keep the process alive, so this is optional. */
+  close(): void {
+    this.transport.close();
+  }
+
+  /** @internal */
+  call<T>(request: Request<T>, options: CallOptions = {}, history?: History): Promise<T> {
+    checkOptions(options, "signal");
+    return this.transport.call(request, this.transport.pace(options), history);
+  }
+
+  /** @internal Reads all pages. */
+  async list<T>(path: string, query: Fields, options?: CallOptions): Promise<T[]> {
+    const items: T[] = [];
+    let page: api.Page<T> | undefined;
+    do {
+      page = await this.#page<T>(path, { ...query, limit: 1000, after: page?.next }, options);
+      items.push(...page.items);
+    } while (page.next);
+    return items;
+  }
+
+  #page<T>(path: string, query: Fields, options?: CallOptions): Promise<api.Page<T>> {
+    return this.call({ ...resource<api.Page<T>>("GET", path, "items"), query }, options);
+  }
+
+  async #delete(what: string, path: string, options: DeleteOptions = {}, status = 204): Promise<void> {
+    checkOptions(options, "missingOk", "signal");
+    const { missingOk = false, signal } = options;
+    try {
+      await this.call({ method: "DELETE", path, idempotent: missingOk, read: expectStatus(status) }, { signal });
+    } catch (error) {
+      if (!missingOk || !hasKind(error, `${what}_not_found`)) throw error;
+    }
+  }
+
+  /** Creates a queue. With `existOk`, an existing queue gets the given settings and keeps its others. */
+  async createQueue(
+    queue: string,
+    settings: api.QueueSettings = {},
+    options: CallOptions & { existOk?: boolean } = {},
+  ): Promise<api.Queue> {
+    checkOptions(options, "existOk", "signal");
+    const { existOk = false, signal } = options;
+    const request = resource<api.Queue>("PUT", this.requests.queue(queue), "uid", settings);
+    try {
+      return await this.call({ ...request, idempotent: existOk }, { signal });
+    } catch (error) {
+      if (!hasKind(error, "queue_exists")) throw error;
+      requestError(error).message += " To create or update it, pass existOk: true.";
+      if (!existOk) throw error;
+    }
+    const changes = Object.values(settings).some((value) => value !== undefined);
+    return changes ? this.call({ ...request, method: "PATCH" }, { signal }) : this.getQueue(queue, { signal });
+  }
+
+  /** Changes the given settings. A null removes a setting. */
+  async updateQueue(queue: string, settings: api.QueueSettings, options?: CallOptions): Promise<api.Queue> {
+    const request = resource<api.Queue>("PATCH", this.requests.queue(queue), "uid", settings);
+    return this.call({ ...request, idempotent: false }, options);
+  }
+
+  async getQueue(queue: string, options?: CallOptions): Promise<api.Queue> {
+    return this.call(resource<api.Queue>("GET", this.requests.queue(queue), "uid"), options);
+  }
+
+  /** Deletes a queue with its messages and deduplication keys. */
+  async deleteQueue(queue: string, options?: DeleteOptions): Promise<void> {
+    return this.#delete("queue", `${this.requests.queue(queue)}?mode=force`, options, 202);
+  }
+
+  /** Discards all messages or one tenant's, even leased ones, and returns their number. Deduplication keys stay. */
+  async purgeQueue(queue: string, options: CallOptions & { tenant?: string } = {}): Promise<number> {
+    checkOptions(options, "tenant", "signal");
+    const { tenant, signal } = options;
+    if ("tenant" in options) checkText("tenant", tenant); // An unset variable must not purge every tenant.
+    const path = `${this.requests.queue(queue)}/jobs/purge-${randomUUID().slice(-12)}`;
+    const request = resource<{ status: string; done: number }>("PUT", path, "done", { action: "discard", tenant });
+    const history = new History();
+    for (; ; await sleep(TICK)) {
+      const { status, done } = await this.call(request, { signal }, history);
+      if (status === "stopped") {
+        throw new OutcomeUnknownError(`The purge was stopped after ${done} messages. Purge again for the rest.`);
+      }
+      if (status !== "running") return done;
+      history.unknown = true; // The purge continues even if a later request fails.
+    }
+  }
+
+  /** Returns the tenants that have the most waiting messages, largest first. `limit` is at most 1,000. */
+  async listTenants(queue: string, options: CallOptions & { limit?: number } = {}): Promise<api.Tenant[]> {
+    checkOptions(options, "limit", "signal");
+    const { limit = 100, signal } = options;
+    const path = `${this.requests.queue(queue)}/tenants`;
+    return (await this.#page<api.Tenant>(path, { limit, order: "backlog" }, { signal })).items;
+  }
+
+  /** Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`. */
+  async listMessages(
+    queue: string,
+    options: CallOptions & { tenant?: string; state?: api.MessageState; limit?: number; after?: string } = {},
+  ): Promise<api.MessageInfo[]> {
+    checkOptions(options, "tenant", "state", "limit", "after", "signal");
+    const { signal, ...query } = options;
+    return (await this.#page<api.MessageInfo>(`${this.requests.queue(queue)}/messages`, query, { signal })).items;
+  }
+
+  /** Creates a topic. It may already exist, provided that its settings are equal. */
+  async createTopic(topic: string, settings: api.TopicSettings = {}, options?: CallOptions): Promise<api.Topic> {
+    return this.call(resource<api.Topic>("PUT", this.requests.topic(topic), "uid", settings), options);
+  }
+
+  async updateTopic(topic: string, settings: api.TopicSettings, options?: CallOptions): Promise<api.Topic> {
+    const request = resource<api.Topic>("PATCH", this.requests.topic(topic), "uid", settings);
+    return this.call({ ...request, idempotent: false }, options);
+  }
+
+  async getTopic(topic: string, options?: CallOptions): Promise<api.Topic> {
+    return this.call(resource<api.Topic>("GET", this.requests.topic(topic), "uid"), options);
+  }
+
+  /** Returns all topics by name, without their subscriptions. */
+  async listTopics(options?: CallOptions): Promise<api.Topic[]> {
+    return this.list(`${this.requests.spool}/topics`, {}, options);
+  }
+
+  /** Deletes a topic with its subscriptions and deduplication keys. Its copies stay in their queues. */
+  async deleteTopic(topic: string, options?: DeleteOptions): Promise<void> {
+    return this.#delete("topic", this.requests.topic(topic), options);
+  }
+
+  /** Copies later publishes that match the filter to a queue. It replaces that queue's earlier subscription. */
+  async subscribe(
+    topic: string,
+    queue: string,
+    settings: api.SubscriptionSettings = {},
+    options?: CallOptions,
+  ): Promise<api.Subscription> {
+    const { filter, ...rest } = settings;
+    let body = JSON.stringify(settings);
+    if (typeof filter === "string") {
+      JSON.parse(filter); // It throws unless the text is one value.
+      body = JSON.stringify({ filter: 0, ...rest }).replace("0", () => filter);
+    }
+    return this.call(
+      resource<api.Subscription>("PUT", this.requests.subscription(topic, queue), "queue", body),
+      options,
+    );
+  }
+
+  /** Stops copying a topic's messages to a queue. The queue keeps the copies that it has. */
+  async unsubscribe(topic: string, queue: string, options?: DeleteOptions): Promise<void> {
+    return this.#delete("subscription", this.requests.subscription(topic, queue), options);
+  }
+
+  /** Creates or replaces a schedule. An equal one changes nothing and a pause stays, so call it at every start. */
+  async putSchedule<Q extends Name<P>>(
+    name: string,
+    definition: ScheduleDefinition<Q, P[Q]>,
+    options?: CallOptions,
+  ): Promise<api.Schedule> {
+    checkOptions(
+      definition,
+      "cron",
+      "timeZone",
+      "everyMs",
+      "queue",
+      "topic",
+      "missed",
+      "payload",
+      "attributes",
+      "group",
+      "tenant",
+      "delayMs",
+    );
+    const { cron, timeZone, everyMs, queue, topic, missed, payload = "", ...message } = definition;
+    checkMs("everyMs", everyMs);
+    if (everyMs && everyMs % 1000 !== 0) throw new TypeError(`everyMs must be a multiple of 1000, but is ${everyMs}.`);
+    const { fields, body } = encode({ ...message, payload });
+    const timing = { cron, timeZone, everySeconds: everyMs && everyMs / 1000, missed };
+    const all = { ...timing, ...fields, queue, topic, payloadBase64: body.toString("base64") };
+    return this.call(resource<api.Schedule>("PUT", this.requests.schedule(name), "state", all), options);
+  }
+
+  async getSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
+    return this.call(resource<api.Schedule>("GET", this.requests.schedule(name), "state"), options);
+  }
+
+  async listSchedules(options?: CallOptions): Promise<api.Schedule[]> {
+    return this.list(`${this.requests.spool}/schedules`, {}, options);
+  }
+
+  async pauseSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
+    return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/pause`, "state"), options);
+  }
+
+  /** Resumes a schedule. The ticks of the pause are not sent. */
+  async resumeSchedule(name: string, options?: CallOptions): Promise<api.Schedule> {
+    return this.call(resource<api.Schedule>("POST", `${this.requests.schedule(name)}/resume`, "state"), options);
+  }
+
+  async deleteSchedule(name: string, options?: DeleteOptions): Promise<void> {
+    return this.#delete("schedule", this.requests.schedule(name), options);
+  }
+}

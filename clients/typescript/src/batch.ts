@@ -1,0 +1,149 @@
+// Splits batches into requests, and retries single items.
+
+import { RefusedError, type SpoolraftError, UnavailableError } from "./errors.js";
+import { Failure, History, type Limits, type Pace } from "./retry.js";
+import { now } from "./time.js";
+import type { Request, Transport } from "./transport.js";
+
+export const MAX_ITEMS = 1000;
+
+export interface Success {
+  status: number;
+  id?: string;
+}
+
+export type Outcomes = (Success | Failure)[];
+type Build<T> = (values: T[]) => Request<Outcomes>;
+
+interface Traits {
+  size: number;
+  idempotent: boolean;
+  group?: string;
+}
+
+interface Item<T> extends Traits {
+  value: T;
+  history: History;
+  result?: Success | SpoolraftError;
+}
+
+/** Makes one attempt at values that fit into one request. A single Failure means that it failed as a whole. */
+export async function attemptBatch<T>(
+  transport: Transport,
+  build: Build<T>,
+  values: T[],
+  pace: Pace,
+): Promise<Outcomes | Failure> {
+  const request = build(values);
+  const wasLegacy = transport.legacy;
+  const outcomes = await transport.attempt(request, pace);
+  if (outcomes instanceof Failure || !request.fallback || wasLegacy) return outcomes;
+  // A half-upgraded cluster accepts the request, and rejects its items one by one.
+  const rejected = outcomes.map((outcome) => outcome instanceof Failure && outcome.error.kind === "upgrade_pending");
+  if (!rejected.includes(true)) return outcomes;
+  transport.markLegacy();
+  const again = await attemptBatch(
+    transport,
+    build,
+    values.filter((_, i) => rejected[i]),
+    pace,
+  );
+  let next = 0;
+  return outcomes.map((outcome, i) => (rejected[i] ? outcomeAt(again, next++) : outcome));
+}
+
+export function outcomeAt(outcomes: Outcomes | Failure, index: number): Success | Failure {
+  return outcomes instanceof Failure ? outcomes : outcomes[index];
+}
+
+/** Runs values in as many requests as they need. */
+export class Batch<T> {
+  readonly #failedGroups = new Set<string | undefined>();
+
+  constructor(
+    private readonly transport: Transport,
+    private readonly build: Build<T>,
+    private readonly limits: Limits,
+  ) {}
+
+  async run(values: T[], traits?: (value: T) => Traits): Promise<(Success | SpoolraftError)[]> {
+    const items = values.map(
+      (value): Item<T> => ({ size: 0, idempotent: true, ...traits?.(value), value, history: new History() }),
+    );
+    let outage: SpoolraftError | undefined;
+    for (let start = 0; start < items.length && !outage; ) {
+      const part = this.#fitting(items.slice(start, start + MAX_ITEMS));
+      start += part.length;
+      outage = await this.#runPart(part);
+    }
+    const unsent = `It was not sent, because an earlier request of the batch failed: ${outage?.message}`;
+    return items.map((item) => item.result ?? new UnavailableError(unsent));
+  }
+
+  /** Returns the leading items that fit the link, and always at least one. */
+  #fitting(items: Item<T>[]): Item<T>[] {
+    let left = this.transport.batchBytes.size;
+    return items.filter((item, i) => {
+      left -= item.size;
+      return left >= 0 || i === 0;
+    });
+  }
+
+  /** Returns an error if it gave up on a cluster that accepts no requests. */
+  async #runPart(part: Item<T>[]): Promise<SpoolraftError | undefined> {
+    for (const item of part.filter(({ group }) => this.#failedGroups.has(group))) {
+      const message = "It was not sent, because an earlier message of its group failed. Send that message first.";
+      item.result = new RefusedError(message, { status: 409, kind: "predecessor_failed" });
+    }
+    const pace = this.transport.pace(this.limits);
+    let pending = part.filter((item) => !item.result);
+    while (pending.length > 0) {
+      const sent = pace.attempts === 1 ? pending : this.#fitting(pending); // It may have been too large for the link.
+      const outcomes = await this.#attempt(sent, pace);
+      const { repeat, last } = this.#record(sent, outcomes, pace);
+      const rest = pending.slice(sent.length).filter(({ group }) => !this.#failedGroups.has(group));
+      const late = pace.over && rest.some((item) => item.history.unknown); // It could miss the deduplication window.
+      pending = [...repeat, ...rest];
+      if (late || (last && !(await pace.next(last)))) {
+        for (const { group } of pending) if (group) this.#failedGroups.add(group);
+        return outcomes instanceof Failure ? outcomes.error : undefined;
+      }
+    }
+    return undefined;
+  }
+
+  async #attempt(items: Item<T>[], pace: Pace): Promise<Outcomes | Failure> {
+    const began = now();
+    const size = items.reduce((sum, item) => sum + item.size, 0);
+    const outcomes = await attemptBatch(
+      this.transport,
+      this.build,
+      items.map((item) => item.value),
+      pace,
+    );
+    if (size === 0) return outcomes;
+    if (!(outcomes instanceof Failure)) this.transport.batchBytes.fit(size, now() - began);
+    else if (outcomes.timedOut || outcomes.error.status === 408) this.transport.batchBytes.shrink(size);
+    return outcomes;
+  }
+
+  /** Returns the items to retry, and the failure that decides when. */
+  #record(items: Item<T>[], outcomes: Outcomes | Failure, pace: Pace): { repeat: Item<T>[]; last?: Failure } {
+    const repeat: Item<T>[] = [];
+    let last: Failure | undefined;
+    for (const [i, item] of items.entries()) {
+      const outcome = outcomeAt(outcomes, i);
+      item.result = outcome instanceof Failure ? item.history.record(outcome, pace) : outcome;
+      if (!(outcome instanceof Failure) || this.#failedGroups.has(item.group)) continue;
+      if (outcome.mayRetry(item.idempotent)) {
+        repeat.push(item);
+        last = outcome;
+      } else if (outcome.error.kind === "predecessor_failed" && last) {
+        repeat.push(item); // Its predecessor is being retried.
+      } else if (item.group) {
+        this.#failedGroups.add(item.group);
+      }
+    }
+    return { repeat, last };
+  }
+}

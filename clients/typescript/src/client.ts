@@ -1,0 +1,246 @@
+import { randomUUID } from "node:crypto";
+import { Admin, type AnyPayloads, type CallOptions, type Name } from "./admin.js";
+import { Batch } from "./batch.js";
+import { checkMs, checkOptions } from "./check.js";
+import { Delivery } from "./delivery.js";
+import { BatchError, requestError, SpoolraftError } from "./errors.js";
+import { type Encoded, encode, type Message, type MessageOptions, type Sent } from "./message.js";
+import { Receive } from "./receive.js";
+import type { Destination, Settle } from "./requests.js";
+import { ERROR_PAUSE } from "./retry.js";
+import { clamp, now, sleepUntil } from "./time.js";
+import type { Request } from "./transport.js";
+
+const MAX_ATTRIBUTES_HEADER = 2048;
+const ABANDON_FOR = 1000; // It limits the cleanup after a receive that was aborted or failed.
+const SETTLE_OPTIONS = {
+  ack: [],
+  discard: [],
+  nack: ["delayMs", "reason"],
+  release: ["delayMs"],
+  fail: ["reason"],
+} as const;
+
+export interface SendOptions extends MessageOptions, CallOptions {}
+
+export interface ReceiveOptions extends CallOptions {
+  /** How long to wait for a message or for the queue's rate limit. The default is 20 seconds, and the maximum 60. */
+  waitMs?: number;
+  /** Replaces the queue's lease timeout. */
+  leaseMs?: number;
+  /** How many consecutive messages of one group a batch may have. The default is 1. */
+  perGroup?: number;
+}
+
+export interface Settlement {
+  delivery: Delivery;
+  op: "ack" | "nack" | "release" | "fail" | "discard";
+  /** It applies to a nack or a release. */
+  delayMs?: number;
+  /** It applies to a nack or a fail. */
+  reason?: string;
+}
+
+/**
+ * Makes requests to one spool of a cluster, and fails over between its nodes. Share one client in a process.
+ *
+ * `P` maps the names of queues and topics to their payload types, as in `new Client<{ orders: Order }>()`.
+ */
+export class Client<P extends object = AnyPayloads> extends Admin<P> {
+  /** Stores a message. Strings and bytes are stored as they are, and any other payload as JSON. */
+  async send<Q extends Name<P>>(queue: Q, payload: P[Q], options?: SendOptions): Promise<Sent> {
+    return this.#send({ kind: "queue", name: queue }, payload, options);
+  }
+
+  /** Stores a copy in every subscribed queue whose filter matches, or in none. */
+  async publish<T extends Name<P>>(topic: T, payload: P[T], options?: SendOptions): Promise<Sent> {
+    return this.#send({ kind: "topic", name: topic }, payload, options);
+  }
+
+  async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
+    const message = encode({ ...options, payload });
+    if ((message.attributesHeader?.length ?? 0) <= MAX_ATTRIBUTES_HEADER) {
+      return this.call(this.requests.send(to, message), { signal });
+    }
+    const [result] = await this.#sendBatch(to, [message], { signal });
+    return orThrow(result);
+  }
+
+  /** Stores any number of messages, each as `send` would. If any fails, it throws a BatchError. */
+  async sendBatch<Q extends Name<P>>(
+    queue: Q,
+    messages: Iterable<Message<P[Q]>>,
+    options?: CallOptions,
+  ): Promise<Sent[]> {
+    return allOrThrow(await this.#sendBatch({ kind: "queue", name: queue }, [...messages].map(encode), options));
+  }
+
+  /** Publishes any number of messages, each as `publish` would. If any fails, it throws a BatchError. */
+  async publishBatch<T extends Name<P>>(
+    topic: T,
+    messages: Iterable<Message<P[T]>>,
+    options?: CallOptions,
+  ): Promise<Sent[]> {
+    return allOrThrow(await this.#sendBatch({ kind: "topic", name: topic }, [...messages].map(encode), options));
+  }
+
+  async #sendBatch(
+    to: Destination,
+    messages: Encoded[],
+    options: CallOptions = {},
+  ): Promise<(Sent | SpoolraftError)[]> {
+    checkOptions(options, "signal");
+    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options);
+    const results = await batch.run(messages, ({ body, attributesHeader = "", keyed, fields }) => ({
+      size: body.length + attributesHeader.length,
+      idempotent: keyed,
+      group: fields.group,
+    }));
+    return results.map((result) =>
+      result instanceof SpoolraftError ? result : { id: String(result.id), duplicate: result.status === 200 },
+    );
+  }
+
+  /** Leases the next message, or returns undefined if none comes in time. The lease is not renewed after the call. */
+  async receive<Q extends Name<P>>(queue: Q, options?: ReceiveOptions): Promise<Delivery<P[Q]> | undefined> {
+    return (await this.receiveBatch(queue, 1, options))[0];
+  }
+
+  /** Leases up to `count` messages, at most 1,000. If a response is lost, the retry returns the same leases. */
+  async receiveBatch<Q extends Name<P>>(
+    queue: Q,
+    count: number,
+    options: ReceiveOptions = {},
+  ): Promise<Delivery<P[Q]>[]> {
+    checkOptions(options, "waitMs", "leaseMs", "perGroup", "signal");
+    const { waitMs = 20_000, leaseMs, perGroup, signal } = options;
+    checkMs("waitMs", waitMs, { zero: true });
+    checkMs("leaseMs", leaseMs);
+    const waitEnd = now() + waitMs;
+    for (;;) {
+      const poll = { queue, key: randomUUID(), count, waitMs: clamp(waitEnd - now(), 0, waitMs), leaseMs, perGroup };
+      const receive = new Receive(this.transport, this.requests, poll);
+      const result = await receive.call(this.transport.pace({ signal })).catch(requestError);
+      if (!(result instanceof SpoolraftError)) return result.items.map((item) => new Delivery(item));
+      if (result.kind === "rate_limited") {
+        const resume = Math.min(now() + (result.retryAfterMs || ERROR_PAUSE), waitEnd);
+        await sleepUntil(() => (signal?.aborted ? 0 : resume));
+        if (now() >= waitEnd) return [];
+      } else if (result.kind !== "receive_key_spent") {
+        await receive.abandon(ABANDON_FOR); // If that fails, the leases expire.
+        throw result;
+      }
+    }
+  }
+
+  /** Removes a processed message. */
+  async ack(delivery: Delivery, options?: CallOptions): Promise<void> {
+    return this.#settle({ ...options, delivery, op: "ack" });
+  }
+
+  /** Retries a message, or fails it if it has no retries left. `delayMs` overrides the queue's backoff. */
+  async nack(delivery: Delivery, options?: CallOptions & { reason?: string; delayMs?: number }): Promise<void> {
+    return this.#settle({ ...options, delivery, op: "nack" });
+  }
+
+  /** Returns a message to its queue without counting a retry. */
+  async release(delivery: Delivery, options?: CallOptions & { delayMs?: number }): Promise<void> {
+    return this.#settle({ ...options, delivery, op: "release" });
+  }
+
+  /** Fails a message without further retries. */
+  async fail(delivery: Delivery, options?: CallOptions & { reason?: string }): Promise<void> {
+    return this.#settle({ ...options, delivery, op: "fail" });
+  }
+
+  /** Removes a message that was not processed. */
+  async discard(delivery: Delivery, options?: CallOptions): Promise<void> {
+    return this.#settle({ ...options, delivery, op: "discard" });
+  }
+
+  #settle({ signal, ...settlement }: Settlement & CallOptions): Promise<void> {
+    return this.#endLease(settlement.delivery, this.requests.settle(checked(settlement)), { signal });
+  }
+
+  #endLease<T>({ state }: Delivery, request: Request<T>, options: CallOptions): Promise<T> {
+    const result = this.call(request, options);
+    state.track(result);
+    return result;
+  }
+
+  /** Settles any number of deliveries. If any fails, it throws a BatchError. */
+  async settleBatch(settlements: Iterable<Settlement>, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    const listed = [...settlements];
+    const results = new Batch(this.transport, this.requests.settleBatch, options).run(listed.map(checked));
+    for (const [i, { delivery }] of listed.entries()) delivery.state.track(results.then((all) => orThrow(all[i])));
+    allOrThrow((await results).map((result) => (result instanceof SpoolraftError ? result : undefined)));
+  }
+
+  /** Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key. */
+  async ackAndSend<Q extends Name<P>>(
+    delivery: Delivery,
+    queue: Q,
+    payload: P[Q],
+    options?: SendOptions,
+  ): Promise<Sent> {
+    return this.#ackAndSend(delivery, { kind: "queue", name: queue }, payload, options);
+  }
+
+  /** Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key. */
+  async ackAndPublish<T extends Name<P>>(
+    delivery: Delivery,
+    topic: T,
+    payload: P[T],
+    options?: SendOptions,
+  ): Promise<Sent> {
+    return this.#ackAndSend(delivery, { kind: "topic", name: topic }, payload, options);
+  }
+
+  #ackAndSend(
+    delivery: Delivery,
+    to: Destination,
+    payload: unknown,
+    { signal, ...options }: SendOptions = {},
+  ): Promise<Sent> {
+    const request = this.requests.ackAndSend(leaseOf(delivery), to, encode({ ...options, payload }));
+    return this.#endLease(delivery, request, { signal });
+  }
+
+  /** Restarts a lease, for `leaseMs` or the queue's lease timeout. A Worker does this by itself. */
+  async renew(delivery: Delivery, options: CallOptions & { leaseMs?: number } = {}): Promise<void> {
+    checkOptions(options, "leaseMs", "signal");
+    const { leaseMs, signal } = options;
+    checkMs("leaseMs", leaseMs);
+    await this.call(this.requests.renew(leaseOf(delivery), leaseMs), { signal }).catch((error) => {
+      delivery.state.note(error);
+      throw error;
+    });
+  }
+}
+
+function leaseOf(delivery: Delivery): string {
+  if (!delivery?.state) throw new TypeError("Pass the Delivery that was received, and not a copy or a part of it.");
+  return delivery.lease;
+}
+
+function checked(settlement: Settlement): Settle {
+  const { delivery, op, delayMs, reason } = settlement;
+  if (!Object.hasOwn(SETTLE_OPTIONS, op)) {
+    throw new TypeError(`op must be ack, nack, release, fail or discard, but is ${op}.`);
+  }
+  checkOptions(settlement, "delivery", "op", ...SETTLE_OPTIONS[op]);
+  checkMs("delayMs", delayMs, { zero: true });
+  if (reason !== undefined && typeof reason !== "string") throw new TypeError("reason must be a string.");
+  return { lease: leaseOf(delivery), op, delayMs, reason };
+}
+
+function orThrow<T>(result: T | SpoolraftError): T {
+  if (result instanceof SpoolraftError) throw result;
+  return result;
+}
+
+function allOrThrow<T>(results: (T | SpoolraftError)[]): T[] {
+  if (results.some((result) => result instanceof SpoolraftError)) throw new BatchError(results);
+  return results as T[];
+}

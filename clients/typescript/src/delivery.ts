@@ -1,0 +1,141 @@
+// Received messages, and what this thread knows about their leases.
+
+import { hasKind, leaseIsGone, PermanentError } from "./errors.js";
+import type { MovedFrom } from "./resources.js";
+
+/** An item of a batch receive. */
+export interface Received {
+  id: string;
+  lease: string;
+  leaseExpiresAt?: string;
+  retries: number;
+  payload?: string;
+  payloadBase64?: string;
+  createdAt?: string;
+  attributes?: Record<string, string>;
+  group?: string;
+  tenant?: string;
+  topic?: string;
+  publishId?: string;
+  reason?: string;
+  movedFrom?: MovedFrom;
+  traceparent?: string;
+}
+
+/** Strings and bytes are not encoded as JSON, so their type says nothing about the parsed value. */
+export type Parsed<T> = T extends string | ArrayBufferView | ArrayBuffer ? unknown : T;
+
+/** A received message, which is leased until it is settled or the lease expires. */
+export class Delivery<T = unknown> {
+  readonly id: string;
+  /** It is 0 for the first attempt. */
+  readonly retries: number;
+  readonly attributes: Readonly<Record<string, string>>;
+  readonly group?: string;
+  readonly tenant?: string;
+  readonly topic?: string;
+  readonly publishId?: string;
+  /** Why the previous attempt failed. */
+  readonly reason?: string;
+  /** Where a dead-lettered message failed. */
+  readonly movedFrom?: MovedFrom;
+  readonly traceparent?: string;
+  readonly #item: Received;
+  readonly #state = new LeaseState();
+  #bytes: Buffer | undefined;
+  #data: unknown;
+
+  /** @internal */
+  constructor(item: Received) {
+    this.#item = item;
+    this.id = item.id;
+    this.retries = item.retries;
+    this.attributes = item.attributes ?? {};
+    this.group = item.group;
+    this.tenant = item.tenant;
+    this.topic = item.topic;
+    this.publishId = item.publishId;
+    this.reason = item.reason;
+    this.movedFrom = item.movedFrom;
+    this.traceparent = item.traceparent;
+  }
+
+  /** The payload, parsed as JSON but not validated. Reading it throws a PermanentError if the payload is not JSON. */
+  get data(): Parsed<T> {
+    try {
+      this.#data ??= JSON.parse(this.text);
+    } catch {
+      // The parser's error quotes the payload, which must not reach logs.
+      throw new PermanentError("The payload is not JSON. Read it as text or bytes, or correct its sender.");
+    }
+    return this.#data as Parsed<T>;
+  }
+
+  /** The payload, decoded as UTF-8. */
+  get text(): string {
+    return this.#item.payload ?? this.bytes.toString();
+  }
+
+  get bytes(): Buffer {
+    const { payload, payloadBase64 = "" } = this.#item;
+    this.#bytes ??= payload === undefined ? Buffer.from(payloadBase64, "base64") : Buffer.from(payload);
+    return this.#bytes;
+  }
+
+  get createdAt(): Date | undefined {
+    return this.#item.createdAt ? new Date(this.#item.createdAt) : undefined;
+  }
+
+  /** The token that settles or renews this delivery. */
+  get lease(): string {
+    return this.#item.lease;
+  }
+
+  /** A worker aborts it at the handler's timeout, at the drain deadline, and when the lease is lost. */
+  get signal(): AbortSignal {
+    return this.#state.controller.signal;
+  }
+
+  /** @internal */
+  get state(): LeaseState {
+    return this.#state;
+  }
+}
+
+export class LeaseState {
+  settled = false;
+  /** The error which says that an ack-and-send found its message stored already. */
+  duplicate: unknown;
+  /** It resolves when the application's own settlements have ended. */
+  settling: Promise<unknown> | undefined;
+  #controller: AbortController | undefined;
+
+  /** It is created on demand, because it costs more than all the rest of a delivery. */
+  get controller(): AbortController {
+    this.#controller ??= new AbortController();
+    return this.#controller;
+  }
+
+  /** Cancels the handler, unless its own settlement is what ended the lease. */
+  async lose(): Promise<void> {
+    await this.settling;
+    if (!this.settled) this.controller.abort(new DOMException("The lease was lost.", "AbortError"));
+  }
+
+  /** Records the failure of a request that carried the lease. */
+  note(error: unknown): void {
+    if (leaseIsGone(error)) void this.lose();
+    else if (hasKind(error, "dedup_claimed")) this.duplicate = error;
+  }
+
+  /** Follows a settlement that the application makes by itself. */
+  track(settlement: Promise<unknown>): void {
+    const ended = settlement.then(
+      () => {
+        this.settled = true;
+      },
+      (error) => this.note(error),
+    );
+    this.settling = Promise.all([this.settling, ended]);
+  }
+}

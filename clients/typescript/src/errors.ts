@@ -1,0 +1,100 @@
+// The class of a failed request's error says what became of the change.
+
+import { inspect, types } from "node:util";
+
+export interface ErrorFields {
+  status?: number;
+  kind?: string;
+  details?: Record<string, unknown>;
+  retryAfterMs?: number;
+  cause?: unknown;
+  /** @internal */
+  foreign?: boolean;
+}
+
+/** A request failed. */
+export class SpoolraftError extends Error {
+  override name = "SpoolraftError";
+  /** The HTTP status, or 0 if no response arrived. */
+  readonly status: number;
+  /** The error kind, such as `queue_not_found`, or "" if the response named none. */
+  readonly kind: string;
+  readonly details: Record<string, unknown>;
+  readonly retryAfterMs: number;
+  /** @internal The response did not come from a node. */
+  readonly foreign: boolean;
+
+  constructor(message: string, fields: ErrorFields = {}) {
+    super(message, fields.cause === undefined ? undefined : { cause: fields.cause });
+    this.status = fields.status ?? 0;
+    this.kind = fields.kind ?? "";
+    this.details = fields.details ?? {};
+    this.retryAfterMs = fields.retryAfterMs ?? 0;
+    this.foreign = fields.foreign ?? false;
+  }
+}
+
+/** The cluster rejected the request. The change did not happen and never will. */
+export class RefusedError extends SpoolraftError {
+  override readonly name = "RefusedError";
+}
+
+/** No node was reached, or a read failed. Nothing changed. */
+export class UnavailableError extends SpoolraftError {
+  override readonly name = "UnavailableError";
+}
+
+/** The change may have happened, or may still happen. */
+export class OutcomeUnknownError extends SpoolraftError {
+  override readonly name = "OutcomeUnknownError";
+}
+
+/** Some items of a batch failed. */
+export class BatchError<T = unknown> extends SpoolraftError {
+  override readonly name = "BatchError";
+  /** The result or the error of every item, in order. */
+  readonly results: readonly (T | SpoolraftError)[];
+
+  constructor(results: readonly (T | SpoolraftError)[]) {
+    const errors = results.filter((result) => result instanceof SpoolraftError);
+    const message = `${errors.length} of ${results.length} items of the batch failed. First error: ${errors[0]?.message}`;
+    super(message, { cause: errors[0] });
+    this.results = results;
+  }
+}
+
+/** Throw this in a handler to fail its message without further retries. */
+export class PermanentError extends Error {
+  override name = "PermanentError";
+}
+
+export function classNamed(name: string): typeof SpoolraftError {
+  return { RefusedError, UnavailableError, OutcomeUnknownError }[name] ?? SpoolraftError;
+}
+
+export function hasKind(error: unknown, ...kinds: string[]): boolean {
+  return error instanceof SpoolraftError && kinds.includes(error.kind);
+}
+
+/** A restored cluster rejects the tokens of its predecessor as invalid. */
+export function leaseIsGone(error: unknown): boolean {
+  return hasKind(error, "stale_token", "invalid_token", "spool_not_found");
+}
+
+/** Returns a caught error of a request, and throws any other again. */
+export function requestError(error: unknown): SpoolraftError {
+  if (error instanceof SpoolraftError) return error;
+  throw error;
+}
+
+/** Returns the failure reason for anything that can be thrown. */
+export function describe(error: unknown): string {
+  try {
+    if (error instanceof PermanentError && error.message) return String(error.message);
+    if (error instanceof AggregateError && !error.message) return error.errors.map(describe).join("; ");
+    const printable = typeof error === "string" || error instanceof Error || types.isNativeError(error);
+    return printable ? String(error) : inspect(error, { breakLength: Infinity });
+  } catch {
+    return "an error that cannot be printed";
+  }
+}

@@ -1,0 +1,36 @@
+// The client and worker for the spoolraft message queue.
+//
+// A message with a deduplication key is retried until its outcome is known, and is stored once. A request that could
+// take effect twice is retried only if it certainly had no effect. Every error says what became of the change.
+
+/// <reference types="node" preserve="true" />
+
+export type { CallOptions, DeleteOptions, ScheduleDefinition } from "./admin.js";
+export { Client, type ReceiveOptions, type SendOptions, type Settlement } from "./client.js";
+export type { ClientOptions } from "./config.js";
+export type { Delivery } from "./delivery.js";
+export {
+  BatchError,
+  OutcomeUnknownError,
+  PermanentError,
+  RefusedError,
+  SpoolraftError,
+  UnavailableError,
+} from "./errors.js";
+export type { Message, MessageOptions, Sent } from "./message.js";
+export type {
+  MessageInfo,
+  MessageState,
+  MovedFrom,
+  Queue,
+  QueueSettings,
+  Schedule,
+  Subscription,
+  SubscriptionSettings,
+  Tenant,
+  Topic,
+  TopicSettings,
+} from "./resources.js";
+export type { Handler } from "./worker/handler.js";
+export { runWorkers } from "./worker/signals.js";
+export { Worker, type WorkerOptions } from "./worker/worker.js";

@@ -1,0 +1,69 @@
+import { Batch } from "./batch.js";
+import { hasKind, requestError, SpoolraftError } from "./errors.js";
+import type { Head } from "./link.js";
+import { Lease, Renewer } from "./renewer.js";
+import { type Grant, leaseRemaining, type Poll, type Requests } from "./requests.js";
+import { FAILOVER_AFTER, failoverWithin, History, type Pace } from "./retry.js";
+import { now } from "./time.js";
+import type { Transport } from "./transport.js";
+
+/** The requests under one receive key, for which the server returns the same leases again. */
+export class Receive {
+  readonly #history = new History();
+
+  constructor(
+    private readonly transport: Transport,
+    private readonly requests: Requests,
+    private readonly poll: Poll,
+  ) {}
+
+  /** Polls once. It renews the leases if the response takes a third of their time to arrive. */
+  async call(pace: Pace): Promise<Grant> {
+    const { transport, requests, poll } = this;
+    let renewer: Renewer | undefined;
+    const onProgress = (head: Head) => {
+      const left = leaseRemaining(head) ?? Infinity;
+      if (renewer || transport.legacy || now() - head.began <= left / 3) return;
+      renewer = new Renewer(transport, requests, poll.leaseMs);
+      this.#keep(renewer, head.began + left).catch(requestError); // An older node cannot list the leases.
+    };
+    try {
+      const grant = await transport.call({ ...requests.receive(poll), onProgress }, pace, this.#history);
+      if (renewer) {
+        const kept = new Map([...renewer.leases].map((lease) => [lease.token, lease.deadline]));
+        grant.deadlines = grant.items.map((item, i) => Math.max(grant.deadlines[i], kept.get(item.lease) ?? 0));
+      }
+      return grant;
+    } finally {
+      if (renewer) renewer.closed = true;
+    }
+  }
+
+  async #keep(renewer: Renewer, deadline: number): Promise<void> {
+    const end = () => (renewer.closed ? 0 : deadline);
+    const pace = this.transport.pace({ lastStart: end, end, firstTimeout: failoverWithin(deadline) });
+    const { items, deadlines } = await this.transport.call(this.requests.repeat(this.poll, "true"), pace);
+    for (const [i, item] of items.entries()) renewer.leases.add(new Lease(item.lease, deadlines[i]));
+    await renewer.run();
+  }
+
+  /** Releases whatever an attempt without a response has leased. It returns the error if it cannot. */
+  async abandon(within: number): Promise<SpoolraftError | undefined> {
+    const { transport, requests, poll } = this;
+    if (!this.#history.unknown || transport.legacy) return undefined;
+    const deadline = now() + within;
+    const limits = {
+      lastStart: () => deadline,
+      end: () => deadline,
+      firstTimeout: Math.min(within / 2, FAILOVER_AFTER),
+    };
+    const list = (leasesOnly?: "true") =>
+      transport.call(requests.repeat(poll, leasesOnly), transport.pace(limits)).catch(requestError);
+    let grant = await list("true");
+    if (grant instanceof SpoolraftError && grant.status === 400) grant = await list();
+    if (grant instanceof SpoolraftError) return hasKind(grant, "receive_key_spent", "rate_limited") ? undefined : grant;
+    const releases = grant.items.map(({ lease }) => ({ lease, op: "release" as const }));
+    const results = await new Batch(transport, requests.settleBatch, limits).run(releases);
+    return results.find((result) => result instanceof SpoolraftError);
+  }
+}

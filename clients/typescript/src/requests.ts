@@ -1,0 +1,249 @@
+// The requests of the HTTP API, and how to read their responses.
+
+import assert from "node:assert";
+import type { Outcomes, Success } from "./batch.js";
+import { checkText } from "./check.js";
+import type { Received } from "./delivery.js";
+import type { Fields, Head, Response } from "./link.js";
+import type { Encoded, Sent } from "./message.js";
+import { type ErrorBody, Failure } from "./retry.js";
+import { now, wholeSeconds } from "./time.js";
+import type { Request } from "./transport.js";
+
+export const LONGEST_LEASE = 365 * 24 * 3600_000;
+const MAX_REASON_BYTES = 256;
+
+export interface Destination {
+  kind: "queue" | "topic";
+  name: string;
+}
+
+export interface Settle {
+  lease: string;
+  op: "ack" | "nack" | "release" | "fail" | "discard";
+  delayMs?: number;
+  reason?: string;
+}
+
+export interface Poll {
+  queue: string;
+  key: string;
+  count: number;
+  waitMs: number;
+  leaseMs?: number;
+  /** An older cluster may use the queue's lease timeout instead of `leaseMs`. */
+  leaseIsOptional?: boolean;
+  perGroup?: number;
+}
+
+/** The response to a receive. */
+export interface Grant {
+  items: Received[];
+  /** When the lease of each item ends. */
+  deadlines: number[];
+  /** How long the download took. */
+  took: number;
+  /** The cluster did not support the receive key. */
+  legacy: boolean;
+  /** The queue has its own retry backoff. */
+  queueBackoff: boolean;
+}
+
+function segment(what: string, name: string): string {
+  checkText(`The name of the ${what}`, name);
+  return encodeURIComponent(name).replaceAll("%3A", ":");
+}
+
+/** Returns a request whose response is a JSON object with the given field. */
+export function resource<T>(method: string, path: string, field: keyof T, body?: object | string): Request<T> {
+  const read = (response: Response): T => {
+    const value = JSON.parse(response.body.toString());
+    assert(field in value, "A field is missing.");
+    return value;
+  };
+  return { method, path, idempotent: true, read, ...(body !== undefined && json(body)) };
+}
+
+export function expectStatus(status: number): (response: Response) => undefined {
+  return (response) => void assert.equal(response.status, status);
+}
+
+/** Builds the requests for one spool. */
+export class Requests {
+  readonly spool: string;
+
+  constructor(spool: string) {
+    this.spool = `/v1/spools/${segment("spool", spool)}`;
+  }
+
+  queue(name: string): string {
+    return `${this.spool}/queues/${segment("queue", name)}`;
+  }
+
+  topic(name: string): string {
+    return `${this.spool}/topics/${segment("topic", name)}`;
+  }
+
+  subscription(topic: string, queue: string): string {
+    return `${this.topic(topic)}/subscriptions/${segment("queue", queue)}`;
+  }
+
+  schedule(name: string): string {
+    return `${this.spool}/schedules/${segment("schedule", name)}`;
+  }
+
+  #sendPath({ kind, name }: Destination): string {
+    return kind === "queue" ? `${this.queue(name)}/send` : `${this.topic(name)}/publish`;
+  }
+
+  send(to: Destination, { body, keyed, attributesHeader, fields }: Encoded): Request<Sent> {
+    const headers = {
+      "Content-Type": "application/octet-stream",
+      "Spooler-Dedup-String": fields.dedupString,
+      "Spooler-Dedup-Hash": fields.dedupHash,
+      "Spooler-Delay-Seconds": fields.delaySeconds,
+      "Spooler-Attributes": attributesHeader,
+      "Spooler-Group": fields.group,
+      "Spooler-Tenant": fields.tenant,
+      traceparent: fields.traceparent,
+    };
+    return { ...post(this.#sendPath(to), readSent), headers, body, idempotent: keyed };
+  }
+
+  ackAndSend(lease: string, to: Destination, message: Encoded): Request<Sent> {
+    const { headers, body } = this.send(to, message);
+    const target = to.kind === "queue" ? "Spooler-Queue" : "Spooler-Topic";
+    return {
+      ...post(`${this.spool}/ack-and-send`, readSent, { repeatable: "true" }),
+      headers: { ...headers, "Spooler-Lease": lease, [target]: segment(to.kind, to.name) },
+      body,
+      fallback: () => ({ query: {} }),
+    };
+  }
+
+  sendBatch(to: Destination, messages: Encoded[]): Request<Outcomes> {
+    return {
+      ...post(`${this.#sendPath(to)}-batch`, (response) => readOutcomes(response, messages.length, false)),
+      ...json({ items: messages.map(({ fields, body }) => ({ ...fields, payloadBase64: body.toString("base64") })) }),
+      idempotent: messages.every((message) => message.keyed),
+    };
+  }
+
+  /** Always receives a batch, because headers cannot carry large attributes. */
+  receive({ queue, key, count, waitMs, leaseMs, leaseIsOptional, perGroup }: Poll): Request<Grant> {
+    const plain = { max: count, waitSeconds: wholeSeconds(waitMs), perGroup: perGroup === 1 ? undefined : perGroup };
+    const query = { ...plain, leaseSeconds: wholeSeconds(leaseMs) };
+    return {
+      ...post(`${this.queue(queue)}/recv-batch`, readGrant, { ...query, receiveKey: key }),
+      headers: { Prefer: "wait-for-rate-limit" },
+      wait: 1000 * (plain.waitSeconds ?? 0),
+      finalKind: "rate_limited",
+      fallback: () => ({ query: leaseIsOptional ? plain : query }),
+    };
+  }
+
+  /** Repeats a receive without waiting. An older node rejects `leasesOnly` with 400. */
+  repeat({ queue, key }: Poll, leasesOnly?: "true"): Request<Grant> {
+    const query = { max: 1, waitSeconds: 0, receiveKey: key, leasesOnly };
+    return { ...post(`${this.queue(queue)}/recv-batch`, readGrant, query), finalKind: "rate_limited" };
+  }
+
+  settle({ lease, op, delayMs, reason }: Settle): Request<undefined> {
+    const headers = { "Spooler-Lease": lease, "Spooler-Delay-Seconds": wholeSeconds(delayMs) };
+    return {
+      ...post(`${this.spool}/${op}`, expectStatus(204), { repeatable: "true" }),
+      headers: { ...headers, "Spooler-Reason": reason ? encodeURIComponent(truncate(reason)) : undefined },
+      fallback: () => ({ query: {}, headers }),
+    };
+  }
+
+  readonly settleBatch = (settles: Settle[]): Request<Outcomes> => {
+    const items = settles.map(({ lease, op, delayMs, reason }) => ({
+      lease,
+      op,
+      delaySeconds: wholeSeconds(delayMs),
+      reason: reason ? truncate(reason) : undefined,
+    }));
+    const read = (response: Response, legacy: boolean) => readOutcomes(response, items.length, !legacy);
+    return {
+      ...post(`${this.spool}/settle-batch`, read, { repeatable: "true" }),
+      ...json({ items }),
+      fallback: () => ({ query: {}, ...json({ items: items.map((item) => ({ ...item, reason: undefined })) }) }),
+    };
+  };
+
+  /** The result is the lease's new deadline. */
+  renew(lease: string, leaseMs: number | undefined): Request<number> {
+    const read = (response: Response) => {
+      assert.equal(response.status, 204);
+      return leaseDeadline(response, response.headers["spooler-lease-expires-at"]);
+    };
+    return {
+      ...post(`${this.spool}/renew`, read, { leaseSeconds: wholeSeconds(leaseMs) }),
+      headers: { "Spooler-Lease": lease },
+    };
+  }
+
+  renewBatch(leases: string[], leaseMs: number | undefined): Request<Outcomes> {
+    return {
+      ...post(`${this.spool}/settle-batch`, (response) => readOutcomes(response, leases.length, false)),
+      ...json({ items: leases.map((lease) => ({ lease, op: "renew", leaseSeconds: wholeSeconds(leaseMs) })) }),
+    };
+  }
+}
+
+function post<T>(path: string, read: Request<T>["read"], query?: Fields): Request<T> {
+  return { method: "POST", path, read, query, idempotent: true };
+}
+
+function json(value: object | string): { headers: Fields; body: Buffer } {
+  return {
+    headers: { "Content-Type": "application/json" },
+    body: Buffer.from(typeof value === "string" ? value : JSON.stringify(value)),
+  };
+}
+
+/** Keeps what the server would, as valid Unicode, so that no error text can make a settlement invalid. */
+function truncate(reason: string): string {
+  const bytes = Buffer.alloc(MAX_REASON_BYTES);
+  return bytes.toString("utf8", 0, bytes.write(reason));
+}
+
+function readSent({ status, headers }: Response): Sent {
+  const { "spooler-message-id": id, "spooler-copies": copies } = headers;
+  assert(id, "The id is missing.");
+  return { id, duplicate: status === 200, ...(copies && { copies: Number(copies) }) };
+}
+
+function readOutcomes(response: Response, count: number, receipt: boolean): Outcomes {
+  const items: (Success & ErrorBody & { retryAfterSeconds?: number })[] = JSON.parse(response.body.toString()).items;
+  assert.equal(items.length, count);
+  return items.map((item) => {
+    if (item.status >= 200 && item.status < 300) return item;
+    return Object.assign(Failure.of(item.status, item, 1000 * (item.retryAfterSeconds ?? 0), true), { receipt });
+  });
+}
+
+function readGrant(response: Response, legacy: boolean): Grant {
+  const took = now() - response.began;
+  const items: Received[] = response.status === 204 ? [] : JSON.parse(response.body.toString()).items;
+  assert(
+    items.every((item) => item.lease),
+    "A lease is missing.",
+  );
+  const deadlines = items.map((item) => leaseDeadline(response, item.leaseExpiresAt));
+  return { items, deadlines, took, legacy, queueBackoff: response.headers["spooler-retry-backoff"] === "true" };
+}
+
+/** Uses only the server's clock, because the client's may differ. */
+function leaseDeadline(head: Head, expiresAt: string | undefined): number {
+  if (!expiresAt) return Infinity;
+  const left = leaseRemaining(head) ?? Math.max(Date.parse(expiresAt) - Date.parse(head.headers.date ?? "") || 0, 1000);
+  return head.began + left;
+}
+
+/** Older servers omit it, or report decades just after a restart. */
+export function leaseRemaining({ headers }: Head): number | undefined {
+  const left = Number(headers["spooler-lease-remaining-ms"]);
+  return left <= LONGEST_LEASE ? left : undefined;
+}

@@ -1,0 +1,168 @@
+// Tests of applications, against a real server.
+
+import { randomUUID } from "node:crypto";
+import type { AnyPayloads, Name } from "./admin.js";
+import { checkOptions } from "./check.js";
+import { Client } from "./client.js";
+import { Delivery, type Received } from "./delivery.js";
+import { hasKind, requestError, SpoolraftError } from "./errors.js";
+import type { Response } from "./link.js";
+import { expectStatus, resource } from "./requests.js";
+import type { MessageInfo, Queue } from "./resources.js";
+import { serverUrl } from "./test-server.js";
+import { sleep } from "./time.js";
+import { type Handler, handle } from "./worker/handler.js";
+
+const LEASE = 24 * 3600_000; // It outlasts a pause in a debugger.
+const MAX_DELIVERIES = 100;
+
+export interface DrainOptions {
+  /** Calls the handler a second time after each success, to prove that it is idempotent. */
+  twice?: boolean;
+  /** Returns normally even if the last attempt at a message has failed. */
+  allowFailures?: boolean;
+}
+
+/** One call of a handler. */
+export interface Attempt<T = unknown> {
+  delivery: Delivery<T>;
+  /** What the handler threw, if anything. */
+  error?: unknown;
+}
+
+/** The context of a test in Node's test runner or in Vitest. */
+export type TestContext =
+  { after(cleanup: () => Promise<void>): void } | { onTestFinished(cleanup: () => Promise<void>): void };
+
+/** Creates an empty spool on a real server, and deletes it after the test. Without a context, call `close`. */
+export async function testSpool<P extends object = AnyPayloads>(context?: TestContext): Promise<TestSpool<P>> {
+  const spool = new TestSpool<P>(await serverUrl());
+  await spool.client.call(resource<{ name: string }>("PUT", spool.client.requests.spool, "name", {}));
+  if (context && "after" in context) context.after(() => spool.close());
+  else context?.onTestFinished(() => spool.close());
+  return spool;
+}
+
+class TestSpool<P extends object = AnyPayloads> {
+  readonly name: string = `test-${randomUUID()}`;
+  readonly client: Client<P>;
+  /** The variables with which any client uses this spool. */
+  readonly env: { SPOOLER_API: string; SPOOLER_KEY: string; SPOOLER_SPOOL: string };
+
+  constructor(readonly url: string) {
+    this.client = new Client({ nodes: url, apiKey: "test", spool: this.name });
+    this.env = { SPOOLER_API: url, SPOOLER_KEY: "test", SPOOLER_SPOOL: this.name };
+  }
+
+  /** Returns the messages that are now in a queue, in any state and oldest first, without leasing them. */
+  async sent<Q extends Name<P>>(queue: Q): Promise<Delivery<P[Q]>[]> {
+    const { client } = this;
+    const messages: Delivery<P[Q]>[] = [];
+    for (const info of await client.list<MessageInfo>(`${client.requests.queue(queue)}/messages`, { handle: "true" })) {
+      const request = {
+        method: "POST",
+        path: `${client.requests.spool}/inspect`,
+        headers: { "Spooler-Handle": String(info.handle) },
+        idempotent: true,
+        read: (response: Response) => inspected(info, response),
+      };
+      try {
+        messages.push(new Delivery(await client.call(request)));
+      } catch (error) {
+        if (!hasKind(error, "stale_token")) throw error;
+      }
+    }
+    return messages;
+  }
+
+  /**
+   * Runs a handler on one message at a time until none is deliverable, and retries without a backoff. Delayed messages
+   * stay. If the last attempt at a message fails, it finally throws that message's first error.
+   */
+  async drain<Q extends Name<P>>(
+    queue: Q,
+    handler: Handler<P[Q]>,
+    options: DrainOptions = {},
+  ): Promise<Attempt<P[Q]>[]> {
+    checkOptions(options, "twice", "allowFailures");
+    const attempts: Attempt<P[Q]>[] = [];
+    const counts = new Map<string, number>();
+    const errors = new Map<string, unknown>();
+    for (let item = await this.#next(queue); item; item = await this.#next(queue)) {
+      const { id } = item;
+      const made = await this.#process(item, handler, options);
+      attempts.push(...made);
+      const error = made.at(-1)?.error;
+      if (error === undefined) errors.delete(id);
+      else if (!errors.has(id)) errors.set(id, error);
+      counts.set(id, (counts.get(id) ?? 0) + 1);
+      if (counts.get(id) === MAX_DELIVERIES) {
+        const message = `Message ${id} was delivered ${MAX_DELIVERIES} times, so the queue ${queue} may never be empty.`;
+        throw new Error(message, { cause: errors.get(id) });
+      }
+    }
+    if ((await this.client.getQueue(queue)).settings.paused) {
+      throw new Error(`The queue ${queue} is paused, so it cannot be drained.`);
+    }
+    if (errors.size > 0 && !options.allowFailures) throw [...errors.values()][0];
+    return attempts;
+  }
+
+  async #next(queue: string): Promise<Received | undefined> {
+    const request = this.client.requests.receive({ queue, key: randomUUID(), count: 1, waitMs: 0, leaseMs: LEASE });
+    for (;;) {
+      const result = await this.client.call(request).catch(requestError);
+      if (!(result instanceof SpoolraftError)) return result.items[0];
+      if (result.kind !== "rate_limited") throw result;
+      if ((await this.client.getQueue(queue)).stats.visible === 0) return undefined;
+      await sleep(result.retryAfterMs);
+    }
+  }
+
+  async #process<T>(item: Received, handler: Handler<T>, { twice }: DrainOptions): Promise<Attempt<T>[]> {
+    const attempts: Attempt<T>[] = [];
+    let settled = false;
+    for (;;) {
+      const delivery = new Delivery<T>(structuredClone(item));
+      const { op, reason, error } = await handle(handler, delivery);
+      // A second call cannot settle the lease again, which is no fault of the handler.
+      const failed = reason && !(settled && hasKind(error, "stale_token"));
+      attempts.push(failed ? { delivery, error: error ?? new Error(reason) } : { delivery });
+      settled ||= op === "none";
+      if (twice && !failed && attempts.length === 1) continue;
+      if (!settled && op !== "none") {
+        await this.client.settleBatch([{ delivery, op, reason, delayMs: op === "nack" ? 0 : undefined }]);
+      }
+      return attempts;
+    }
+  }
+
+  /** Deletes the spool with everything in it, as far as the test has left that possible. */
+  async close(): Promise<void> {
+    const { client } = this;
+    const { spool } = client.requests;
+    try {
+      for (const { name } of await client.listSchedules().catch(() => [])) await client.deleteSchedule(name);
+      for (const { name } of await client.listTopics()) await client.deleteTopic(name);
+      for (const { name } of await client.list<Queue>(`${spool}/queues`, {})) await client.deleteQueue(name);
+      await client.call({ method: "DELETE", path: spool, idempotent: true, read: expectStatus(204) });
+    } catch (error) {
+      requestError(error); // The server's data ends with the process anyway.
+    }
+    client.close();
+  }
+}
+
+export type { TestSpool };
+
+function inspected(info: MessageInfo, { headers, body }: Response): Received {
+  return {
+    ...info,
+    lease: "",
+    payloadBase64: body.toString("base64"),
+    attributes: JSON.parse(headers["spooler-attributes"] ?? "{}"),
+    group: headers["spooler-group"],
+    tenant: headers["spooler-tenant"],
+    traceparent: headers.traceparent,
+  };
+}

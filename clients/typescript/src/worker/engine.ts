@@ -1,0 +1,284 @@
+import { randomUUID } from "node:crypto";
+import type { MessagePort } from "node:worker_threads";
+import { MAX_ITEMS } from "../batch.js";
+import { requestError, SpoolraftError } from "../errors.js";
+import { BatchLimit } from "../link.js";
+import { Receive } from "../receive.js";
+import { Lease, Renewer } from "../renewer.js";
+import { type Grant, Requests } from "../requests.js";
+import { ERROR_PAUSE, FAILOVER_AFTER, failoverWithin, isTemporary, type Pace } from "../retry.js";
+import { clearInterval, now, setImmediate, setInterval, sleepUntil, TICK } from "../time.js";
+import { Transport } from "../transport.js";
+import {
+  CANCEL_GRACE,
+  type Cancellation,
+  claim,
+  type FromEngine,
+  type Plan,
+  pack,
+  Stage,
+  type ToEngine,
+  type Verdict,
+} from "./protocol.js";
+import { Settler } from "./settler.js";
+
+const POLL_WAIT = 2000; // A shutdown lets receives finish, because a cancelled one may still lease a message.
+const REPORT_AFTER = 10_000; // A receive is retried for this long before its failure is reported.
+const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drain deadline or the end of its lease.
+const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
+const MAX_HELD = 1000; // This many failed messages may wait out their backoff without occupying a slot.
+const LONGEST_BACKOFF = 300_000;
+
+interface Job {
+  number: number;
+  id: string;
+  retries: number;
+  lease: Lease;
+  index: number;
+  offer: { at: number; stages: Int32Array; legacy: boolean; queueBackoff: boolean };
+  startedAt?: number;
+  cancelled?: Cancellation;
+}
+
+/** Receives, renews and settles the messages of one Worker. It runs none of the application's code. */
+export class Engine {
+  readonly #transport: Transport;
+  readonly #requests: Requests;
+  readonly #renewer: Renewer;
+  readonly #settler: Settler;
+  /** The first message shows what the link can carry. Handlers wait for the whole download, so it is kept short. */
+  readonly #batch = new BatchLimit({ least: 1, first: 1, most: MAX_ITEMS, target: 1000 });
+  /** The jobs that have no verdict yet. */
+  readonly #jobs = new Map<number, Job>();
+  #nextJob = 0;
+  #held = 0;
+  #stoppedAt = Infinity;
+  #abortedAt = Infinity;
+  /** The application's event loop is blocked, so further messages would only wait. */
+  #stalled = false;
+  #leaseWarned = false;
+  #onChange: (() => void) | undefined;
+
+  constructor(
+    private readonly plan: Plan,
+    private readonly port: MessagePort,
+  ) {
+    this.#transport = new Transport(plan.config);
+    this.#requests = new Requests(plan.config.spool);
+    this.#renewer = new Renewer(this.#transport, this.#requests, plan.leaseMs);
+    this.#settler = new Settler(this.#transport, this.#requests);
+  }
+
+  async run(): Promise<void> {
+    this.port.on("message", (message) => this.#onMessage(message));
+    const watch = setInterval(() => {
+      for (const job of this.#jobs.values()) this.#inspect(job);
+    }, TICK);
+    void this.#renewer.run((error) => this.#warn("Leases could not be renewed", error));
+    try {
+      while (!this.#stopping) await (this.#idle > 0 && !this.#stalled ? this.#receive() : this.#change());
+    } catch (error) {
+      this.#stoppedAt = Math.min(this.#stoppedAt, now());
+      this.#post({ type: "fatal", error: pack(error) });
+    }
+    while (this.#renewer.leases.size > 0) await this.#change();
+    clearInterval(watch);
+    this.#renewer.closed = true;
+    this.#transport.close();
+    this.#post({ type: "done" });
+  }
+
+  get #idle(): number {
+    return this.plan.concurrency - this.#renewer.leases.size + Math.min(this.#held, MAX_HELD);
+  }
+
+  get #stopping(): boolean {
+    return this.#stoppedAt < Infinity;
+  }
+
+  get #drainDeadline(): number {
+    return Math.min(this.#stoppedAt + this.plan.drainTimeoutMs, this.#abortedAt);
+  }
+
+  #change(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onChange = resolve;
+    });
+  }
+
+  /** One response frees many slots, so the next receive waits until all of them are counted. */
+  #changed(): void {
+    if (this.#onChange) setImmediate(this.#onChange);
+    this.#onChange = undefined;
+  }
+
+  /** Sleeps, but not beyond the beginning of the shutdown. */
+  #pause(ms: number): Promise<void> {
+    const end = now() + ms;
+    return sleepUntil(() => Math.min(end, this.#stoppedAt));
+  }
+
+  #post(message: FromEngine): void {
+    this.port.postMessage(message);
+  }
+
+  #warn(text: string, cause?: SpoolraftError): void {
+    this.#post({ type: "warning", text: cause ? `${text}: ${cause.message}` : text, cause: cause && pack(cause) });
+  }
+
+  #onMessage(message: ToEngine): void {
+    if (message.type === "succeeded") {
+      for (const job of message.jobs) void this.#conclude(job, { op: "ack" });
+    } else if (message.type === "verdict") {
+      void this.#conclude(message.job, message.verdict);
+    } else {
+      if (message.type === "pong") this.#stalled = false;
+      else this.#stoppedAt = Math.min(this.#stoppedAt, now());
+      if (message.type === "abort") this.#abortedAt = Math.min(this.#abortedAt, now());
+      this.#changed();
+    }
+  }
+
+  /** Polls for all idle slots with one receive key, until it gets messages or the key is spent. */
+  async #receive(): Promise<void> {
+    const { queue, leaseMs } = this.plan;
+    const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs, leaseIsOptional: true };
+    const receive = new Receive(this.#transport, this.#requests, poll);
+    let failed: Pace | undefined;
+    while (!this.#stopping && !this.#stalled && this.#idle > 0) {
+      poll.count = Math.min(this.#idle, this.#batch.size);
+      const pace = this.#receivePace(failed);
+      const result = await receive.call(pace).catch(requestError);
+      if (!(result instanceof SpoolraftError)) {
+        if (result.items.length > 0) return this.#offer(result);
+        failed = undefined;
+        continue;
+      }
+      failed = pace;
+      if (result.kind === "receive_key_spent") return;
+      if (!isTemporary(result)) throw result;
+      if (result.kind === "rate_limited") {
+        await this.#pause(Math.min(result.retryAfterMs || ERROR_PAUSE, POLL_WAIT)); // The limit may be lifted.
+      } else if (!this.#stopping) {
+        this.#warn("Receiving failed and will be retried", result);
+        await this.#pause(ERROR_PAUSE);
+      }
+    }
+    const error = await receive.abandon(SETTLE_GRACE + FAILOVER_AFTER);
+    if (error) this.#warn("Messages may stay leased until their leases expire", error);
+  }
+
+  #receivePace(failed: Pace | undefined): Pace {
+    // If no node has ever responded, the address may be wrong, so the first failure is reported early.
+    const reportAt = now() + (failed || this.#transport.met ? REPORT_AFTER : ERROR_PAUSE);
+    return this.#transport.pace({
+      lastStart: () => Math.min(reportAt, this.#stoppedAt),
+      // A download may be cut short only if its leases can be found again by their key.
+      end: () => (this.#transport.legacy ? Infinity : this.#stoppedAt + POLL_WAIT + FAILOVER_AFTER),
+      firstTimeout: failed?.timedOut ? 2 * failed.timeout : FAILOVER_AFTER,
+    });
+  }
+
+  #offer({ items, deadlines, took, legacy, queueBackoff }: Grant): void {
+    this.#batch.fit(items.length, took);
+    const stages = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT * items.length));
+    const offer = { at: now(), stages, legacy, queueBackoff };
+    const firstJob = this.#nextJob;
+    for (const [index, { id, retries, lease: token }] of items.entries()) {
+      const job = { number: this.#nextJob++, id, retries, lease: new Lease(token, deadlines[index]), index, offer };
+      job.lease.renewAfter();
+      this.#renewer.leases.add(job.lease);
+      this.#jobs.set(job.number, job);
+      this.#inspect(job);
+    }
+    this.#post({ type: "offer", firstJob, items, stages });
+    if (legacy && this.plan.leaseMs && !this.#leaseWarned) {
+      this.#leaseWarned = true;
+      this.#warn("The queue's lease timeout applies instead of leaseMs until the cluster is upgraded.");
+    }
+  }
+
+  #inspect(job: Job): void {
+    const stage = Atomics.load(job.offer.stages, job.index);
+    if (stage === Stage.succeeded) void this.#conclude(job.number, { op: "ack" });
+    else if (stage === Stage.started) this.#inspectStarted(job);
+    else this.#inspectOffered(job);
+  }
+
+  #inspectOffered({ number, id, lease, offer, index }: Job): void {
+    const { lost } = lease;
+    const late = now() >= offer.at + START_WITHIN;
+    if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;
+    if (lost) this.#warn(`The lease of message ${id} ended before its handler could start. Use a longer lease.`);
+    if (late) this.#stall();
+    void this.#conclude(number, { op: lost ? "none" : "release" });
+  }
+
+  #inspectStarted(job: Job): void {
+    const time = now();
+    job.startedAt ??= time;
+    const timeoutAt = job.startedAt + this.plan.timeoutMs;
+    const end = Math.min(timeoutAt, this.#drainDeadline);
+    const why = time >= end ? (end === timeoutAt ? "timeout" : "shutdown") : job.lease.lost && "lost";
+    if (why && why !== job.cancelled) {
+      job.cancelled = why;
+      this.#post({ type: "cancel", job: job.number, why });
+    }
+    if (time >= this.#abortedAt) {
+      void this.#conclude(job.number, { op: "release" });
+    } else if (time >= end + 2 * CANCEL_GRACE) {
+      // A Worker whose event loop runs has abandoned the handler by now.
+      const reason = `The handler timed out after ${this.plan.timeoutMs} ms, while the event loop was blocked.`;
+      this.#stall();
+      void this.#conclude(job.number, { op: "nack", reason });
+    }
+  }
+
+  #stall(): void {
+    if (this.#stalled) return;
+    this.#stalled = true;
+    this.#warn("The event loop was blocked for so long that messages were returned to the queue.");
+    this.#post({ type: "ping" });
+  }
+
+  /** Settles a job by the first verdict that it gets, and frees its slot. */
+  async #conclude(number: number, verdict: Verdict): Promise<void> {
+    const job = this.#jobs.get(number);
+    if (!job) return;
+    this.#jobs.delete(number);
+    if (verdict.op !== "nack") await this.#settle(job, verdict);
+    else if (now() >= this.#drainDeadline) await this.#settle(job, { op: "release" });
+    else await this.#retry(job, verdict);
+    this.#renewer.leases.delete(job.lease);
+    this.#changed();
+  }
+
+  async #retry(job: Job, { reason, delayMs }: Verdict): Promise<void> {
+    const { legacy, queueBackoff } = job.offer;
+    const usual = Math.min(1000 * 2 ** job.retries, LONGEST_BACKOFF) * (0.5 + Math.random() / 2);
+    if (!legacy) {
+      return this.#settle(job, { op: "nack", reason, delayMs: delayMs ?? (queueBackoff ? undefined : usual) });
+    }
+    // An older cluster cannot delay a nack, so the message waits here under its lease.
+    this.#held++;
+    this.#changed();
+    await this.#pause(delayMs ?? usual);
+    await this.#settle(job, { op: "nack", reason });
+    this.#held--;
+  }
+
+  async #settle({ id, lease }: Job, { op, reason, delayMs }: Verdict): Promise<void> {
+    if (op === "none") return;
+    // An ack is worth trying even if the lease seems lost, because only the cluster knows.
+    if (op !== "ack" && lease.lost) {
+      return this.#warn(`The lease of message ${id} was lost, so it may be delivered again.`);
+    }
+    const start = now();
+    const limits = {
+      lastStart: () => Math.max(start, Math.min(lease.deadline, this.#drainDeadline)) + SETTLE_GRACE,
+      firstTimeout: failoverWithin(lease.deadline),
+    };
+    const error = await this.#settler.settle({ lease: lease.token, op, reason, delayMs }, limits);
+    if (error) this.#warn(`The ${op} of message ${id} failed, so it may be delivered again`, error);
+  }
+}

@@ -1,0 +1,242 @@
+import { types } from "node:util";
+import { MessageChannel, type MessagePort } from "node:worker_threads";
+import type { AnyPayloads, CallOptions, Name } from "../admin.js";
+import { checkMs, checkOptions, checkText } from "../check.js";
+import type { Client } from "../client.js";
+import { Delivery, type Received } from "../delivery.js";
+import { describe } from "../errors.js";
+import { LONGEST_LEASE } from "../requests.js";
+import { clamp, clearTimeout, setImmediate, setTimeout } from "../time.js";
+import { type Handler, handle, type Result } from "./handler.js";
+import {
+  CANCEL_GRACE,
+  type Cancellation,
+  claim,
+  type FromEngine,
+  type Plan,
+  Stage,
+  type ToEngine,
+  unpack,
+} from "./protocol.js";
+import { runEngine } from "./thread.js";
+
+const LONGEST_DELAY = 7 * 24 * 3600_000;
+
+export interface WorkerOptions<T = unknown> {
+  /** How many messages are handled at a time. The default is 1. */
+  concurrency?: number;
+  /** Limits one call of the handler. A timeout counts as a retry. */
+  timeoutMs?: number;
+  /** How long handlers may continue at shutdown. The default is 30 seconds. */
+  drainTimeoutMs?: number;
+  /** Replaces the queue's lease timeout, which is how long the messages of a crashed worker wait. */
+  leaseMs?: number;
+  /** Returns the milliseconds before a failed message is retried, or undefined for the default. */
+  backoff?: (delivery: Delivery<T>, error: unknown) => number | undefined;
+  /** Gets what a handler throws, with its delivery, and the worker's own problems. The default prints them. */
+  onError?: (error: unknown, delivery?: Delivery<T>) => void;
+}
+
+interface Call<T> {
+  delivery: Delivery<T>;
+  timedOut?: boolean;
+  abandon?: NodeJS.Timeout;
+}
+
+/** Passes each message of a queue to a handler. Another thread renews the leases, even if the event loop is blocked. */
+export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>> {
+  readonly #plan: Plan;
+  readonly #handler: Handler<P[Q]>;
+  readonly #options: WorkerOptions<P[Q]>;
+  readonly #calls = new Map<number, Call<P[Q]>>();
+  readonly #succeeded: number[] = [];
+  #port: MessagePort | undefined;
+  #running: Promise<void> | undefined;
+  #stopping = false;
+  #fatal: unknown;
+  /** @internal It is called as soon as the worker cannot continue, while handlers may still be running. */
+  onFatal: (() => void) | undefined;
+
+  constructor(client: Client<P>, queue: Q, handler: Handler<P[Q]>, options: WorkerOptions<P[Q]> = {}) {
+    checkOptions(options, "concurrency", "timeoutMs", "drainTimeoutMs", "leaseMs", "backoff", "onError");
+    const { concurrency = 1, timeoutMs = Infinity, drainTimeoutMs = 30_000, leaseMs, backoff, onError } = options;
+    checkText("The name of the queue", queue);
+    if (typeof handler !== "function" || types.isGeneratorFunction(handler)) {
+      throw new TypeError("The handler must be a plain or async function that takes a Delivery.");
+    }
+    if (backoff !== undefined && (typeof backoff !== "function" || types.isAsyncFunction(backoff))) {
+      throw new TypeError("backoff must be a plain function that returns a number of milliseconds.");
+    }
+    if (onError !== undefined && typeof onError !== "function") throw new TypeError("onError must be a function.");
+    if (!Number.isInteger(concurrency) || concurrency < 1) {
+      throw new TypeError("concurrency must be a positive integer.");
+    }
+    checkMs("timeoutMs", timeoutMs, { infinite: true });
+    checkMs("drainTimeoutMs", drainTimeoutMs, { zero: true, infinite: true });
+    checkMs("leaseMs", leaseMs, { infinite: true });
+    this.#plan = {
+      config: client.config,
+      queue,
+      concurrency,
+      timeoutMs,
+      drainTimeoutMs,
+      leaseMs: leaseMs && Math.min(leaseMs, LONGEST_LEASE),
+    };
+    this.#handler = handler;
+    this.#options = options;
+  }
+
+  /**
+   * Works until `stop` is called or `signal` is aborted, and resolves after a graceful shutdown. It rejects only if it
+   * cannot continue, for example because the queue is missing. Use `runWorkers` to handle the signals of the process.
+   */
+  async run(options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    if (this.#running) throw new Error("A worker runs only once. Raise its concurrency, or create another.");
+    if (this.#stopping || options.signal?.aborted) return;
+    const stop = () => this.stop();
+    options.signal?.addEventListener("abort", stop);
+    this.#running = this.#run();
+    await this.#running;
+    options.signal?.removeEventListener("abort", stop);
+    if (this.#fatal) throw this.#fatal;
+  }
+
+  /**
+   * Stops receiving, lets running handlers finish for `drainTimeoutMs`, and releases the remaining messages. It
+   * resolves when that is done, so a handler may call it but must not await it.
+   */
+  async stop(): Promise<void> {
+    this.#stopping = true;
+    this.#post({ type: "stop" });
+    await this.#running;
+  }
+
+  /** @internal Releases the messages of running handlers at once. */
+  abort(): void {
+    this.#post({ type: "abort" });
+  }
+
+  async #run(): Promise<void> {
+    const { port1, port2 } = new MessageChannel();
+    this.#port = port1;
+    const done = new Promise<void>((resolve) => {
+      port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
+    });
+    await runEngine(this.#plan, port2, done, (error) => this.#report(error)).catch((error) => this.#fail(error));
+    for (const { delivery } of this.#calls.values()) void delivery.state.lose();
+    port1.close();
+  }
+
+  #post(message: ToEngine): void {
+    this.#port?.postMessage(message);
+  }
+
+  #onMessage(message: FromEngine): void {
+    switch (message.type) {
+      case "offer":
+        // Each gets its own callback, so that one handler's result is recorded before the next can block the loop.
+        for (const [index, item] of message.items.entries()) {
+          setImmediate(this.#start, message.firstJob + index, item, message.stages, index);
+        }
+        break;
+      case "cancel":
+        this.#cancel(message.job, message.why);
+        break;
+      case "ping":
+        this.#post({ type: "pong" });
+        break;
+      case "warning":
+        this.#report(new Error(message.text, message.cause && { cause: unpack(message.cause) }));
+        break;
+      case "fatal":
+        this.#fail(unpack(message.error));
+    }
+  }
+
+  readonly #start = async (job: number, item: Received, stages: Int32Array, index: number): Promise<void> => {
+    if (this.#stopping || !claim(stages, index, Stage.started)) return;
+    const delivery = new Delivery<P[Q]>(item);
+    this.#calls.set(job, { delivery });
+    const result = await handle(this.#handler, delivery);
+    if (result.op === "ack") Atomics.store(stages, index, Stage.succeeded);
+    this.#finish(job, result);
+  };
+
+  /** A handler that has only lost its lease keeps its slot, so that an outage does not pile up handlers. */
+  #cancel(job: number, why: Cancellation): void {
+    const call = this.#calls.get(job);
+    if (!call) return;
+    const { state } = call.delivery;
+    if (why === "lost") {
+      void state.lose();
+      return;
+    }
+    call.timedOut = why === "timeout";
+    call.abandon ??= setTimeout(() => {
+      const error = new Error("The handler ignored its signal and is still running.");
+      this.#finish(job, { op: state.settled ? "none" : "nack", reason: error.message, error });
+    }, CANCEL_GRACE).unref();
+    state.controller.abort(
+      call.timedOut
+        ? new DOMException("The handler timed out.", "TimeoutError")
+        : new DOMException("The worker is shutting down.", "AbortError"),
+    );
+  }
+
+  #finish(job: number, { op, reason, error }: Result): void {
+    const call = this.#calls.get(job);
+    if (!call) return; // The handler was abandoned.
+    this.#calls.delete(job);
+    clearTimeout(call.abandon);
+    if (op === "ack") {
+      if (this.#succeeded.push(job) === 1) {
+        setImmediate(() => this.#post({ type: "succeeded", jobs: this.#succeeded.splice(0) }));
+      }
+      return;
+    }
+    if (op === "nack" && call.timedOut) {
+      reason = `The handler timed out after ${this.#plan.timeoutMs} ms: ${reason}`;
+      error = Object.assign(new Error(reason, { cause: error }), { name: "TimeoutError" });
+    }
+    const delayMs = op === "nack" ? this.#backoff(call.delivery, error) : undefined;
+    this.#post({ type: "verdict", job, verdict: { op, reason, delayMs } });
+    if (reason) this.#report(error, call.delivery); // This comes last, so that a slow log cannot hold the message.
+  }
+
+  #backoff(delivery: Delivery<P[Q]>, error: unknown): number | undefined {
+    try {
+      const delay = this.#options.backoff?.(delivery, error);
+      if (delay === undefined) return undefined;
+      if (typeof delay === "number" && !Number.isNaN(delay)) return clamp(delay, 0, LONGEST_DELAY);
+      throw new TypeError("It must return a number of milliseconds.");
+    } catch (cause) {
+      this.#report(
+        new Error(`The backoff function failed, so the default applies: ${describe(cause)}`, { cause }),
+        delivery,
+      );
+      return undefined;
+    }
+  }
+
+  /** Reports the error now, because `run` rejects only after the running handlers have finished. */
+  #fail(cause: unknown): void {
+    this.#stopping = true;
+    this.#fatal ??= cause;
+    this.#report(new Error(`The worker cannot continue and stops: ${describe(cause)}`, { cause }));
+    this.onFatal?.();
+  }
+
+  #report(error: unknown, delivery?: Delivery<P[Q]>): void {
+    const { queue } = this.#plan;
+    const print = () => {
+      if (delivery) console.error("spoolraft: queue %s: message %s:", queue, delivery.id, error);
+      else console.error("spoolraft: queue %s: %s", queue, describe(error));
+    };
+    // Neither a callback nor a console that throws may end the process.
+    Promise.resolve()
+      .then(() => (this.#options.onError ?? print)(error, delivery))
+      .catch(print)
+      .catch(() => {});
+  }
+}

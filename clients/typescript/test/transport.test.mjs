@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { block, connect, scripted, stored, until } from "./rig.mjs";
+
+const keyed = { dedupKey: "k" };
+const healthy = (t) => scripted(t, (_, response) => stored(response));
+
+test("a send without a key fails over only if it certainly had no effect", async (t) => {
+  const cases = [
+    [503, { "Retry-After": "1" }, '{"message": "No leader."}', undefined],
+    [503, {}, '{"message": "A gateway timed out."}', "OutcomeUnknownError"],
+    [500, {}, '{"message": "Unconfirmed."}', "OutcomeUnknownError"],
+    [502, {}, "null", "OutcomeUnknownError"],
+    [200, {}, "<h1>Sign in</h1>", "OutcomeUnknownError"],
+    [307, { Location: "/elsewhere" }, "", "OutcomeUnknownError"],
+    [507, {}, '{"message": "Full."}', "RefusedError"],
+  ];
+  for (const [status, headers, body, name] of cases) {
+    const first = await scripted(t, (_, response) => response.writeHead(status, headers).end(body));
+    const second = await healthy(t);
+    const result = await connect([first.url, second.url])
+      .send("q", "a")
+      .catch((error) => error);
+    assert.deepEqual(
+      [status, result.name, first.requests.length, second.requests.length],
+      [status, name, 1, name ? 0 : 1],
+    );
+  }
+});
+
+test("a failed TLS handshake has sent nothing", async (t) => {
+  const client = connect((await healthy(t)).url.replace("http", "https"), { retryForMs: 0 });
+  await assert.rejects(client.send("q", "a"), { name: "UnavailableError" });
+});
+
+test("an unknown outcome survives a later rejection", async (t) => {
+  const { url } = await scripted(t, (_, response, count) =>
+    response.writeHead(count === 1 ? 500 : 507).end('{"message": "No."}'),
+  );
+  await assert.rejects(connect(url).send("q", "a", keyed), { name: "OutcomeUnknownError", status: 507 });
+});
+
+test("a node that hangs or breaks off is left, also during a large upload", async (t) => {
+  const begin = (response, then) => response.writeHead(200).write("{", then);
+  for (const fault of [() => {}, begin, (response) => begin(response, () => response.destroy())]) {
+    const first = await scripted(t, (_, response) => fault(response));
+    const client = connect([first.url, (await healthy(t)).url], { timeoutMs: 300 });
+    assert.equal((await client.send("q", Buffer.alloc(1 << 20), keyed)).id, "1-1");
+  }
+});
+
+test("a large upload outlasts the timeout while the node responds to probes", async (t) => {
+  let upload;
+  const { url } = await scripted(t, ({ method }, response, count) => {
+    if (method === "POST") upload = response;
+    else response.end();
+    if (count === 6) stored(upload);
+  });
+  assert.equal((await connect(url, { timeoutMs: 4000 }).send("q", Buffer.alloc(1 << 20))).id, "1-1");
+});
+
+test("an abort says what became of the send", async (t) => {
+  const controller = new AbortController();
+  const { url, requests } = await scripted(t, () => controller.abort("enough"));
+  for (const name of ["OutcomeUnknownError", "UnavailableError"]) {
+    await assert.rejects(connect(url).send("q", "a", { ...keyed, signal: controller.signal }), {
+      name,
+      cause: "enough",
+    });
+  }
+  assert.equal(requests.length, 1);
+});
+
+test("a blocked event loop is not a timeout", async (t) => {
+  const { url } = await scripted(t, (_, response) => {
+    stored(response);
+    block(1500);
+  });
+  assert.equal((await connect(url, { timeoutMs: 1000 }).send("q", "a")).id, "1-1");
+});
+
+test("a connection that closed while the event loop was busy is not used", async (t) => {
+  const { url, server, requests } = await healthy(t);
+  const client = connect(url);
+  for (let i = 0; i < 3; i++) {
+    await client.send("q", "a");
+    server.closeAllConnections();
+    block(50);
+  }
+  assert.equal(requests.length, 3);
+});
+
+test("a batch repeats only the items that are safe to repeat, at the next node", async (t) => {
+  const items =
+    (...statuses) =>
+    (_, response) =>
+      response.end(JSON.stringify({ items: statuses.map((status) => ({ status, id: "1-1", message: "" })) }));
+  const [first, second] = [await scripted(t, items(201, 500, 500, 503)), await scripted(t, items(200, 201))];
+  const messages = [{ payload: "a" }, { payload: "b" }, { payload: "c", ...keyed }, { payload: "d" }];
+  const { results } = await connect([first.url, second.url])
+    .sendBatch("q", messages)
+    .catch((error) => error);
+  assert.deepEqual(
+    results.map((result) => result.name ?? result.duplicate),
+    [false, "OutcomeUnknownError", true, false],
+  );
+  assert.deepEqual(
+    JSON.parse(second.requests[0].body).items.map((item) => atob(item.payloadBase64)),
+    ["c", "d"],
+  );
+});
+
+test("writes move to the leader, and back when it fails", async (t) => {
+  const follower = await scripted(t, (_, response) => stored(response, { "Spooler-Leader": "false" }));
+  const leader = await scripted(t, ({ method }, response) =>
+    method === "HEAD" ? response.writeHead(200, { "Spooler-Leader": "true" }).end() : response.destroy(),
+  );
+  const client = connect([follower.url, leader.url]);
+  const writes = () => leader.requests.filter(({ method }) => method === "POST").length;
+  await until(async () => (await client.send("q", "a", keyed)) && writes() > 0);
+  await client.send("q", "a", keyed);
+  assert.equal(writes(), 1);
+});

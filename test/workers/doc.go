@@ -1,7 +1,7 @@
-// Package workers runs one set of scenarios against three workers: the Go Consumer, the Python Worker and
-// the "spoolraft work" command. Each runs as a real process against real nodes.
+// Package workers runs one set of scenarios against every worker: the Go Consumer, the Python and
+// TypeScript Workers and the "spoolraft work" command. Each runs as a real process against real nodes.
 //
-// All three run the same handler, which prints "start PAYLOAD" and, if it succeeds, "done PAYLOAD". The
+// They all run the same handler, which prints "start PAYLOAD" and, if it succeeds, "done PAYLOAD". The
 // handler fails while the file "down" exists in its directory. Otherwise the payload's first word selects
 // its behavior:
 //

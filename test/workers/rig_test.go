@@ -21,7 +21,7 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-// kind is one of the three worker implementations: the Go client, the Python client or "spoolraft work".
+// kind is one of the worker implementations.
 type kind struct {
 	name    string
 	command func(queue string, flags []string) *exec.Cmd
@@ -55,6 +55,7 @@ func workerKinds(t *testing.T, binary string) []kind {
 			cmd.Env = []string{"PYTHONPATH=" + source}
 			return cmd
 		}},
+		typescriptKind(t, root),
 		{"shell", func(queue string, flags []string) *exec.Cmd {
 			return exec.Command(binary, slices.Concat([]string{"work", queue}, flags, []string{"--", "sh", filepath.Join(testdata, "handler.sh")})...)
 		}},

@@ -166,6 +166,10 @@ func lostResponses(t *testing.T, k kind, on target) {
 			}
 		}
 	}
+	if !on.legacy { // A worker that fills every batch makes so few receives that the rules above may spare them all.
+		_, err := connect(t, s.spool, s.nodes[0]).AddFault(t.Context(), client.FaultRule{Fault: "drop", Operation: "receives", Spool: s.spool, Count: 1})
+		must(t, err)
+	}
 	worker := s.start("--concurrency", "4")
 	stats := s.awaitIdle()
 	worker.stop()

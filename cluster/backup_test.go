@@ -111,8 +111,13 @@ func TestBackup(t *testing.T) {
 		}
 		alone.stop("a")
 		before := tree(t, to.DataDir)
-		if _, aside, err = to.Restore(again()); err != nil || !mapsEqual(before, tree(t, aside)) {
-			t.Errorf("replaced, what was there is in %q: %v", aside, err)
+		if _, aside, err = to.Restore(again()); err != nil {
+			t.Fatal(err)
+		}
+		kept := tree(t, aside)
+		kept["lock"], kept[storage.IdentityFile] = before["lock"], before[storage.IdentityFile] // The lock stays behind, and the identity is marked.
+		if !mapsEqual(before, kept) {
+			t.Errorf("%s has %v, want %v", aside, kept, before)
 		}
 		alone.start("a")
 		if r := mustDo(t, alone.leader(), keyed("q", "since", "")); r.Code != fsm.CodeOK {

@@ -46,6 +46,10 @@ type Config struct {
 	Expect   int    // the number of initial members; used only at the first start
 	LogStore string // see [storage.Config]
 
+	// ManualBootstrap makes a node without data join a cluster or wait. It bootstraps one only after
+	// [storage.RequestBootstrap] on one of the initial members.
+	ManualBootstrap bool
+
 	// The node reports Version and API in the cluster's status.
 	Version string // the program's version
 	API     string // the host:port of the HTTP API; an empty host means the peer port's host

@@ -165,3 +165,22 @@ func mustDial(t *testing.T, address string) net.Conn {
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
+
+// A certificate for clients may come from the same CA and name the node, but passes in neither direction.
+func TestAnAPICertificateIsNotAPeers(t *testing.T) {
+	t.Parallel()
+	ca := newAuthority(t)
+	issued := map[string]*credentials{"a": ca.issue("a"), "b": ca.issue("b")}
+	c := newCluster(t, 2, func(name string, cfg *Config) {
+		overTCP(name, cfg)
+		cfg.Credentials = issued[name]
+	})
+	cert, key := ca.sign(&x509.Certificate{DNSNames: []string{"b"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, ca.key)
+	issued["b"].cert.Store(&tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key})
+	for from, to := range map[string]string{"a": "b", "b": "a"} {
+		if conn, err := c.nodes[from].dialer.Dial(c.nodes[from].ClusterID(), peer.KindLink, c.nodes[to].self, testTimeout); err == nil {
+			conn.Close()
+			t.Errorf("%s has connected to %s", from, to)
+		}
+	}
+}

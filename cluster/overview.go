@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/health"
-	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -158,6 +157,9 @@ func (n *Node) survey() (Overview, []health.Fault) {
 
 // warnings returns the known problems that the members' fields do not show.
 func (n *Node) warnings() (texts []string) {
+	if why := n.joiner.Waiting(); why != nil && n.identity.ClusterID() == "" {
+		texts = append(texts, why.Error())
+	}
 	if d := n.logTime.Dispute(); d != nil {
 		texts = append(texts, d.Error())
 	}
@@ -233,11 +235,11 @@ func reachableAt(address, host string) string {
 
 // watchMembers logs once when a member becomes unreachable, and once when it returns. It takes no
 // other action, because it cannot distinguish a crash from a partition. It also logs members whose
-// version cannot read the log, and nodes that belong to another cluster.
+// version cannot read the log.
 func (n *Node) watchMembers(stop <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
-	logged, outdated, split := make(map[member.ID]bool), make(map[member.ID]bool), ""
+	logged, outdated := make(map[member.ID]bool), make(map[member.ID]bool)
 	for {
 		select {
 		case <-tick.C:
@@ -250,11 +252,6 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 				n.log.Warn("a member runs a version that cannot read the cluster's log, so it receives no entries and does not count toward the quorum: start it with the version of the other nodes", "peer", id)
 			}
 			outdated[id] = is
-		}
-		if text := n.splitBrain(); text != split {
-			if split = text; text != "" {
-				n.log.Error(text)
-			}
 		}
 		missing := n.mesh.Missing()
 		for _, id := range missing {
@@ -284,9 +281,4 @@ func (n *Node) Missing() (names []string) {
 		names = append(names, id.Node())
 	}
 	return names
-}
-
-// splitBrain returns a warning about nodes of another cluster, or "" if there are none.
-func (n *Node) splitBrain() string {
-	return membership.SplitBrain(n.identity.ClusterID(), n.raft.Members(), n.discovery.Peers())
 }

@@ -52,7 +52,7 @@ func (n *Node) announcement() discovery.Peer {
 	return discovery.Peer{
 		NodeID: id.NodeID, InstanceID: id.InstanceID, ClusterID: id.ClusterID, HasState: id.ClusterID != "",
 		Expect: n.cfg.Expect, Address: n.peerAddress(), Started: id.Started, Version: peer.ProtocolVersion,
-		Knows: n.cfg.tuning.version,
+		Knows: n.cfg.tuning.version, Replaces: id.Replaces, Manual: id.ClusterID == "" && (n.cfg.ManualBootstrap || id.JoinOnly),
 	}
 }
 
@@ -85,6 +85,9 @@ func (n *Node) run(exists bool) error {
 			return err
 		}
 		n.instance.Store(r)
+		if err := n.store.RetireOtherData(); err != nil {
+			n.log.Warn("cannot retire an earlier data directory of this node; never start the node on it", "error", err)
+		}
 		for _, loop := range n.loops() {
 			n.life.Tasks().Go(func() { loop(n.life.Tasks().Stopping()) })
 		}
@@ -106,6 +109,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.mesh.Run,              // dials and pings the peers
 		n.membership.Run,        // adds, promotes and replaces members
 		n.watchMembers,          // logs members that are unreachable or outdated
+		n.watchRivals,           // reports a split brain, and retires this node if its cluster was replaced
 		n.trackProgress,         // samples the leader's applied index, to tell which members lag behind
 		n.watchWrites,           // detects that the leader completes no writes
 		n.giveWay,               // transfers leadership away from stalled writes or a slow disk

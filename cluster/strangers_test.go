@@ -36,9 +36,7 @@ func TestAForeignNodeDoesNotBlockJoining(t *testing.T) {
 		warnings := strings.Join(stranger.Overview(t.Context()).Warnings, "")
 		return strings.Contains(warnings, "a of the cluster "+first.ClusterID())
 	})
-	if warnings := first.Overview(t.Context()).Warnings; len(warnings) > 0 {
-		t.Errorf("a stranger has the other warn: %v", warnings)
-	}
+	await.Until(t, "the other says so too", func() bool { return warnsOf(first, "x of the cluster "+stranger.ClusterID()) })
 	added := start("b", 2, seed)
 	ready(t, added)
 	if added.ClusterID() != first.ClusterID() {

@@ -157,7 +157,7 @@ func (n *Node) wireBackground() {
 	})
 	n.joiner = membership.NewJoiner(membership.JoinerConfig{
 		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log,
-		Announcement: n.announcement, StartRaft: n.run,
+		Announcement: n.announcement, Requested: n.store.BootstrapRequested, StartRaft: n.run,
 	})
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}
 }

@@ -23,6 +23,10 @@ type Peer struct {
 	Version    int         // the version of the peer protocol
 	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
 
+	Manual   bool   `json:",omitempty"` // the node has no cluster, and only an operator may bootstrap one with it
+	Replaces string `json:",omitempty"` // the ids of the clusters that the node's cluster has replaced, separated by spaces
+	Rival    string `json:",omitempty"` // another cluster that the node finds at its join addresses or under its members' names
+
 	Seed   bool   `json:"-"` // whether the node is at one of this node's join addresses
 	gossip string // the node's gossip address, if it has one
 }

@@ -48,7 +48,7 @@ func TestGossipForgetsRemovedNodes(t *testing.T) {
 		t.Error("a node that is only away was forgotten")
 	}
 	forget("c")
-	if ask, _ := a.missing(); known("c") || len(ask) > 0 {
+	if ask := a.missing(); known("c") || len(ask) > 0 {
 		t.Errorf("it is still looked for: %v", ask)
 	}
 }

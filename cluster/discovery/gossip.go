@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -50,14 +51,17 @@ type Gossip struct {
 	self    Peer
 	alive   map[string]Peer // indexed by the node's name in memberlist, which is its [member.ID]
 	known   map[string]knownPeer
-	leaving map[string]bool // nodes to forget once they are no longer alive
-	seeds   map[string]bool // the resolved join addresses
-	unsaved bool            // whether the known map has changed since it was last saved
-	bound   string          // address of the gossip port
-	host    string          // the host at which other nodes reach this one
+	leaving map[string]bool     // nodes to forget once they are no longer alive
+	seeds   map[string][]string // what each join address last resolved to
+	unsaved bool                // whether the known map has changed since it was last saved
+	bound   string              // address of the gossip port
+	host    string              // the host at which other nodes reach this one
 	stop    chan struct{}
 	done    sync.WaitGroup
 	keyring *memberlist.Keyring // nil if gossip is not encrypted
+
+	busy     sync.Map // the lookups and contacts that are under way
+	failures sync.Map // the error of the last lookup or contact, for each that failed
 }
 
 // knownPeer holds a peer's last known addresses. It is saved on disk, so that a node can find its peers
@@ -76,7 +80,7 @@ func NewGossip(cfg GossipConfig, advertise, dir string, log *slog.Logger) *Gossi
 	g := &Gossip{
 		cfg: cfg, advertise: host, dir: dir, log: log, network: networkInfo{privateAddress, addressTowards},
 		alive: make(map[string]Peer), known: make(map[string]knownPeer), leaving: make(map[string]bool),
-		seeds: make(map[string]bool), stop: make(chan struct{}),
+		seeds: make(map[string][]string), stop: make(chan struct{}),
 	}
 	if data, err := os.ReadFile(filepath.Join(dir, peersFile)); err == nil {
 		_ = json.Unmarshal(data, &g.known) // The file is only a hint, so an unreadable one is ignored.
@@ -160,7 +164,9 @@ func (g *Gossip) Peers() (peers []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.alive {
-		p.Seed = g.seeds[p.gossip]
+		for _, addresses := range g.seeds {
+			p.Seed = p.Seed || slices.Contains(addresses, p.gossip)
+		}
 		peers = append(peers, p)
 	}
 	return peers
@@ -356,6 +362,11 @@ func (g *Gossip) NodeMeta(limit int) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	data, err := json.Marshal(g.self)
+	if len(data) > limit {
+		short := g.self
+		short.Replaces, short.Rival = "", ""
+		data, err = json.Marshal(short)
+	}
 	if err != nil || len(data) > limit {
 		g.log.Error("this node cannot be announced: its names and addresses are too long", "bytes", len(data), "limit", limit)
 		return nil

@@ -16,31 +16,27 @@ const (
 	roundsBeforeWarning = 3 // failed rounds before a warning is logged
 )
 
-// keepJoining periodically contacts the known peers that are not alive. While this node is alone, it also
-// contacts the join addresses. Gossip by itself would not reconnect the two sides of a partition.
+// keepJoining periodically contacts every known peer and join address at which no node is alive. Gossip by
+// itself would not connect groups of nodes that came up apart, or the two sides of a partition.
 func (g *Gossip) keepJoining() {
 	defer g.done.Done()
-	for alone := 0; ; alone++ {
+	for alone, warned := 0, false; ; alone++ {
 		if g.keyring != nil {
 			if err := renewKeys(g.keyring, g.cfg.Keys()); err != nil {
 				g.log.Warn("some gossip keys could not be installed", "error", err)
 			}
 		}
-		joined := make(chan error, 1)
-		go func() {
-			ask, seeds := g.missing()
-			g.locate(seeds)
-			joined <- g.join(append(ask, seeds...))
-		}()
-		var err error
-		select {
-		case err = <-joined:
-		case <-g.stop: // Do not wait for the join, which blocks for ten seconds on an unreachable machine.
-			return
+		for _, address := range g.missing() {
+			g.contact(address)
+		}
+		for _, seed := range g.cfg.Join {
+			g.attempt("look up "+seed, func() error { return g.contactSeed(seed) })
 		}
 		if len(g.Peers()) > 0 {
-			alone = 0
-		} else if alone == roundsBeforeWarning && err != nil {
+			alone, warned = 0, false
+			g.failures.Clear()
+		} else if err := g.failure(); alone >= roundsBeforeWarning && !warned && err != nil {
+			warned = true
 			g.log.Warn("no other node answers gossip: check --join, the ports (TCP and UDP), and that --gossip-keys includes the other nodes' keys", "error", err)
 		}
 		g.remember()
@@ -52,33 +48,68 @@ func (g *Gossip) keepJoining() {
 	}
 }
 
-// locate resolves the join addresses and remembers the results. [Gossip.Peers] uses them to mark the nodes
-// that are at a join address ([Peer.Seed]).
-func (g *Gossip) locate(seeds []string) {
-	for _, s := range seeds {
-		host, port, err := SplitAddress(s, DefaultPort)
-		if err != nil {
-			continue
-		}
-		hosts, _ := net.LookupHost(host) // A name that does not resolve yet is retried while this node is alone.
-		g.mu.Lock()
-		for _, h := range hosts {
-			g.seeds[net.JoinHostPort(h, strconv.Itoa(port))] = true
-		}
-		g.mu.Unlock()
+// attempt runs f in the background, unless the previous attempt with that name is still running. Nothing
+// waits for it, because an unreachable machine or name server blocks it for ten seconds.
+func (g *Gossip) attempt(name string, f func() error) {
+	if _, busy := g.busy.LoadOrStore(name, true); busy {
+		return
 	}
+	go func() {
+		defer g.busy.Delete(name)
+		if err := f(); err != nil {
+			g.failures.Store(name, err)
+		} else {
+			g.failures.Delete(name)
+		}
+	}()
 }
 
-// join contacts each address in a separate call to memberlist. In a single call, one address that
-// responds, such as this node's own, would hide the errors of the other addresses.
-func (g *Gossip) join(addresses []string) error {
-	var failed []error
-	for _, a := range addresses {
-		if _, err := g.list.Join([]string{a}); err != nil {
-			failed = append(failed, errors.Unwrap(err)) // Unwrap, because memberlist wraps the error in a list.
+func (g *Gossip) failure() (all error) {
+	for _, err := range g.failures.Range {
+		all = errors.Join(all, err.(error))
+	}
+	return all
+}
+
+// contactSeed resolves a join address, which may stand for several nodes, and contacts them. It remembers
+// their addresses for [Peer.Seed].
+func (g *Gossip) contactSeed(seed string) error {
+	host, port, err := SplitAddress(seed, DefaultPort)
+	if err != nil {
+		return err
+	}
+	ips, err := net.LookupIP(host)
+	if err != nil {
+		return err
+	}
+	var addresses []string
+	for _, ip := range ips {
+		addresses = append(addresses, net.JoinHostPort(ip.String(), strconv.Itoa(port)))
+	}
+	g.mu.Lock()
+	g.seeds[seed] = addresses
+	_, ownPort, _ := net.SplitHostPort(g.bound)
+	own := net.JoinHostPort(g.host, ownPort)
+	g.mu.Unlock()
+	peers := g.Peers()
+	for _, address := range addresses {
+		if address != own && !slices.ContainsFunc(peers, func(p Peer) bool { return p.gossip == address }) {
+			g.contact(address)
 		}
 	}
-	return errors.Join(failed...)
+	return nil
+}
+
+func (g *Gossip) contact(address string) {
+	g.attempt(address, func() error {
+		select {
+		case <-g.stop:
+			return nil
+		default:
+		}
+		_, err := g.list.Join([]string{address})
+		return errors.Unwrap(err) // Unwrap, because memberlist wraps the error in a list.
+	})
 }
 
 // renewKeys makes the ring hold exactly these keys, in this order. It removes keys only from the end of
@@ -105,10 +136,8 @@ func renewKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	return nil
 }
 
-// missing returns the addresses to contact. The first result has the addresses of the known peers that are
-// not alive. The second has the join addresses, but only if there is no live peer or all live peers belong
-// to other clusters.
-func (g *Gossip) missing() (ask, seeds []string) {
+// missing returns the addresses of the known peers that are not alive.
+func (g *Gossip) missing() (ask []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for id, k := range g.known {
@@ -116,10 +145,5 @@ func (g *Gossip) missing() (ask, seeds []string) {
 			ask = append(ask, k.Gossip)
 		}
 	}
-	for _, p := range g.alive {
-		if !p.Foreign(g.self.ClusterID) {
-			return ask, nil
-		}
-	}
-	return ask, g.cfg.Join
+	return ask
 }

@@ -49,9 +49,10 @@ func TestGossipWithOtherKeysIsIgnored(t *testing.T) {
 	b := start("b", func() [][]byte { return [][]byte{one} }, a.bound)
 	c := start("c", func() [][]byte { return *deadline.Load() }, a.bound)
 	await.Until(t, "those with one key find each other", func() bool { return len(a.Peers()) == 1 && len(b.Peers()) == 1 })
-	if err := c.join([]string{a.bound, c.bound}); err == nil || !strings.Contains(err.Error(), "decrypt") {
-		t.Errorf("a node with another key is told: %v", err)
-	}
+	await.Until(t, "a node with another key learns why it is alone", func() bool {
+		err := c.failure()
+		return err != nil && strings.Contains(err.Error(), "decrypt")
+	})
 	if len(a.Peers()) != 1 || len(c.Peers()) != 0 {
 		t.Errorf("a hears of %v, c of %v", a.Peers(), c.Peers())
 	}

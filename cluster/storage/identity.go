@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +22,10 @@ const (
 	// support. The format then changes, so that the first release refuses to start on the directory.
 	FirstFormat = 1
 	LastFormat  = 2
+
+	// fencedFormat stands in the file while [Identity.fenced] holds. Releases that would overlook the reason
+	// refuse that format before they change anything.
+	fencedFormat = 3
 )
 
 // Identity holds the facts about a node that are stored in its data directory.
@@ -43,6 +46,15 @@ type Identity struct {
 	Successor    string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
+	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
+	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
+	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
+	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
+}
+
+// fenced reports whether a node of an earlier release could create or revive a cluster on the directory.
+func (i *Identity) fenced() bool {
+	return i.Swapping || i.Retired == RetiredReplaced || i.JoinOnly && i.ClusterID == ""
 }
 
 // ErrRemoved says that the node was removed from its cluster.
@@ -59,6 +71,8 @@ const (
 	RetiredClone Retirement = "clone" // Another process is running as the same member.
 	RetiredAhead Retirement = "ahead" // The node applied entries that the cluster's log lacks.
 	RetiredOdd   Retirement = "odd"   // The node's state differs from that of a quorum.
+
+	RetiredReplaced Retirement = "replaced" // A restore, a recovery or a reset has replaced the data.
 )
 
 func (r Retirement) Error() string {
@@ -67,6 +81,10 @@ func (r Retirement) Error() string {
 		undo    = "To undo the retirement, run: spoolraft cluster reinstate --data DIR"
 	)
 	switch r {
+	case RetiredReplaced:
+		return "this data has been replaced by a restore, a recovery or a reset, so a node on it would serve an abandoned cluster. " +
+			"If the node's current data is in a directory above or below this one, start it with that as --data (SPOOLRAFT_DATA). " +
+			"Otherwise run spoolraft cluster reset --data DIR, which keeps this data, and start the node to let it join the new cluster. " + undo
 	case RetiredClone:
 		return "this node retired because another process is running as the same member: one of the two data directories is a clone. Keep this directory. " +
 			"If the other process is the right one, leave this one stopped. Otherwise stop the other one first. " + undo
@@ -174,47 +192,24 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 				return nil, DamagedError{filepath.Join(dir, IdentityFile), "it is missing, although the directory holds data", nil}
 			}
 		}
-		if err := checkNothingRestoredInside(dir); err != nil {
+		if err := checkNothingRestoredNearby(dir, nodeID); err != nil {
 			return nil, err
 		}
 		id := &Identity{Format: FirstFormat, NodeID: nodeID, InstanceID: member.NewInstance(), Strict: true}
 		return id, id.Save(dir)
 	case err != nil:
 		return nil, err
+	case id.Swapping:
+		return nil, fmt.Errorf("%s: %w", dir, ErrUnfinished)
+	case id.NodeID == "": // The directory was reset.
+		id.NodeID, id.InstanceID = nodeID, member.NewInstance()
+		return id, errors.Join(checkNothingRestoredNearby(dir, nodeID), id.Save(dir))
 	case id.NodeID != nodeID:
 		return nil, fmt.Errorf("%s is the data directory of node %q, not of %q: use that node ID or another directory", dir, id.NodeID, nodeID)
 	case !id.Bootstrapped:
-		return id, checkNothingRestoredInside(dir)
+		return id, checkNothingRestoredNearby(dir, nodeID)
 	}
 	return id, nil
-}
-
-// checkNothingRestoredInside fails if a subdirectory of dir holds restored or recovered data on which no
-// node has run yet. Without this check, a node started on dir could bootstrap an empty cluster, and the
-// operator could mistake that for a successful restore. A subdirectory may hold data on which a node has
-// already run, such as old data that an operator has moved aside.
-func checkNothingRestoredInside(dir string) error {
-	for inside, id := range dataInside(dir) {
-		if id.Unstarted {
-			return fmt.Errorf("%s holds no cluster's data, but a restore or a recovery has written data to %s. "+
-				"To use that data, start the node with --data %[2]s, or move its contents up. To start empty, move it out of %[1]s", dir, inside)
-		}
-	}
-	return nil
-}
-
-// dataInside yields the subdirectories of dir that hold a cluster's data, with their identities.
-// It skips whatever it cannot read.
-func dataInside(dir string) iter.Seq2[string, *Identity] {
-	return func(yield func(string, *Identity) bool) {
-		entries, _ := os.ReadDir(dir)
-		for _, e := range entries {
-			inside := filepath.Join(dir, e.Name())
-			if id, err := readIdentity(inside); err == nil && id.Bootstrapped && !yield(inside, id) {
-				return
-			}
-		}
-	}
 }
 
 func readIdentity(dir string) (*Identity, error) {
@@ -227,12 +222,17 @@ func readIdentity(dir string) (*Identity, error) {
 	if err := UnsealJSON(path, data, id); err != nil {
 		return nil, err
 	}
+	if id.Format == fencedFormat && id.fenced() {
+		if id.Format = FirstFormat; id.LogVersion != 0 {
+			id.Format = LastFormat
+		}
+	}
 	switch {
 	case id.Format < FirstFormat || id.Format > LastFormat:
 		return nil, fmt.Errorf("%s has format %d, but this version supports formats up to %d: run the version that wrote it", path, id.Format, LastFormat)
 	case id.LogVersion > fsm.LastVersion:
 		return nil, fmt.Errorf("the log in %s may hold changes that this version does not support: run the version that wrote it, or a later one", dir)
-	case !id.MemberID().Valid():
+	case !id.MemberID().Valid() && !(id.NodeID == "" && id.fenced()):
 		return nil, DamagedError{path, "it has no valid node ID", nil}
 	}
 	return id, nil
@@ -240,11 +240,23 @@ func readIdentity(dir string) (*Identity, error) {
 
 // Save writes the identity atomically, so that a crash leaves either the old or the new one.
 func (i *Identity) Save(dir string) error {
-	data, err := json.MarshalIndent(i, "", "  ")
+	data, err := i.encode()
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(dir, IdentityFile), SealJSON(data))
+	return durable.WriteFile(filepath.Join(dir, IdentityFile), data)
+}
+
+func (i *Identity) encode() ([]byte, error) {
+	stored := *i
+	if i.fenced() {
+		stored.Format = fencedFormat
+	}
+	data, err := json.MarshalIndent(stored, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	return SealJSON(data), nil
 }
 
 // saveForOwner is like [Identity.Save], for commands that root may run on another user's directory. In

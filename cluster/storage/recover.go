@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -24,6 +25,7 @@ type Remains struct {
 	Removed                       bool            // the node was removed from the cluster
 	Successor                     string          // the id of a cluster that was already recovered from this directory
 	Damaged                       snapshot.Losses // the messages that a recovery discards, because their payloads are damaged
+	Aside                         string          // where a recovery has put the data that it replaced
 
 	i        *Inspection
 	id       *Identity
@@ -31,12 +33,23 @@ type Remains struct {
 }
 
 // Examine reads the whole data directory of a stopped node, without changing it. Damage is an
-// error, unless it affects only payloads.
+// error, unless it affects only payloads. If a crash has left the directory's data half replaced,
+// Examine first finishes that.
 func Examine(dir string) (r *Remains, err error) { return ExamineWithProgress(dir, nil) }
 
 // ExamineWithProgress is like [Examine], but reports its progress. If the caller then recovers the
 // returned Remains, the recovery reports to the same Progress.
 func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) {
+	if swapping(dir) {
+		s, err := openSite(dir, true)
+		if err != nil {
+			return nil, err
+		}
+		s.close()
+	}
+	if id, err := readIdentity(dir); err == nil && id.JoinOnly && id.ClusterID == "" {
+		return nil, fmt.Errorf("%s holds no cluster's data. If the node was reset, its old data is in a subdirectory named %sTIME", dir, asidePrefix)
+	}
 	i, err := Inspect(dir)
 	if err != nil {
 		return nil, err
@@ -55,7 +68,7 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 	if err != nil {
 		return nil, err
 	}
-	if r.id, err = LoadIdentity(dir, i.NodeID); err != nil {
+	if r.id, err = readIdentity(dir); err != nil {
 		return nil, err
 	}
 	if r.ClusterID == "" || m == nil || m.ClusterID() != r.ClusterID {
@@ -116,7 +129,8 @@ func (r *Remains) replay(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 func (r *Remains) Close() { r.i.Close() }
 
 // Recover bootstraps a single-node cluster from the stopped node's data. It writes to the directory into,
-// which must be absent or empty. The old directory is kept, but no node can start on it again. The cluster
+// which is absent, empty, the examined directory itself, or the one from which the examined data was moved
+// aside. The old data is kept, but no node can start on it again. The cluster
 // and the node's instance get new ids, so that no member of the old cluster can take part.
 func (r *Remains) Recover(into string) (clusterID string, err error) {
 	return r.RecoverContext(context.Background(), into)
@@ -125,11 +139,24 @@ func (r *Remains) Recover(into string) (clusterID string, err error) {
 // RecoverContext is like [Remains.Recover], but stops and cleans up when ctx ends. If both
 // directories are on one file system, they share the payload files.
 func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID string, err error) {
-	to, err := findSite(into)
+	inPlace := sameDir(into, r.i.dir)
+	replace := inPlace || isAuxiliary(r.i.dir) && sameDir(into, filepath.Join(r.i.dir, ".."))
+	if inPlace {
+		for path, id := range otherData(into, r.NodeID) {
+			if id.Ended(path) == nil && (r.id.Ended(into) != nil || id.Started > r.id.Started) {
+				return "", fmt.Errorf("this node has newer data in %s: use that directory as --data, or choose a new one with --into", path)
+			}
+		}
+		r.i.lock.Close() // openSite needs the lock exclusively.
+	}
+	to, err := openSite(into, replace)
 	if err != nil {
 		return "", err
 	}
-	defer to.abandon()
+	defer to.close()
+	if id, err := readIdentity(r.i.dir); err != nil || id.Started != r.id.Started {
+		return "", cmp.Or(err, fmt.Errorf("a node has run on %s meanwhile: stop it for good, and try again", r.i.dir))
+	}
 	// Replay the snapshot and the log again, because Examine did not keep their payloads.
 	m, err := loadInto(ctx, to.building, func(relieve func(*fsm.Machine) error) (*fsm.Machine, error) {
 		m, err := r.replay(relieve)
@@ -142,21 +169,35 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 		return "", err
 	}
 	s := succession{m: m, nodeID: r.NodeID, logStore: r.logStore, lastIndex: r.LastIndex, lastTerm: r.LastTerm}
+	if replace {
+		s.replaces = replacedIn(into, r.NodeID, r.ClusterID)
+	}
 	if clusterID, err = s.Found(to.building); err != nil {
 		return "", err
 	}
 	if err := ownerOf(r.i.dir).take(to.building, "."); err != nil {
 		return "", err
 	}
+	if inPlace {
+		r.Close() // Windows cannot move open files.
+		r.Aside, err = to.settle()
+		return clusterID, err
+	}
 	// Mark the old directory as recovered before the new one becomes usable. Otherwise a node could start on
 	// each directory, and the two nodes would form separate clusters.
 	if err := r.succeededBy(clusterID); err != nil {
 		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
 	}
-	if err := to.settle(); err != nil {
+	if r.Aside, err = to.settle(); err != nil && !errors.Is(err, ErrUnfinished) {
 		return "", errors.Join(err, r.succeededBy(r.Successor))
 	}
-	return clusterID, nil
+	return clusterID, err
+}
+
+func sameDir(a, b string) bool {
+	first, _ := os.Stat(a)
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second) // It is false if either is missing.
 }
 
 // succeededBy notes in the directory which cluster has been recovered from it.

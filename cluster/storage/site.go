@@ -5,50 +5,70 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/spoolraft/spoolraft/durable"
 )
 
 // site is the location of a new data directory. The data is built in a temporary directory and then moved
-// into place. Normally the temporary directory is beside the data directory. If an empty data directory
-// already exists (a mounted volume, for example), the temporary directory is inside it, because the parent
-// may be read-only.
+// into place. If the data directory exists, the temporary directory is inside it, because it may be a mount
+// point or have a read-only parent. Otherwise the temporary directory is beside it.
 type site struct {
 	dir      string
-	building string // the temporary directory whose content finally becomes dir
+	building string   // the temporary directory whose content finally becomes dir
+	lock     *os.File // nil if dir does not exist
+	settling bool     // whether a swap may depend on the temporary directory
+	newLock  bool     // whether dir had no lock file
 }
 
-// findSite chooses the temporary directory in which the new data directory dir will be built, and removes
-// what an earlier attempt left there. It returns an error if dir exists and is not empty.
-func findSite(dir string) (site, error) {
+// openSite reserves dir for new data, and finishes or removes what an earlier attempt left there. Unless
+// replace is set, dir must be absent or empty.
+func openSite(dir string, replace bool) (_ *site, err error) {
 	dir = filepath.Clean(dir)
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return siteBeside(dir)
+	empty, err := isEmpty(dir)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		s := &site{dir: dir, building: dir + ".tmp"}
+		return s, s.clear()
+	case err != nil:
+		return nil, err
+	case !empty && !replace && !swapping(dir):
+		return nil, fmt.Errorf("%s is not empty: choose an empty directory or one that does not exist", dir)
 	}
-	if err != nil {
-		return site{}, err
-	}
-	inside := site{dir, filepath.Join(dir, "new.tmp")}
-	for _, e := range entries {
-		if e.Name() != "lost+found" && e.Name() != filepath.Base(inside.building) {
-			return site{}, notEmptyError{dir}
+	for inside := range dataInside(dir) {
+		if inUse(inside) {
+			return nil, fmt.Errorf("another process uses the data directory %s, which is inside %s: stop it first", inside, dir)
 		}
 	}
-	return inside, inside.clear()
+	s := &site{dir: dir, building: filepath.Join(dir, buildingDir), newLock: !Exists(filepath.Join(dir, lockFile))}
+	if s.lock, err = lockDir(dir); err != nil {
+		return nil, err
+	}
+	if err = errors.Join(ownerOf(dir).take(dir, lockFile), finishSwap(dir)); err == nil {
+		err = s.clear()
+	}
+	if err != nil {
+		s.lock.Close()
+		return nil, err
+	}
+	return s, nil
 }
 
-// siteBeside returns a site whose temporary directory is a sibling of dir. dir must not exist when
-// [site.settle] moves the finished data there.
-func siteBeside(dir string) (site, error) {
-	s := site{dir, dir + ".tmp"}
-	return s, s.clear()
+// isEmpty ignores the file system's own entries, and what an interrupted command has left.
+func isEmpty(dir string) (bool, error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		switch e.Name() {
+		case "lost+found", buildingDir, lockFile, IdentityFile + ".tmp":
+		default:
+			return false, err
+		}
+	}
+	return true, err
 }
 
 // clear removes the temporary directory that a killed command may have left behind. It fails if a running
 // command is using that directory.
-func (s site) clear() error {
+func (s *site) clear() error {
 	if Exists(filepath.Join(s.building, lockFile)) {
 		lock, err := lockDir(s.building)
 		if err != nil {
@@ -59,64 +79,35 @@ func (s site) clear() error {
 	return os.RemoveAll(s.building)
 }
 
-type notEmptyError struct{ dir string }
-
-func (e notEmptyError) Error() string {
-	return fmt.Sprintf("%s is not empty: choose an empty directory or one that does not exist", e.dir)
+// close releases the site. It removes the temporary directory, unless an unfinished swap may need it.
+func (s *site) close() {
+	if !s.settling {
+		os.RemoveAll(s.building)
+	}
+	if s.lock == nil {
+		return
+	}
+	if s.newLock && !Exists(filepath.Join(s.dir, IdentityFile)) {
+		os.Remove(s.lock.Name())
+	}
+	s.lock.Close()
 }
 
-// abandon removes the temporary directory.
-func (s site) abandon() { os.RemoveAll(s.building) }
-
-// settle moves a new data directory's content from the temporary directory in which it was built to s.dir.
-// If settle fails, it leaves none of that content in s.dir.
-func (s site) settle() error {
-	if filepath.Dir(s.building) == s.dir {
-		return s.moveUp()
-	}
-	if err := os.Rename(s.building, s.dir); err != nil {
-		return err
-	}
-	err := durable.SyncDir(filepath.Dir(s.dir))
-	if err != nil {
-		os.RemoveAll(s.dir)
-	}
-	return err
-}
-
-// moveUp moves the built files from the temporary directory into its parent, the data directory. It moves
-// the identity file last. A node refuses to start on data without an identity file, so it cannot use an
-// incomplete move.
-func (s site) moveUp() (err error) {
-	entries, err := os.ReadDir(s.building)
-	if err != nil {
-		return err
-	}
-	var moved []string
-	defer func() {
-		for _, name := range slices.Backward(moved) {
-			if err != nil {
-				os.RemoveAll(filepath.Join(s.dir, name))
-			}
+// settle moves the new data into place. If the directory held data, settle returns where that is now.
+// Nothing has changed after an error, unless it is [ErrUnfinished].
+func (s *site) settle() (aside string, err error) {
+	if s.lock == nil {
+		if err := os.Rename(s.building, s.dir); err != nil {
+			return "", err
 		}
-	}()
-	move := func(name string) error {
-		moved = append(moved, name)
-		return os.Rename(filepath.Join(s.building, name), filepath.Join(s.dir, name))
-	}
-	for _, e := range entries {
-		if e.Name() == IdentityFile {
-			continue
+		if err = durable.SyncDir(filepath.Dir(s.dir)); err != nil {
+			os.RemoveAll(s.dir)
 		}
-		if err := move(e.Name()); err != nil {
-			return err
-		}
+		return "", err
 	}
-	if err := durable.SyncDir(s.dir); err != nil {
-		return err
+	s.settling = true
+	if aside, err = beginSwap(s.dir); err != nil && !swapping(s.dir) {
+		return "", err
 	}
-	if err := move(IdentityFile); err != nil {
-		return err
-	}
-	return durable.SyncDir(s.dir)
+	return aside, finishSwap(s.dir)
 }

@@ -138,12 +138,8 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	if s.lock, err = lockDir(s.dir); err != nil {
 		return s, err
 	}
-	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {
+	if err = s.openIdentity(cfg); err != nil {
 		return s, err
-	}
-	for inside, id := range dataInside(s.dir) {
-		cfg.Logger.Warn("a subdirectory of the data directory holds other data, which this node ignores; if it was restored or recovered for this node, restart the node with it as --data",
-			"data", s.dir, "subdirectory", inside, "cluster", id.ClusterID)
 	}
 	s.ID.Private = cfg.Private && (s.ID.Private || s.ID.Started == 0)
 	if err := s.ID.start(s.dir, time.Now()); err != nil {
@@ -167,6 +163,31 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 		return s, DamagedError{s.Log.Path, "the log and the snapshots are empty, but this node has been in a cluster", nil}
 	}
 	return s, nil
+}
+
+// openIdentity finishes what interrupted commands have left, loads the identity, and compares it with the
+// node's other data directories.
+func (s *Directory) openIdentity(cfg *Config) (err error) {
+	if err := errors.Join(finishSwap(s.dir), os.RemoveAll(filepath.Join(s.dir, requestFile))); err != nil {
+		return err
+	}
+	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {
+		return err
+	}
+	if err := (&site{building: filepath.Join(s.dir, buildingDir)}).clear(); err != nil {
+		cfg.Logger.Warn("cannot remove what an interrupted restore or recovery has written", "error", err)
+	}
+	for inside, id := range dataInside(s.dir) {
+		cfg.Logger.Warn("a subdirectory of the data directory holds other data, which this node ignores; if it was restored or recovered for this node, restart the node with it as --data",
+			"data", s.dir, "subdirectory", inside, "cluster", id.ClusterID)
+	}
+	switch {
+	case s.ID.ClusterID == "" && len(otherData(s.dir, cfg.NodeID)) > 0:
+		s.ID.JoinOnly = true
+	case s.ID.Ended(s.dir) == nil && hasNewerData(s.dir, s.ID):
+		s.ID.Retired = RetiredReplaced
+	}
+	return nil
 }
 
 func (s *Directory) openVotes(cfg *Config, hooks Hooks) error {

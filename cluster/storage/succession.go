@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,6 +26,26 @@ type succession struct {
 	m                   *fsm.Machine
 	nodeID, logStore    string
 	lastIndex, lastTerm uint64 // the last entry that the state includes
+	replaces            string // see [Identity.Replaces]
+}
+
+// maxReplaced is how many replaced clusters a cluster remembers. Their ids must fit into a gossip message.
+const maxReplaced = 3
+
+// replacedIn returns [Identity.Replaces] for a cluster that takes the place of the node's data in dir. If that
+// data is lost, the cluster replaces source, from which its state comes.
+func replacedIn(dir, nodeID, source string) string {
+	var ids, earlier string
+	for path, id := range otherData(dir, nodeID) {
+		if id.Ended(path) == nil {
+			ids += " " + id.ClusterID
+		}
+	}
+	if id, err := readIdentity(dir); err == nil && id.ClusterID != "" {
+		source, earlier = id.ClusterID, id.Replaces
+	}
+	all := slices.Compact(strings.Fields(source + ids + " " + earlier))
+	return strings.Join(all[:min(len(all), maxReplaced)], " ")
 }
 
 // Loader is a function that builds a state machine. It must call the "relieve" callback frequently while
@@ -81,6 +103,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 		return "", err
 	}
 	store.ID.ClusterID, store.ID.Bootstrapped, store.ID.Unstarted = clusterID, true, true
+	store.ID.Replaces = s.replaces
 	// Record the newest versions so that an earlier release, which may be unable to read the state, refuses to
 	// start on this directory.
 	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion

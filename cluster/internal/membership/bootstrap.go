@@ -24,6 +24,7 @@ type verdict struct {
 	join           string      // if set, the id of the cluster to join
 	why            string      // why the node must keep waiting
 	warn           bool        // whether an operator must act
+	manual         bool        // no cluster was found, and only an operator may bootstrap one
 }
 
 // judge decides whether self should bootstrap a cluster, join one or wait. All nodes that see the same
@@ -50,7 +51,7 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 		case p.HasState || p.ClusterID != "":
 			clusters[p.ClusterID] = true
 		case p.Expect != self.Expect:
-			return verdict{why: "node " + p.NodeID + " has a different --expect: give all nodes the same value", warn: true}
+			return verdict{why: "node " + p.NodeID + " has a different --expect: give all nodes the same value", warn: true, manual: self.Manual}
 		}
 		ids = append(ids, p.ID())
 	}
@@ -58,14 +59,17 @@ func judge(self discovery.Peer, others []discovery.Peer) verdict {
 	if len(clusters) > 0 {
 		return join(self, ids, clusters)
 	}
+	v := verdict{manual: self.Manual || slices.ContainsFunc(others, func(p discovery.Peer) bool { return p.Manual })}
 	switch {
 	case len(ids) < self.Expect:
-		return verdict{why: "waiting for more nodes"}
+		v.why = "waiting for more nodes"
 	case len(ids) > self.Expect:
-		why := fmt.Sprintf("%d nodes were found and --expect is %d: stop those that do not belong, or restart all with --expect %[1]d", len(ids), self.Expect)
-		return verdict{why: why, warn: true}
+		v.why = fmt.Sprintf("%d nodes were found and --expect is %d: stop those that do not belong, or restart all with --expect %[1]d", len(ids), self.Expect)
+		v.warn = true
+	default:
+		v.initialMembers = ids
 	}
-	return verdict{initialMembers: ids}
+	return v
 }
 
 func join(self discovery.Peer, ids []member.ID, clusters map[string]bool) verdict {

@@ -55,6 +55,7 @@ type JoinerConfig struct {
 	Log       *slog.Logger
 
 	Announcement func() discovery.Peer // returns what this node publishes through discovery
+	Requested    func() bool           // reports whether an operator is asking this node to bootstrap a cluster
 	StartRaft    func(hasState bool) error
 }
 
@@ -80,7 +81,11 @@ func (j *Joiner) Waiting() error {
 	return nil
 }
 
-const notJoined = "this node has not joined the existing cluster yet: "
+const (
+	notJoined    = "this node has not joined the existing cluster yet: "
+	notRequested = "this node has no data, and waits to join a cluster. If there was one before, start its nodes, or recover or restore it. " +
+		"To create a new, empty cluster, run on one node: spoolraft cluster bootstrap --data DIR"
+)
 
 // Run waits until the node can bootstrap or join a cluster, and then starts Raft.
 func (j *Joiner) Run() {
@@ -94,6 +99,9 @@ func (j *Joiner) findCluster() error {
 	for {
 		self, peers := j.cfg.Announcement(), j.cfg.Discovery.Peers()
 		v := judge(self, peers)
+		if v.manual && !j.cfg.Requested() {
+			v = verdict{why: notRequested, warn: true}
+		}
 		if v.join != "" {
 			response := j.request(v.join, false)
 			if response.Welcome {
@@ -140,7 +148,13 @@ func (j *Joiner) bootstrap(initialMembers []member.ID, v fsm.Version) error {
 
 // join binds the data directory to a cluster permanently, and starts Raft with an empty log.
 func (j *Joiner) join(cluster string) error {
-	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.ClusterID, id.Joining = cluster, true }); err != nil {
+	var replaces string
+	for _, p := range j.cfg.Discovery.Peers() {
+		if p.ClusterID == cluster && p.Replaces != "" {
+			replaces = p.Replaces
+		}
+	}
+	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.ClusterID, id.Joining, id.Replaces = cluster, true, replaces }); err != nil {
 		return err
 	}
 	j.cfg.Log.Info("joining the cluster", "cluster", cluster)

@@ -52,21 +52,59 @@ func describeClusters(names map[string][]string) string {
 	return strings.Join(texts, " and ")
 }
 
-// SplitBrain returns a warning if a peer that should be in this node's cluster belongs to another cluster.
-// A peer should be in this cluster if it is at one of this node's --join addresses, or has the name of a
-// member. If there is no such peer, SplitBrain returns "".
+// rivals returns the peers that should be in this node's cluster, but belong to another. A peer should be in
+// this cluster if it is at one of this node's --join addresses, or has the name of a member.
+func rivals(own string, members []member.ID, peers []discovery.Peer) []discovery.Peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p discovery.Peer) bool {
+		named := slices.ContainsFunc(members, func(id member.ID) bool { return id.Node() == p.NodeID })
+		return !p.Foreign(own) || !p.Seed && !named
+	})
+}
+
+// Rival returns the value for [discovery.Peer.Rival]. It does not depend on the rivals that other nodes
+// announce, so two nodes cannot keep each other's warning alive.
+func Rival(own string, members []member.ID, peers []discovery.Peer) (cluster string) {
+	for _, p := range rivals(own, members, peers) {
+		cluster = max(cluster, p.ClusterID)
+	}
+	return cluster
+}
+
+// Successor returns a peer whose cluster has replaced this node's in a restore or a recovery, or "".
+func Successor(own string, members []member.ID, peers []discovery.Peer) member.ID {
+	for _, p := range rivals(own, members, peers) {
+		if slices.Contains(strings.Fields(p.Replaces), own) {
+			return p.ID()
+		}
+	}
+	return ""
+}
+
+// SplitBrain returns a warning if this node's cluster shares addresses or node names with another, or "". One
+// node of either cluster is enough to notice that, because the nodes' --join addresses may differ.
 func SplitBrain(own string, members []member.ID, peers []discovery.Peer) string {
+	split := make(map[string]bool)
+	for _, p := range rivals(own, members, peers) {
+		split[p.ClusterID] = true
+	}
+	for _, p := range peers {
+		switch own {
+		case p.Rival:
+			split[p.ClusterID] = true
+		case p.ClusterID:
+			split[p.Rival] = true
+		}
+	}
 	names := make(map[string][]string)
 	for _, p := range peers {
-		named := slices.ContainsFunc(members, func(id member.ID) bool { return id.Node() == p.NodeID })
-		if p.Foreign(own) && (p.Seed || named) {
+		if p.Foreign(own) && split[p.ClusterID] {
 			names[p.ClusterID] = append(names[p.ClusterID], p.NodeID)
 		}
 	}
 	if len(names) == 0 {
 		return ""
 	}
-	return "split brain: this node belongs to the cluster " + own + ", but its --join addresses or members include " + describeClusters(names) +
-		". A retried send can be stored in both. Choose one cluster. Stop the nodes of the other, keep their directories, and start them on new ones. " +
+	return "split brain: this node belongs to the cluster " + own + ", which shares --join addresses or node names with " + describeClusters(names) +
+		". A retried send can be stored in both. Choose one cluster. Stop the nodes of the other, run spoolraft cluster reset on each, and start them again. " +
 		"Clusters that are meant to be separate need different node ids and --join addresses"
 }

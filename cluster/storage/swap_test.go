@@ -1,0 +1,168 @@
+package storage
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startOn opens a directory as a node does, and returns its identity and why the node may not run.
+func startOn(t *testing.T, dir string) (*Identity, error) {
+	t.Helper()
+	cfg := &Config{Dir: dir, NodeID: "a", Logger: slog.New(slog.DiscardHandler), Tuning: DefaultTuning()}
+	s, err := Open(cfg, Hooks{Fsync: func(time.Duration) {}, Silence: func(bool) {}, Fatal: func(error) {}}, hclog.NewNullLogger())
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	if err := s.ID.Ended(dir); err != nil || s.ID.ClusterID == "" {
+		return s.ID, err
+	}
+	return s.ID, s.RetireOtherData()
+}
+
+// releasesRefuse reports whether the directory has a format that no earlier release accepts.
+func releasesRefuse(dir string) bool {
+	data, _ := os.ReadFile(filepath.Join(dir, IdentityFile))
+	return strings.Contains(string(data), `"format": 3`)
+}
+
+// clusterIn returns the cluster that both the identity and the state in dir belong to.
+func clusterIn(t *testing.T, dir string) string {
+	t.Helper()
+	r, err := Examine(dir)
+	noError(t, err)
+	r.Close()
+	return r.ClusterID
+}
+
+func TestASwapSurvivesACrashAfterEveryStep(t *testing.T) {
+	t.Parallel()
+	for crash, more := 0, true; more; crash++ {
+		dir := t.TempDir()
+		restoreInto(t, dir, false)
+		building, notes := filepath.Join(dir, buildingDir), filepath.Join(dir, "notes")
+		restoreInto(t, building, false)
+		noError(t, os.WriteFile(notes, nil, 0o600))
+		before, after := clusterIn(t, dir), clusterIn(t, building)
+		aside, err := beginSwap(dir)
+		noError(t, err)
+		for attempt, limit := range []int{crash, crash / 3} { // The process that resumes the swap crashes too.
+			if progress, _ := readIdentity(dir); progress.Swapping {
+				steps := swapSteps(dir, progress)
+				more = more && (attempt > 0 || crash < len(steps))
+				for _, step := range steps[:min(limit, len(steps))] {
+					noError(t, step())
+				}
+			}
+			if !releasesRefuse(dir) && clusterIn(t, dir) != after {
+				t.Fatalf("after step %d, an earlier release would serve the old data", crash)
+			}
+		}
+		if crash%2 == 0 {
+			clusterIn(t, dir) // A command resumes the swap instead of the node.
+		}
+		if id, err := startOn(t, dir); err != nil || id.ClusterID != after || clusterIn(t, dir) != after || Exists(building) || !Exists(notes) {
+			t.Fatalf("after step %d, the node has %+v: %v", crash, id, err)
+		}
+		if _, err := startOn(t, aside); !errors.Is(err, RetiredReplaced) || !releasesRefuse(aside) || clusterIn(t, aside) != before {
+			t.Fatalf("after step %d, the old data gives %v", crash, err)
+		}
+	}
+}
+
+func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	aside, err := Reset(dir)
+	noError(t, err)
+	if again, err := Reset(dir); again != "" || err != nil {
+		t.Errorf("a second reset: %q, %v", again, err)
+	}
+	if id, err := startOn(t, dir); err != nil || !id.JoinOnly || id.ClusterID != "" || !releasesRefuse(dir) {
+		t.Errorf("the reset node has %+v: %v", id, err)
+	}
+	if _, err := Prune(dir); err == nil {
+		t.Fatal("the only copy of the data was deleted")
+	}
+	r, err := Examine(aside)
+	noError(t, err)
+	cluster, err := r.Recover(dir)
+	noError(t, err)
+	r.Close()
+	_, err = startOn(t, dir)
+	noError(t, err)
+	if deleted, err := Prune(dir); err != nil || Exists(aside) || clusterIn(t, dir) != cluster {
+		t.Errorf("deleted %q: %v", deleted, err)
+	}
+}
+
+func TestResetTakesDamagedDataButNoOtherDirectory(t *testing.T) {
+	dir := t.TempDir()
+	noError(t, os.Mkdir(filepath.Join(dir, walDir), 0o700))
+	if _, err := Reset(dir); err == nil {
+		t.Error("a directory such as /var was reset")
+	}
+	noError(t, os.WriteFile(filepath.Join(dir, IdentityFile), []byte("damaged"), 0o600))
+	aside, err := Reset(dir)
+	noError(t, err)
+	if kept, _ := os.ReadFile(filepath.Join(aside, IdentityFile)); string(kept) != "damaged" {
+		t.Errorf("the old identity is %q", kept)
+	}
+	_, err = startOn(t, dir)
+	noError(t, err)
+}
+
+// The configuration names a subdirectory after each of two restores, and is then rolled back.
+func TestOnlyTheLatestOfNestedDirectoriesServes(t *testing.T) {
+	top := t.TempDir()
+	second, third := filepath.Join(top, "2"), filepath.Join(top, "3")
+	refused := func(dirs ...string) {
+		t.Helper()
+		for _, dir := range dirs {
+			if _, err := startOn(t, dir); !errors.Is(err, RetiredReplaced) || !releasesRefuse(dir) {
+				t.Errorf("%s: %v", dir, err)
+			}
+		}
+	}
+	for i, dir := range []string{top, second, third} { // An earlier release runs on each, and marks nothing.
+		restoreInto(t, dir, false)
+		id, err := readIdentity(dir)
+		noError(t, err)
+		noError(t, id.start(dir, time.Now().Add(time.Duration(i)*time.Minute)))
+	}
+	refused(second)
+	if _, err := startOn(t, third); err != nil || !releasesRefuse(top) {
+		t.Errorf("the latest directory did not retire the first: %v", err)
+	}
+	if id, err := startOn(t, filepath.Join(top, "mistyped")); err != nil || !id.JoinOnly {
+		t.Errorf("a new directory may bootstrap a cluster: %v", err)
+	}
+	r, err := Examine(top)
+	noError(t, err)
+	if _, err := r.Recover(top); err == nil || !strings.Contains(err.Error(), third) {
+		t.Errorf("the abandoned data was recovered over the current: %v", err)
+	}
+	r.Close()
+
+	restoreInto(t, top, true)
+	refused(second, third)
+	if _, err := startOn(t, filepath.Join(top, "new")); err == nil || !strings.Contains(err.Error(), "--data "+top) {
+		t.Errorf("a node starts empty inside restored data: %v", err)
+	}
+	_, err = startOn(t, top)
+	noError(t, err)
+}

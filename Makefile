@@ -42,7 +42,7 @@ SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/worke
 # because Chromium drops its requests when a network interface appears.
 LARGE_STAGES = test-norace test-race
 SMALL_STAGES = test-containers test-clients test-deploy test-python test-typescript test-sqs test-race-fsm test-exhaustive test-compare
-NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades \
+NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades test-runbooks \
                test-sqs-clients test-workers test-npm-git test-limits test-overload test-fanout test-kafka test-kubernetes test-restore
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
@@ -100,6 +100,10 @@ test-exhaustive: out/test
 
 test-race-slow:
 	$(GO) test -race -count=1 -timeout 1h $(SIMULATOR) ./cluster ./httpapi
+
+.PHONY: test-runbooks
+test-runbooks: ## Run the systemd runbooks in long random sequences, with new seeds
+	$(GO) test -count=1 -timeout 2h ./test/operations -run TestSequences -seed $$(date +%s) -sequences 6 -rounds 3
 
 test-upgrades: ## Upgrade from each release through every mix of old and new nodes, with rollbacks
 	$(GO) test -count=1 -timeout 20m ./cmd/spoolraft -run TestUpgrade -every-mix

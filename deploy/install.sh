@@ -1,44 +1,106 @@
 #!/bin/sh
-# Installs a node on this machine, without starting it. Run it as root:
+# Installs or updates a node on this machine, without starting it. Run it as root:
 #
-#   deploy/install.sh BINARY NODE_DIRECTORY
+#   deploy/install.sh BINARY NODE_DIRECTORY [--upgrade]
 #
-# "spoolraft cluster prepare" writes the node's directory. The script replaces certificates,
-# but keeps every other file that is already installed, so it also serves to install renewed
-# certificates. DESTDIR is put before every path.
+# "spoolraft cluster prepare" writes the node's directory. The script replaces the certificates
+# and their keys, and the settings that prepare maintains. It keeps all other settings and key
+# files. With --upgrade it also replaces the binary and the units, whether with later or earlier
+# ones. DESTDIR is put before every path.
 set -eu
 
-if [ $# -ne 2 ] || [ "${1##*/}" != spoolraft ] || [ ! -f "$1" ] || [ ! -f "$2/config.yaml" ]; then
-  echo "usage: $0 BINARY NODE_DIRECTORY, where the binary is named spoolraft and the directory holds a config.yaml" >&2
+if [ $# -lt 2 ] || [ $# -gt 3 ] || [ "${3:---upgrade}" != --upgrade ] || [ "${1##*/}" != spoolraft ] || [ ! -f "$1" ] || [ ! -f "$2/config.yaml" ]; then
+  echo "usage: $0 BINARY NODE_DIRECTORY [--upgrade], where the binary is named spoolraft and the directory holds a config.yaml" >&2
   exit 2
 fi
-binary=$1 node=$2 deploy=$(dirname "$0")
+binary=$1 node=$2 upgrade=${3:-} deploy=$(dirname "$0")
 bin=${DESTDIR:-}/usr/local/bin etc=${DESTDIR:-}/etc/spoolraft units=${DESTDIR:-}/etc/systemd/system
 
-if [ -e "$etc/tls.key" ] && ! cmp -s "$node/tls.key" "$etc/tls.key"; then
-  echo "$etc holds the private key of another node, so nothing was installed. To replace that node, uninstall it first." >&2
+refuse() {
+  echo "Nothing was installed, because $*" >&2
   exit 1
+}
+
+node_id() { sed -n 's/^node-id: *["'\'']\?\([[:alnum:]._-]*\).*/\1/p' "$1/config.yaml"; }
+
+# trusts A B succeeds if directory A trusts the CA that signs in B, which is the first in its
+# ca.crt. A certificate's first line contains its serial number.
+trusts() { grep -qF "$(sed -n '/BEGIN CERT/{n;s/\r//;p;q}' "$2/ca.crt")" "$1/ca.crt"; }
+
+if [ -e "$etc/config.yaml" ] && [ -e "$etc/tls.key" ]; then
+  if [ "$(node_id "$etc")" != "$(node_id "$node")" ] || ! { trusts "$node" "$etc" || cmp -s "$node/gossip.keys" "$etc/gossip.keys"; }; then
+    cmp -s "$node/tls.key" "$etc/tls.key" || refuse "$etc belongs to another node or cluster. To replace that node, uninstall it first."
+  fi
+  if ! { trusts "$etc" "$node" && trusts "$node" "$etc"; } && systemctl is-active --quiet spoolraft; then
+    refuse "this node has missed a step in the change of the CA, and would lose the nodes that missed it too. Stop the node, and install it again."
+  fi
 fi
 
-# add MODE DIRECTORY FILE... installs the files that the directory lacks.
-add() {
+# replace MODE GROUP FILE TARGET installs a file atomically, because a running node may read it.
+replace() {
+  install -D -m "$1" "$3" "$4.new"
+  chgrp "$2" "$4.new"
+  sync "$4.new"
+  mv "$4.new" "$4"
+}
+
+# programs MODE DIRECTORY FILE... installs binaries or units.
+programs() {
   mode=$1 directory=$2
   shift 2
   for file; do
-    target=$directory/$(basename "$file")
-    if [ ! -e "$target" ]; then
-      install -D -m "$mode" "$file" "$target"
-    elif ! cmp -s "$file" "$target"; then
-      echo "kept $target, which differs from $file" >&2
+    target=$directory/${file##*/}
+    if cmp -s "$file" "$target"; then
+      continue
+    elif [ -e "$target" ] && [ -z "$upgrade" ]; then
+      echo "kept $target, which differs from $file; --upgrade replaces it" >&2
+    else
+      [ ! -e "$target" ] || ln -f "$target" "$target.previous"
+      replace "$mode" root "$file" "$target"
     fi
   done
 }
 
+# carry FILE PATTERN replaces the installed line that matches with the prepared one.
+carry() {
+  line=$(grep -s -m 1 "$2" "$node/$1" | sed 's/[&|\\]/\\&/g')
+  [ -z "$line" ] || sed -i --follow-symlinks "s|$2.*|$line|" "$etc/$1"
+}
+
+# carry_addresses is like carry, but keeps a line that has none of the prepared addresses.
+carry_addresses() {
+  addresses=$(grep -s "$2" "$node/$1" | grep -o '[^", =]*:[0-9]\{4\}') || return 0
+  if grep "$2" "$etc/$1" | grep -qF "$addresses"; then
+    carry "$@"
+  fi
+}
+
 id spoolraft >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/nologin spoolraft
-add 755 "$bin" "$binary" "$deploy/spoolraft-backup"
-add 644 "$units" "$deploy"/spoolraft*.service "$deploy"/spoolraft*.timer
+programs 755 "$bin" "$binary" "$deploy/spoolraft-backup"
+programs 644 "$units" "$deploy"/spoolraft*.service "$deploy"/spoolraft*.timer
 install -d -m 750 "$etc"
-install -m 644 "$node"/*.crt "$etc"
-add 640 "$etc" "$node"/*
+for file in "$node"/* "$node"/api/*; do
+  [ -f "$file" ] || continue
+  target=$etc/${file#"$node"/}
+  case $file in
+  *.crt) replace 644 spoolraft "$file" "$target" ;;
+  */tls.key) replace 640 spoolraft "$file" "$target" ;;
+  *) [ -e "$target" ] || replace 640 spoolraft "$file" "$target" ;;
+  esac
+done
 chgrp -R spoolraft "$etc"
+
+carry_addresses backup.env '^SPOOLER_API='
+carry_addresses config.yaml '^join: \[.*\]'
+carry config.yaml '^expect: '
+carry config.yaml '^tls: \(\.\|api\)[[:space:]]*$'
+# An earlier release refuses to start with a setting that it does not know.
+if settings=$("$bin/spoolraft" serve --help) && [ "${settings#*--bootstrap}" = "$settings" ]; then
+  sed -i --follow-symlinks '/^bootstrap:/d' "$etc/config.yaml"
+elif ! grep -q '^bootstrap:' "$etc/config.yaml" && grep -q '^bootstrap: manual' "$node/config.yaml"; then
+  sed -i --follow-symlinks '/^expect:/a bootstrap: manual' "$etc/config.yaml"
+fi
+for file in "$node"/*; do
+  [ -d "$file" ] || cmp -s "$file" "$etc/${file##*/}" || echo "kept the differences between $etc/${file##*/} and $file" >&2
+done
 systemctl daemon-reload

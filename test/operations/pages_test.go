@@ -35,6 +35,7 @@ func TestPages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
+	t.Parallel()
 	binary := parts.Build(t)
 	for _, path := range pages(t, "docs") {
 		text := read(t, path)
@@ -43,7 +44,7 @@ func TestPages(t *testing.T) {
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			t.Parallel()
-			runPage(t, binary, path)
+			runPage(t, binary, filepath.Join(root, path))
 		})
 	}
 }
@@ -87,7 +88,7 @@ func runPage(t *testing.T, binary, page string) {
 		ports = append(ports, prefix, reservePorts(t))
 	}
 	ports = append(ports, pageMachines, parts.LoopbackNetwork())
-	parts.RunPage(t, shell, filepath.Join(repo, page), 1, strings.NewReplacer(ports...))
+	parts.RunPage(t, shell, page, 1, strings.NewReplacer(ports...))
 	if !t.Failed() {
 		return
 	}

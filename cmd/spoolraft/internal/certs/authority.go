@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -97,6 +98,8 @@ func CreateAuthority(dir, name string) (*Authority, error) {
 
 // Issue writes a new private key, its certificate and the trusted CAs into dir. The certificate is valid
 // for a year. It names both the node and the given hosts, so that peers and clients can each verify it.
+//
+// If node is empty, the certificate is for the API. It then allows no client authentication, so peers reject it.
 func (ca *Authority) Issue(dir, node string, hosts []string) error {
 	key, keyPEM, err := newKey()
 	if err != nil {
@@ -125,16 +128,25 @@ func (ca *Authority) Renew(dir, node string, hosts []string) error {
 	return ca.install(dir, certificate)
 }
 
+// Signed reports whether this CA has signed the certificate in dir.
+func (ca *Authority) Signed(dir string) bool {
+	pair, err := readPair(filepath.Join(dir, CertificateFile), filepath.Join(dir, KeyFile))
+	return err == nil && pair.Leaf.CheckSignatureFrom(ca.certificate) == nil
+}
+
 func (ca *Authority) install(dir string, certificate []byte) error {
 	return errors.Join(writePublic(filepath.Join(dir, AuthorityFile), ca.Trusted), writePublic(filepath.Join(dir, CertificateFile), certificate))
 }
 
 // sign returns a node's certificate as PEM.
 func (ca *Authority) sign(key crypto.Signer, node string, hosts []string) ([]byte, error) {
-	template := newTemplate(node, year)
-	template.DNSNames = []string{node}
+	template := newTemplate(cmp.Or(node, "spoolraft API"), year)
 	template.KeyUsage = x509.KeyUsageDigitalSignature
-	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	if node != "" {
+		template.DNSNames = []string{node}
+		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
+	}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)

@@ -21,7 +21,7 @@ func clusterCommand() *cobra.Command {
 		GroupID: groupServer,
 		Long: `Inspect a cluster, add and remove nodes, or transfer leadership. These commands work
 through any node and need an API key with the admin scope. prepare writes the files of new
-nodes. recover and reinstate work on the data directory of a stopped node.
+nodes. bootstrap, recover, reset, prune and reinstate work on a node's data directory.
 See docs/operations/membership.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -30,7 +30,8 @@ See docs/operations/membership.md.`,
   spoolraft cluster remove n2
   spoolraft cluster transfer n3`,
 	}
-	c.AddCommand(clusterPrepareCommand(), clusterStatusCommand(), clusterAddCommand(), clusterRemoveCommand(), clusterTransferCommand(), clusterRecoverCommand(), clusterReinstateCommand())
+	c.AddCommand(clusterPrepareCommand(), clusterStatusCommand(), clusterAddCommand(), clusterRemoveCommand(), clusterTransferCommand(),
+		clusterBootstrapCommand(), clusterRecoverCommand(), clusterResetCommand(), clusterPruneCommand(), clusterReinstateCommand())
 	return c
 }
 
@@ -47,7 +48,8 @@ node trails the leader. CLOCK is how far its clock is ahead of the leader's.
 
 The exit code is 0 if a quorum of the voters is healthy and writes are not stalled, and 1
 otherwise. With --wait, it is 0 as soon as every node is healthy and no broken link or
-slow disk lowers the number that may fail, and 1 if that takes too long.`,
+slow disk lowers the number that may fail, and 1 if that takes too long. It is always 1
+if the nodes report a second cluster, or if different clusters answer at the --api addresses.`,
 		Example: `  spoolraft cluster status
   spoolraft cluster status --wait 1m
   spoolraft cluster status --json`,
@@ -60,6 +62,7 @@ slow disk lowers the number that may fail, and 1 if that takes too long.`,
 		if err != nil {
 			return err
 		}
+		o.Warnings = append(o.Warnings, r.compareClusters(c.Context())...)
 		if r.json {
 			err = r.printResponse(c, nil)
 		} else {
@@ -68,6 +71,8 @@ slow disk lowers the number that may fail, and 1 if that takes too long.`,
 		switch {
 		case err != nil:
 			return err
+		case splitOf(o) != "":
+			return Failure{errors.New(splitOf(o))}
 		case wait > 0 && !allHealthy(o):
 			return Failure{fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
 		case !o.Healthy:
@@ -78,7 +83,9 @@ slow disk lowers the number that may fail, and 1 if that takes too long.`,
 }
 
 // allHealthy reports whether every node is a healthy voter that the cluster can depend on.
-func allHealthy(o client.Cluster) bool { return o.Healthy && o.Well == len(o.Nodes) && !weakened(o) }
+func allHealthy(o client.Cluster) bool {
+	return o.Healthy && o.Well == len(o.Nodes) && !weakened(o) && splitOf(o) == ""
+}
 
 // weakened reports whether a broken link or a slow disk lets fewer voters fail than the healthy ones would allow.
 func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) }
@@ -94,7 +101,7 @@ func problems(o client.Cluster) string {
 			faults = append(faults, n.Name+" is "+state)
 		}
 	}
-	if len(faults) == 0 && !allHealthy(o) && len(o.Warnings) > 0 {
+	if (len(faults) == 0 || o.ClusterID == "") && !allHealthy(o) && len(o.Warnings) > 0 {
 		return strings.Join(o.Warnings, "; ")
 	}
 	if !o.Healthy && len(faults) == 0 {
@@ -170,7 +177,7 @@ func describe(o client.Cluster) string {
 		return "There is no cluster yet, as " + o.SeenBy + " sees it."
 	case o.Healthy:
 		how := "is well"
-		if o.Well < o.Voters || weakened(o) {
+		if o.Well < o.Voters || weakened(o) || splitOf(o) != "" {
 			how = "goes on, but not all is well"
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)

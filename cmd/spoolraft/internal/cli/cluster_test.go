@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -97,6 +98,7 @@ func TestClusterExitCodes(t *testing.T) {
 	}{
 		{"no majority", "cluster status", []reply{noLeader}, ExitFailed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},
 		{"no majority, as JSON", "cluster status --json", []reply{noLeader}, ExitFailed, 1, "no healthy quorum"},
+		{"a split", "cluster status", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, ExitFailed, 1, "split brain: c2"},
 		{"one dead for long", "cluster status --wait 1s", []reply{twoOfThree}, ExitFailed, -1, "n3 is not heard of"},
 		{"a leader that begins", "cluster status", []reply{{status: 200, body: `{"clusterId":"c1","leader":"n1","nodes":[` + nodeJSON(1, "leader", true) + `]}`}}, ExitFailed, 1, "the leader is not serving yet"},
 		{"nobody listens", "cluster status --api " + parts.RefusingURL(t), nil, ExitFailed, 0, "connection refused. Start the server, or specify another node with --api"},
@@ -119,7 +121,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"reinstate nothing", "cluster reinstate", nil, ExitUsage, 0, "--data"},
 		{"reinstate nowhere", "cluster reinstate --data /no/such/directory", nil, ExitFailed, 0, "not a data directory"},
 		{"recover nothing", "cluster recover", nil, ExitUsage, 0, "--data"},
-		{"recover to nowhere", "cluster recover --data d --accept-data-loss", nil, ExitUsage, 0, "--into"},
+		{"recover to nowhere", "cluster recover --data d --into= --accept-data-loss", nil, ExitUsage, 0, "--into"},
 		{"recover from nowhere", "cluster recover --data /no/such/directory", nil, ExitFailed, 0, "not a readable directory"},
 	}
 	for _, tt := range tests {
@@ -139,5 +141,21 @@ func TestTheStateNamesALackOfSpace(t *testing.T) {
 	n := client.Node{Reachable: true, MissingPayloadBytes: 1 << 20, Full: "disk"}
 	if got, want := stateOf(n), "catching up (1 MiB of payloads to go), short of disk space"; got != want {
 		t.Errorf("the state is %q, want %q", got, want)
+	}
+}
+
+func TestTwoClustersAtTheAddresses(t *testing.T) {
+	serve := func(cluster string) string {
+		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: strings.Replace(three.body, "c1", cluster, 1)}}})
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	for second, want := range map[string]int{"c1": ExitDone, "": ExitDone, "c2": ExitFailed} {
+		for _, command := range []string{"cluster status", "cluster add n1"} {
+			got := runAlone("", append(strings.Fields(command), "--key", "secret", "--api", serve("c1")+","+serve(second)))
+			if got.code != want || want == ExitFailed && (!strings.Contains(got.stderr, "c2 answers at") || strings.Contains(got.stdout, "c1 is well")) {
+				t.Errorf("%s beside %q: %+v", command, second, got)
+			}
+		}
 	}
 }

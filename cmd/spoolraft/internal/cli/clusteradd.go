@@ -24,7 +24,8 @@ func clusterAddCommand() *cobra.Command {
 it on an empty directory, before or after this command. A node with the name of a dead
 member replaces that member.
 
-The exit code is 0 once the node is a voter, and 1 if that takes longer than --wait.`,
+The exit code is 0 once the node is a voter, and 1 if that takes longer than --wait or
+there is a second cluster.`,
 		Example: `  spoolraft cluster add n4
   spoolraft cluster add n4 --wait 0   # only print the instructions`,
 		Args: cobra.ExactArgs(1),
@@ -49,9 +50,12 @@ The exit code is 0 once the node is a voter, and 1 if that takes longer than --w
 			return nil
 		}
 		o, err = w.until(func(o client.Cluster) (bool, string) { return votes(o, name), progress(o, name) })
+		o.Warnings = append(o.Warnings, r.compareClusters(c.Context())...)
 		switch {
 		case err != nil:
 			return err
+		case splitOf(o) != "":
+			return Failure{errors.New(splitOf(o))}
 		case !votes(o, name):
 			return Failure{fmt.Errorf("%s is not a voter after %v: %s", name, time.Duration(wait), progress(o, name))}
 		case r.json:

@@ -29,8 +29,10 @@ name of its machine, and defaults to NAME. The command contacts no server.
 DIR also gets the cluster's CA and an admin key, so keep it private. To use your own CA, put
 ca.crt and ca.key there first. The command saves a context for the cluster.
 
-Run the command again to add a node, or with --renew to issue new certificates, which are
-valid for a year. It never replaces a key or a configuration file.`,
+The nodes wait until you run cluster bootstrap on one of them.
+
+Run the command again to add or remove a node, or to issue new certificates, which are valid
+for a year. It updates the addresses in every node's files, so install them all again.`,
 		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --host queue.internal
   spoolraft cluster prepare prod n4=10.0.0.4
   spoolraft cluster prepare prod --renew`,
@@ -39,6 +41,9 @@ valid for a year. It never replaces a key or a configuration file.`,
 	f := c.Flags()
 	f.StringSliceVar(&request.Add.Hosts, "host", nil, "further host names and IP addresses for every certificate, such as a load balancer's, separated by commas")
 	f.BoolVar(&request.Renew, "renew", false, "issue new certificates for the existing nodes")
+	f.BoolVar(&request.NewKeys, "new-keys", false, "like --renew, but replace the certificates' private keys too")
+	f.StringVar(&request.NewCA, "new-ca", "", "take one `step` in changing the CA: add, then use, then finish; install the files on every node after each")
+	f.StringSliceVar(&request.Remove, "remove", nil, "delete the files of these `nodes`, after cluster remove")
 	f.StringVar(&context, "context", "", "name of the context to save (default: the name of DIR)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if request.Dir = args[0]; strings.Contains(request.Dir, "=") {
@@ -95,11 +100,22 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 		fmt.Fprintf(&b, "Prepared %s in %s. Install each directory as /etc/spoolraft on its machine.\n", strings.Join(result.Added, ", "), nodes)
 	}
 	if len(result.Renewed) > 0 {
-		fmt.Fprintf(&b, "Renewed the certificates of %s in %s. Copy each tls.crt to its machine.\n", strings.Join(result.Renewed, ", "), nodes)
+		fmt.Fprintf(&b, "Renewed the certificates of %s in %s. Install each directory again.\n", strings.Join(result.Renewed, ", "), nodes)
 	}
+	if len(request.Remove) > 0 {
+		fmt.Fprintf(&b, "Removed %s from %s. Install the other directories again.\n", strings.Join(request.Remove, ", "), nodes)
+	}
+	b.WriteString(afterCAStep[request.NewCA])
 	fmt.Fprintf(&b, "Saved the context %s. To use it, run: spoolraft context use %[1]s\n", context)
 	_, err = fmt.Fprint(c.OutOrStdout(), b.String())
 	return outputError(err)
+}
+
+// afterCAStep says what the operator must do after each step in a change of the CA.
+var afterCAStep = map[string]string{
+	prepare.AddCA:    "Added a new CA to ca.crt. Give that file to every node and client, and then continue with --new-ca use.\n",
+	prepare.UseCA:    "Once every node has its new keys and certificates, continue with --new-ca finish.\n",
+	prepare.FinishCA: "Removed the old CA from ca.crt. Give that file to every node and client.\n",
 }
 
 // belongsTo reports whether saved connection settings belong to the cluster whose files were prepared in

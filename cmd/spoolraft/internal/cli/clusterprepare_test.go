@@ -2,6 +2,7 @@ package cli
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"io/fs"
 	"maps"
 	"net/http/httptest"
@@ -70,9 +71,9 @@ func TestPrepareNeverReplacesASecret(t *testing.T) {
 	prepares(t, "prod n1=10.0.0.1 n2=n2.internal", ExitDone, "")
 	for _, step := range []struct{ line, changes string }{
 		{"prod n1=10.0.0.1 n2=n2.internal", ""},
-		{"prod n3=[fd00::3]", "cluster.json contexts.json"},
-		{"prod --renew", "tls.crt tls.crt tls.crt"},
-		{"prod --renew --host queue.internal", "cluster.json tls.crt tls.crt tls.crt"},
+		{"prod n3=[fd00::3]", "backup.env backup.env cluster.json config.yaml config.yaml contexts.json"},
+		{"prod --renew", "tls.crt" + strings.Repeat(" tls.crt", 5)},
+		{"prod --renew --host queue.internal", "cluster.json" + strings.Repeat(" tls.crt", 6)},
 	} {
 		if got := strings.Join(prepares(t, step.line, ExitDone, ""), " "); got != step.changes {
 			t.Errorf("%s changed %q, want %q", step.line, got, step.changes)
@@ -123,6 +124,10 @@ func TestPrepareRejectsMistakes(t *testing.T) {
 	prepares(t, "prod n1 n2", ExitDone, "")
 	prepares(t, "prod n1=10.0.0.9", ExitUsage, "already has the address")
 	prepares(t, "prod --host queue", ExitUsage, "--renew")
+	prepares(t, "prod --remove n3", ExitUsage, "no node")
+	prepares(t, "prod --remove n1,n2 n3", ExitUsage, "last node")
+	prepares(t, "prod --new-ca now", ExitUsage, "must be")
+	prepares(t, "prod --new-ca use", ExitUsage, "begin with")
 	prepares(t, "other/prod n1", ExitUsage, "belongs to another cluster")
 
 	if err := os.WriteFile("prod/nodes/n2/gossip.keys", certs.NewMasterKey(), 0o600); err != nil {
@@ -201,5 +206,62 @@ func TestPrepareKeepsAnAddressThatTheOperatorChose(t *testing.T) {
 	}
 	if got := addressAfter("prod --renew"); got != balancer {
 		t.Errorf("after a renewal, the context has the address %s", got)
+	}
+}
+
+func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
+	inEmptyHome(t)
+	after := func(line string) *certs.Identity {
+		prepares(t, line, ExitDone, "")
+		id := certs.New("prod/nodes/n1", "n1")
+		if _, err := id.Reload(false); err != nil {
+			t.Fatal(err)
+		}
+		return id
+	}
+	accepts := func(a, b *certs.Identity) bool {
+		_, err := b.Certificate().Leaf.Verify(x509.VerifyOptions{Roots: a.Authorities()})
+		return err == nil
+	}
+	first := after("prod n1")
+	before, previous := allFiles(t), first
+	for _, step := range []string{"add", "add n2", "use", "add", "use n3", "finish"} {
+		next := after("prod --new-ca " + step)
+		if !accepts(previous, next) || !accepts(next, previous) {
+			t.Errorf("the step %s separates the nodes", step)
+		}
+		if previous = next; step == "add n2" {
+			prepares(t, "prod --new-ca finish", ExitUsage, "old CA")
+		}
+	}
+	if accepts(previous, first) {
+		t.Error("the old certificate is still accepted")
+	}
+	keys := map[string]bool{}
+	for _, path := range []string{"prod/ca.key", "prod/nodes/n1/tls.key", "prod/nodes/n1/api/tls.key"} {
+		keys[before[path]], keys[allFiles(t)[path]] = true, true
+	}
+	if len(keys) != 6 {
+		t.Errorf("there were %d different keys, want 6", len(keys))
+	}
+	if _, err := certs.New("prod/nodes/n1/api", "n1").Reload(false); err == nil {
+		t.Error("the certificate for clients is also a peer's")
+	}
+}
+
+func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
+	inEmptyHome(t)
+	prepares(t, "prod n1 n2", ExitDone, "")
+	const path, custom = "prod/nodes/n1/config.yaml", "join: [\"all:7946\"]\nexpect: 2\nbootstrap: auto\ntls: ./public\n"
+	for before, want := range map[string]string{
+		"join: [\"n1:7946\"] # note\nexpect: 1\ntls: .\r\npeer-tls: .": "join: [\"n1:7946\", \"n2:7946\"] # note\nexpect: 2\nbootstrap: manual\ntls: api\r\npeer-tls: .",
+		custom: custom,
+	} {
+		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if prepares(t, "prod", ExitDone, ""); allFiles(t)[path] != want {
+			t.Errorf("%q became %q", before, allFiles(t)[path])
+		}
 	}
 }

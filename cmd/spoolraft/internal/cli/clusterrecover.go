@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -32,32 +33,28 @@ Inspect every surviving directory, and choose the one whose log ends with the hi
 term. If the terms are equal, choose the highest entry.
 Pass over a node that was still fetching payloads: its directory lists them as missing.
 
-With --` + flagAccept + `, it creates a one-node cluster in the directory --into, and
-marks the old directory so that no node starts on it. Start the node on the new
-directory, then start the other nodes on new, empty directories. On one file system, the
-two directories share the payload files, so the recovery needs little free space.
+With --` + flagAccept + `, it turns the directory into that of a new one-node cluster.
+The old data is kept in DIR/replaced-TIME, and no node starts on it. The two share the payload
+files, so the recovery needs little free space. Run cluster reset on every other node, and
+then start all nodes as before. After a crash, run the command again.
 
 Messages whose payloads are damaged are listed, and the rest is recovered without them.
 
 Exit codes: 0 recovered. 1 the directory cannot be used, and nothing was changed.
 2 invalid arguments, or --` + flagAccept + ` is missing.`,
 		Example: `  spoolraft cluster recover --data /var/lib/spoolraft
-  spoolraft cluster recover --data /var/lib/spoolraft --into /var/lib/spoolraft/recovered --` + flagAccept,
+  spoolraft cluster recover --data /var/lib/spoolraft --` + flagAccept,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			switch {
-			case f.data == "":
-				return usagef("--data is required: give the data directory of a surviving node")
-			case f.accepted && f.into == "":
-				return usagef("--into is required: give an empty or new directory for the new cluster's first node")
-			}
-			return f.run(c)
-		},
 	}
-	c.Flags().StringVar(&f.data, "data", "", "data directory of the node, which must be stopped")
-	c.Flags().StringVar(&f.into, "into", "", "empty or new directory for the new cluster's first node")
+	c.Flags().StringVar(&f.into, "into", "", "write the new cluster's data to this empty or new directory instead, or to DIR if --data is DIR/replaced-TIME")
 	c.Flags().BoolVar(&f.accepted, flagAccept, false, "recover, accepting the loss of changes that did not reach this node")
-	return c
+	return onData(c, func(c *cobra.Command, dir string) error {
+		if f.into == "" && c.Flags().Changed("into") {
+			return usagef("--into is empty: give a directory, or omit the flag to recover in place")
+		}
+		f.data, f.into = dir, cmp.Or(f.into, dir)
+		return f.run(c)
+	})
 }
 
 func (f *recoverFlags) run(c *cobra.Command) error {
@@ -73,23 +70,23 @@ func (f *recoverFlags) run(c *cobra.Command) error {
 		return outputError(err)
 	}
 	if !f.accepted {
-		return usageError{"nothing was changed; give --" + flagAccept + " and --into to recover"}
+		return usageError{"nothing was changed; give --" + flagAccept + " to recover"}
 	}
 	ctx, stop := untilSignal(c.Context())
 	defer stop()
 	made, err := r.RecoverContext(ctx, f.into)
 	line.clear()
 	if err != nil {
-		return Failure{fmt.Errorf("the cluster was not recovered: %w", err)}
+		return notReplaced("the cluster was not recovered", err)
 	}
 	_, err = fmt.Fprintf(out, `
-The cluster %s was created in %s. Start the node on it:
+%sThe cluster %s was created in %s. Start the node on it:
 
   spoolraft serve --node-id %s --data %s ...
 
-Then start the other nodes on new, empty directories. No node can start on %s now.
-Keep all old directories until you are sure that you need nothing from them.
-`, made, f.into, r.NodeID, f.into, f.data)
+Before you start any other node, run spoolraft cluster reset on its data directory.
+Keep the old data until you are sure that you need nothing from it.
+`, noteOnAside(f.into, r.Aside), made, f.into, r.NodeID, f.into)
 	return outputError(err)
 }
 

@@ -9,8 +9,7 @@ import (
 )
 
 func clusterReinstateCommand() *cobra.Command {
-	var data string
-	c := &cobra.Command{
+	return onData(&cobra.Command{
 		Use:   "reinstate --data DIR",
 		Short: "Undo the retirement of a data directory",
 		Long: `Undo the retirement of a data directory that was mistaken for a stale copy or a clone.
@@ -26,22 +25,16 @@ Exit codes: 0 the directory is not retired any more, or never was. 1 nothing was
 because the directory cannot be used. 2 invalid arguments.`,
 		Example: `  spoolraft cluster reinstate --data /var/lib/spoolraft`,
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if data == "" {
-				return usagef("--data is required: give the data directory of the retired node")
-			}
-			node, was, err := storage.Reinstate(data)
-			if err != nil {
-				return Failure{fmt.Errorf("the node was not reinstated: %w", err)}
-			}
-			result := "%s was reinstated. Start it on %s.\n"
-			if was == "" {
-				result = "%s is not retired. Nothing in %s was changed.\n"
-			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), result, node, data)
-			return outputError(err)
-		},
-	}
-	c.Flags().StringVar(&data, "data", "", "data directory of the node, which must be stopped")
-	return c
+	}, func(c *cobra.Command, data string) error {
+		node, was, err := storage.Reinstate(data)
+		if err != nil {
+			return Failure{fmt.Errorf("the node was not reinstated: %w", err)}
+		}
+		result := "%s was reinstated. Start it on %s.\n"
+		if was == "" {
+			result = "%s is not retired. Nothing in %s was changed.\n"
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), result, node, data)
+		return outputError(err)
+	})
 }

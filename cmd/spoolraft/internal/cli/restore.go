@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -123,23 +124,24 @@ restores. With --without-keys it omits them, and only the nodes' --keys files ap
 The command needs about as much free disk space as the backup's size, and no more memory than
 the node will. If it is interrupted, it removes what it has written.
 
-A directory that holds a node's data is rejected. --force moves that data aside, unless a
-node is running on it. Nodes of the old cluster can join the new one only with empty directories.
+To replace a cluster in place, stop all its nodes, restore with --force on one, run cluster
+reset on the others, and start them all as before. The old data is kept in DIR/replaced-TIME,
+and no node starts on it. After a crash, run the command again.
 
-Exit codes: 0 if the backup was restored; 1 if it was not, and nothing changed.`,
+Exit codes: 0 if the backup was restored; 1 if it was not.`,
 		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft
   spoolraft backup - | spoolraft restore - --node-id copy --data copy`,
 		GroupID: groupServer,
 		Args:    cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.StringVar(&to.NodeID, "node-id", "", "name of the first node")
-	f.StringVar(&to.DataDir, "data", "", "data directory of the first node; it must be empty or not exist yet")
-	f.StringVar(&to.LogStore, "log-store", "wal", "Raft log store that the node will use: wal or bolt")
+	f.StringVar(&to.NodeID, "node-id", "", "name of the first node (env SPOOLRAFT_NODE_ID)")
+	f.StringVar(&to.LogStore, "log-store", "", "Raft log store that the node will use: wal or bolt (env SPOOLRAFT_LOG_STORE; default: that of the replaced data, or wal)")
 	f.BoolVar(&withoutKeys, "without-keys", false, "do not restore the API keys stored in the cluster")
-	f.BoolVar(&to.Replace, "force", false, "move existing node data aside")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if to.NodeID == "" || to.DataDir == "" {
+	f.BoolVar(&to.Replace, "force", false, "replace the old cluster, and move the directory's data aside")
+	return onData(c, func(c *cobra.Command, dir string) error {
+		to.LogStore = cmp.Or(to.LogStore, os.Getenv("SPOOLRAFT_LOG_STORE"))
+		if to.DataDir, to.NodeID = dir, cmp.Or(to.NodeID, os.Getenv("SPOOLRAFT_NODE_ID")); to.NodeID == "" {
 			return usagef("--node-id and --data are required: they name the first node and its new data directory")
 		}
 		ctx, stop := untilSignal(c.Context())
@@ -150,7 +152,7 @@ Exit codes: 0 if the backup was restored; 1 if it was not, and nothing changed.`
 			notes string
 		)
 		made, aside, err := to.RestoreFrom(ctx, func(spill func(*fsm.Machine) error) (m *fsm.Machine, err error) {
-			if m, s, err = readBackup(c, args[0], spill); err != nil {
+			if m, s, err = readBackup(c, f.Arg(0), spill); err != nil {
 				return nil, err
 			}
 			keys := keysIn(m)
@@ -162,21 +164,18 @@ Exit codes: 0 if the backup was restored; 1 if it was not, and nothing changed.`
 			return m, nil
 		})
 		if err != nil {
-			return Failure{fmt.Errorf("nothing was restored: %w", err)}
+			return notReplaced("nothing was restored", err)
 		}
-		if aside != "" {
-			notes += fmt.Sprintf("The previous contents of %s are now in %s.\n", to.DataDir, aside)
-		}
+		notes += noteOnAside(dir, aside)
 		_, err = fmt.Fprintf(c.OutOrStdout(), `Restored from %s.
 %sThe cluster %s was made in %s. Start its node:
 
   spoolraft serve --node-id %s --data %s ...
 
-Then start the others with empty directories.
+Then start the others with empty directories, or after spoolraft cluster reset.
 `, contents(s), notes, made, to.DataDir, to.NodeID, to.DataDir)
 		return outputError(err)
-	}
-	return c
+	})
 }
 
 // notesOn returns the warnings that the operator should read before starting the restored node.

@@ -124,15 +124,7 @@ func (l Layout) API() string {
 }
 
 // config returns the config.yaml of a node.
-//
-// The setting "expect" is the number of nodes needed to bootstrap a cluster. config sets it to the number
-// of all nodes in l, including those that already run, up to [maxExpect]. Unless that limit applies, nodes
-// that are added later are fewer than "expect", so they cannot bootstrap a second cluster by themselves.
 func (l Layout) config(n Node) []byte {
-	var join []string
-	for _, other := range l.Nodes {
-		join = append(join, fmt.Sprintf("%q", net.JoinHostPort(other.Host, gossipPort)))
-	}
 	// Set "advertise" only if the host is an IP address. A host name is unsafe, because a machine often
 	// resolves its own name to a loopback address.
 	advertise, listen := "# advertise: ADDRESS  # Set this if the machine has several private addresses.", ""
@@ -146,8 +138,9 @@ func (l Layout) config(n Node) []byte {
 	return fmt.Appendf(nil, `# "spoolraft serve --help" lists all settings.
 node-id: %q
 %s
-join: [%s]
-expect: %d
+%s
+%s
+%s
 
 https: %q
 sqs: %q
@@ -158,8 +151,8 @@ gossip: %q
 keys: %s
 gossip-keys: %s
 sqs-keys: %s
-tls: .
+tls: %s
 peer-tls: .
-`, n.Name, advertise, strings.Join(join, ", "), min(len(l.Nodes), maxExpect),
-		at(apiPort), at(sqsPort), at(peerPort), at(gossipPort), keysFile, gossipKeysFile, sqsKeysFile)
+`, n.Name, advertise, l.joinLine(), l.expectLine(), bootstrapLine,
+		at(apiPort), at(sqsPort), at(peerPort), at(gossipPort), keysFile, gossipKeysFile, sqsKeysFile, apiDir)
 }

@@ -2,16 +2,17 @@ package prepare
 
 import (
 	"bytes"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/durable"
@@ -23,6 +24,7 @@ const (
 	NodesDir     = "nodes"
 	layoutFile   = "cluster.json"
 
+	apiDir         = "api"
 	configFile     = "config.yaml"
 	keysFile       = "keys"
 	gossipKeysFile = certs.GossipKeysFile
@@ -38,6 +40,10 @@ type Request struct {
 	Dir   string
 	Add   Layout // the nodes and hosts to add to those that Dir already has
 	Renew bool   // whether to issue new certificates for the nodes that Dir already has
+
+	NewKeys bool     // like Renew, but with new private keys
+	NewCA   string   // the step to take in a change of the CA, or ""
+	Remove  []string // the names of the nodes whose directories to delete
 }
 
 // Result describes a prepared directory.
@@ -57,44 +63,85 @@ func AdminKey(dir string) string {
 
 // Run prepares the directory. After an error, the result lists the nodes that were finished.
 func (r Request) Run() (result Result, err error) {
+	r.NewKeys = r.NewKeys || r.NewCA == UseCA
+	r.Renew = r.Renew || r.NewKeys
+	before, result, err := r.plan()
+	if err == nil && r.NewCA != "" {
+		err = r.changeCA(before.Nodes)
+	}
+	for _, name := range r.Remove {
+		if err == nil {
+			err = os.RemoveAll(r.dirOf(Node{Name: name}))
+		}
+	}
+	switch {
+	case err != nil:
+	case len(result.Nodes) > len(before.Nodes) || r.Renew: // Do not open the CA needlessly, because the operator may have moved its key to a safe place.
+		err = r.writeNodes(before, &result)
+	case len(r.Remove) > 0:
+		err = r.writeLayout(result.Layout)
+	}
+	for _, n := range result.Nodes {
+		if err == nil {
+			err = r.refresh(n, result)
+		}
+	}
+	if err == nil {
+		result.Trusted, err = certs.ReadTrusted(filepath.Join(r.Dir, certs.AuthorityFile))
+	}
+	return result, err
+}
+
+// plan checks the request. It returns the prepared nodes that stay, and a result with the new layout.
+func (r Request) plan() (before Layout, result Result, err error) {
 	listed, err := r.readLayout()
 	if err != nil {
-		return result, err
+		return before, result, err
 	}
 	result.Previous = listed.Nodes
+	for _, name := range r.Remove {
+		if !listed.has(name) || !member.ValidNode(name) {
+			return before, result, inputErrorf("%s has no node %q to remove", r.Dir, name)
+		}
+	}
 	// Keep only the listed nodes that have a directory. If a directory is missing, either the operator deleted
 	// it or an earlier run was interrupted.
-	before := Layout{Hosts: listed.Hosts}
+	before.Hosts = listed.Hosts
 	for _, n := range listed.Nodes {
-		if exists(r.dirOf(n)) {
+		switch {
+		case slices.Contains(r.Remove, n.Name):
+		case exists(r.dirOf(n)):
 			before.Nodes = append(before.Nodes, n)
-		} else if !r.Add.has(n.Name) {
+		case !r.Add.has(n.Name):
 			result.Dropped = append(result.Dropped, n.Name)
 		}
 	}
+	if len(before.Nodes) == 0 && len(r.Remove) > 0 {
+		return before, result, inputErrorf("the last node cannot be removed, because its directory holds the cluster's keys: add the new nodes first")
+	}
 	if len(before.Nodes) == 0 && len(result.Dropped) > 0 {
-		return result, inputErrorf("%s has none of the cluster's node directories, so a new node would get new keys and bootstrap a separate cluster. "+
+		return before, result, inputErrorf("%s has none of the cluster's node directories, so a new node would get new keys and bootstrap a separate cluster. "+
 			"Put the directories back, or prepare a new cluster in another directory", filepath.Join(r.Dir, NodesDir))
 	}
 	if result.Layout, err = before.with(r.Add); err != nil {
-		return result, err
+		return before, result, err
 	}
 	if len(before.Nodes) > 0 && len(result.Hosts) > len(before.Hosts) && !r.Renew {
-		return result, inputErrorf("the existing certificates lack the new host: add --renew to issue them again")
+		return before, result, inputErrorf("the existing certificates lack the new host: add --renew to issue them again")
 	}
+	return before, result, nil
+}
+
+// writeNodes renews the certificates of the existing nodes if that was requested, and adds the new nodes.
+func (r Request) writeNodes(before Layout, result *Result) error {
 	added := result.Nodes[len(before.Nodes):]
 	if err := durable.MakeDir(filepath.Join(r.Dir, NodesDir)); err != nil {
-		return result, err
-	}
-	if len(added) == 0 && !r.Renew { // Do not open the CA needlessly, because the operator may have moved its key to a safe place.
-		result.Trusted, err = certs.ReadTrusted(filepath.Join(r.Dir, certs.AuthorityFile))
-		return result, err
+		return err
 	}
 	ca, err := r.authority(len(before.Nodes) == 0)
 	if err != nil {
-		return result, err
+		return err
 	}
-	result.Trusted = ca.Trusted
 	var shared map[string][]byte
 	switch {
 	case len(before.Nodes) == 0:
@@ -103,27 +150,50 @@ func (r Request) Run() (result Result, err error) {
 		shared, err = r.readShared(before.Nodes)
 	}
 	if err != nil {
-		return result, err
+		return err
 	}
-	text, _ := json.MarshalIndent(result.Layout, "", "  ") // Strings always encode.
-	if err := durable.WriteFile(filepath.Join(r.Dir, layoutFile), append(text, '\n')); err != nil {
-		return result, err
+	if err := r.writeLayout(result.Layout); err != nil {
+		return err
 	}
 	if r.Renew {
 		for _, n := range before.Nodes {
-			if err := ca.Renew(r.dirOf(n), n.Name, result.hostsOf(n)); err != nil {
-				return result, err
+			if err := r.certify(r.dirOf(n), n, result.Layout, ca); err != nil {
+				return err
 			}
 			result.Renewed = append(result.Renewed, n.Name)
 		}
 	}
 	for _, n := range added {
 		if err := r.writeNode(n, result.Layout, ca, shared); err != nil {
-			return result, err
+			return err
 		}
 		result.Added = append(result.Added, n.Name)
 	}
-	return result, nil
+	return nil
+}
+
+// certify issues a node's certificates for peers and for clients. The peer certificate names the hosts too,
+// because an installation from an earlier release presents it to clients until the node is reconfigured.
+func (r Request) certify(dir string, n Node, l Layout, ca *certs.Authority) error {
+	for _, c := range []struct{ dir, node string }{{dir, n.Name}, {filepath.Join(dir, apiDir), ""}} {
+		issue := ca.Renew
+		if r.NewKeys || !exists(filepath.Join(c.dir, certs.CertificateFile)) {
+			issue = ca.Issue
+		}
+		if err := issue(c.dir, c.node, append([]string{n.Name}, l.hostsOf(n)...)); err != nil {
+			return err
+		}
+		// If the operator supplied the CA, its constraints may make every node reject the certificate.
+		if _, err := certs.New(c.dir, c.node).Reload(false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r Request) writeLayout(l Layout) error {
+	text, _ := json.MarshalIndent(l, "", "  ") // Strings always encode.
+	return durable.WriteFile(filepath.Join(r.Dir, layoutFile), append(text, '\n'))
 }
 
 func (r Request) dirOf(n Node) string { return filepath.Join(r.Dir, NodesDir, n.Name) }
@@ -164,7 +234,7 @@ func (r Request) authority(newCluster bool) (*certs.Authority, error) {
 	case exists(key):
 		return certs.OpenAuthority(r.Dir)
 	case newCluster && !exists(filepath.Join(r.Dir, certs.AuthorityFile)):
-		return certs.CreateAuthority(r.Dir, "spoolraft cluster CA "+rand.Text()[:8])
+		return createAuthority(r.Dir)
 	}
 	return nil, fmt.Errorf("the CA's private key is needed to issue certificates: put it back at %s", key)
 }
@@ -218,12 +288,7 @@ func (r Request) writeNode(n Node, l Layout, ca *certs.Authority, shared map[str
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := ca.Issue(dir, n.Name, l.hostsOf(n)); err != nil {
-		return err
-	}
-	// Verify the new certificate. If the operator supplied the CA, its constraints may make every node reject
-	// the certificate.
-	if _, err := certs.New(dir, n.Name).Reload(false); err != nil {
+	if err := r.certify(dir, n, l, ca); err != nil {
 		return err
 	}
 	for name, data := range shared {

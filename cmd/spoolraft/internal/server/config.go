@@ -33,6 +33,7 @@ type Config struct {
 	Advertise    string
 	Join         []string
 	Expect       int
+	Bootstrap    string
 	LogStore     string
 	MaxPayload   int
 	Memory       budget.Size
@@ -93,6 +94,7 @@ func (c *Config) AddFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.Advertise, "advertise", "", "host[:port] at which the other nodes reach --peer (default: a private address of this machine, or else the one that routes to --join)")
 	f.StringSliceVar(&c.Join, "join", nil, "gossip addresses (host:port) of the cluster's nodes, separated by commas; may include this node")
 	f.IntVar(&c.Expect, "expect", 0, "number of nodes that bootstrap the cluster; required with --join, otherwise 1")
+	f.StringVar(&c.Bootstrap, "bootstrap", "auto", "`mode` in which nodes without data create a cluster if they find none: auto, as soon as --expect of them meet, or manual, only with spoolraft cluster bootstrap")
 	c.Security.addFlags(f)
 	c.SQS.addFlags(f, "listen `address` of the Amazon SQS API, such as :9324; it uses HTTPS if --tls is set (default: off)")
 	f.StringVar(&c.LogStore, "log-store", "wal", "Raft log store: wal or bolt")
@@ -265,6 +267,8 @@ func (c *Config) check() error {
 		return configErrorf("--data is required: use a persistent directory such as /var/lib/spoolraft")
 	case c.LogStore != "wal" && c.LogStore != "bolt":
 		return configErrorf("--log-store %q must be wal or bolt", c.LogStore)
+	case c.Bootstrap != "auto" && c.Bootstrap != "manual":
+		return configErrorf("--bootstrap %q must be auto or manual", c.Bootstrap)
 	case c.MaxPayload < 1 || c.MaxPayload > fsm.MaxPayloadBytes:
 		return configErrorf("--max-payload %d must be 1 to %d bytes", c.MaxPayload, fsm.MaxPayloadBytes)
 	case c.Memory != 0 && c.Memory < minMemory:

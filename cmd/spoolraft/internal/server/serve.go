@@ -173,6 +173,7 @@ func (c *Config) cluster(secrets *secrets, logger *slog.Logger) cluster.Config {
 		ScrubRate:     int64(c.ScrubRate),
 		Logger:        logger,
 	}
+	config.ManualBootstrap = c.Bootstrap == "manual"
 	if c.ScrubRate == 0 {
 		config.ScrubRate = -1
 	}

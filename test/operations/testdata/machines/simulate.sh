@@ -1,6 +1,7 @@
 # A page sources this file to get machines that it can reach with ssh. Each machine is a directory
 # in ./machines, in which the real install.sh and the commands of the real units run.
 export PAGE_DIR=$PWD
+stand_ins=$REPO/test/operations/testdata/machines
 
 # The services run until this pipe closes. That happens when the test kills the page's jobs.
 mkfifo running
@@ -12,6 +13,8 @@ exec 9>&1
 ssh() {
   local host=${1#*@}
   local root=$PAGE_DIR/machines/$host
+  local command=${2// \/etc\// $root/etc/}
   mkdir -p "$root"
-  MACHINE=$host DESTDIR=$root PATH=$REPO/test/operations/testdata/machines:$PATH bash -c "${2// \/etc\// $root/etc/}"
+  [ ! -e "$root/unreachable" ] || return 255
+  MACHINE=$host DESTDIR=$root PATH=$stand_ins:$root/usr/local/bin:$PATH bash -c "${command// \/var\// $root/var/}"
 }

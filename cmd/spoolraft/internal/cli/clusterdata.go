@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
+)
+
+// onData sets up a command that works on a node's data directory. Like the node, the command takes the
+// directory from the environment if the flag is missing.
+func onData(c *cobra.Command, run func(c *cobra.Command, dir string) error) *cobra.Command {
+	flag := c.Flags().String("data", "", "data directory of the node (env SPOOLRAFT_DATA)")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		dir := *flag
+		if !c.Flags().Changed("data") { // An empty flag may be an unset shell variable, and must not select a node.
+			dir = os.Getenv("SPOOLRAFT_DATA")
+		}
+		if dir == "" {
+			return usagef("--data is required: give the node's data directory")
+		}
+		return run(c, dir)
+	}
+	return c
+}
+
+// notReplaced returns the error of a command that failed to replace a directory's data.
+func notReplaced(outcome string, err error) error {
+	if errors.Is(err, storage.ErrUnfinished) {
+		return Failure{err}
+	}
+	return Failure{fmt.Errorf("%s: %w", outcome, err)}
+}
+
+// noteOnAside says where the previous data of a directory is, if there was any.
+func noteOnAside(dir, aside string) string {
+	if aside == "" {
+		return ""
+	}
+	return fmt.Sprintf("The previous contents of %s are now in %s.\n", dir, aside)
+}
+
+func clusterBootstrapCommand() *cobra.Command {
+	wait := seconds(2 * time.Minute)
+	c := &cobra.Command{
+		Use:   "bootstrap --data DIR",
+		Short: "Create a new, empty cluster from waiting nodes",
+		Long: `Create a new, empty cluster from nodes that run with --bootstrap manual. Start all of
+them, and run this command once, on the machine of any one. If that node has or finds a
+cluster, no other is created.
+
+Keep the command out of startup scripts. After the loss of all disks it would create an
+empty cluster, which knows no deduplication keys, before you can restore a backup.
+
+Exit codes: 0 the node is in a cluster. 1 it is not, and the request is withdrawn.`,
+		Example: `  spoolraft cluster bootstrap --data /var/lib/spoolraft`,
+		Args:    cobra.NoArgs,
+	}
+	c.Flags().Var(&wait, "wait", "wait up to this long for the nodes to find each other")
+	return onData(c, func(c *cobra.Command, dir string) error {
+		ctx, stop := untilSignal(c.Context())
+		defer stop()
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(wait))
+		defer cancel()
+		id, err := storage.RequestBootstrap(ctx, dir)
+		if err != nil {
+			return Failure{fmt.Errorf("no cluster was created: %w", err)}
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "This node is in the cluster %s.\n", id)
+		return outputError(err)
+	})
+}
+
+func clusterResetCommand() *cobra.Command {
+	return onData(&cobra.Command{
+		Use:   "reset --data DIR",
+		Short: "Move a stopped node's data aside, so that it joins as a new node",
+		Long: `Move a stopped node's data aside, so that it joins as a new node. Use this on the other
+nodes after a restore or a recovery, or to replace a damaged or removed node.
+
+The data is kept in DIR/replaced-TIME, and no node starts on it. The node waits until it finds
+a cluster, as with --bootstrap manual.`,
+		Example: `  spoolraft cluster reset --data /var/lib/spoolraft`,
+		Args:    cobra.NoArgs,
+	}, func(c *cobra.Command, dir string) error {
+		aside, err := storage.Reset(dir)
+		if err != nil {
+			return notReplaced("the node was not reset", err)
+		}
+		_, err = fmt.Fprintf(c.OutOrStdout(), "%sStart the node to let it join the cluster.\n", cmp.Or(noteOnAside(dir, aside), dir+" held no data.\n"))
+		return outputError(err)
+	})
+}
+
+func clusterPruneCommand() *cobra.Command {
+	return onData(&cobra.Command{
+		Use:   "prune --data DIR",
+		Short: "Delete the old data that a restore, a recovery or a reset has kept",
+		Long: `Delete the old data that a restore, a recovery or a reset has kept in DIR/replaced-TIME.
+It may hold messages that the cluster lacks. The node must have become a member of a
+cluster, and can keep running.`,
+		Example: `  spoolraft cluster prune --data /var/lib/spoolraft`,
+		Args:    cobra.NoArgs,
+	}, func(c *cobra.Command, dir string) error {
+		deleted, err := storage.Prune(dir)
+		for _, path := range deleted {
+			fmt.Fprintf(c.OutOrStdout(), "Deleted %s.\n", path)
+		}
+		if err != nil {
+			return Failure{err}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,243 @@
+package operations
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of TestSequences; an odd seed begins with the latest release")
+	sequences = flag.Uint64("sequences", 1, "how many sequences TestSequences runs")
+	rounds    = flag.Int("rounds", 1, "how often each sequence runs every runbook")
+)
+
+// TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md in a random
+// order. After each, there must be one healthy cluster with the expected messages and deduplication keys.
+func TestSequences(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	parts.NeedRelease(t)
+	binary, release := parts.Build(t), t.TempDir()
+	if _, err := parts.BuildRelease(release); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel()
+	for seed := *firstSeed; seed < *firstSeed+*sequences; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0))}
+			s.draw(release, seed%2 == 1)
+			page := filepath.Join(t.TempDir(), "sequence.md")
+			if err := os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			runPage(t, binary, page)
+		})
+	}
+}
+
+// sequence writes a script in the format of a page, and tracks the state that the script must produce.
+type sequence struct {
+	*rand.Rand
+	t      *testing.T
+	script string
+
+	nodes    []string
+	machines int    // how many machines have been used
+	heldBack string // a node that runs the release, or "" once the cluster is upgraded
+	sent     int    // how many messages were sent
+	messages []int  // those that the cluster must have
+	backedUp []int  // those in the backup
+}
+
+func (s *sequence) draw(release string, fromRelease bool) {
+	s.run("source $REPO/test/operations/testdata/machines/simulate.sh; source $REPO/test/operations/testdata/machines/checks.sh")
+	s.run("curl --version > /dev/null; OLD=%s NETWORK=%s", release, pageMachines) // Naming curl asks for it.
+	s.install(fromRelease)
+	for range *rounds {
+		// The release has no commands for the later steps.
+		early, later := []func(){s.grow, s.shrink, s.renew, s.changeCA}, []func(){s.replace, s.recover, s.restore, s.rollBack}
+		if s.heldBack != "" {
+			early = shuffled(s, early)
+			n := s.IntN(len(early) + 1)
+			s.take(append(early[n:], s.rollBack)...)
+			s.take(s.upgrade)
+			early = early[:n]
+		}
+		s.take(slices.Concat(early, later)...)
+	}
+}
+
+func shuffled[T any](s *sequence, all []T) []T {
+	all = slices.Clone(all)
+	s.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// take takes the steps in a random order, and checks the cluster after each.
+func (s *sequence) take(steps ...func()) {
+	for _, step := range shuffled(s, steps) {
+		step()
+		s.sent++
+		s.messages = append(s.messages, s.sent)
+		s.run("for i in %d %d; do eventually spoolraft send orders $i --dedup-key $i; done", s.sent, shuffled(s, s.messages)[0])
+		s.run("hold %d %s", len(s.messages), strings.Join(s.nodes, " "))
+		if s.backedUp == nil || s.IntN(4) == 0 {
+			s.run("spoolraft backup - > cluster.backup")
+			s.backedUp = slices.Clone(s.messages)
+		}
+	}
+}
+
+func (s *sequence) run(format string, args ...any) {
+	s.script += "$ " + fmt.Sprintf(format, args...) + "\n"
+}
+
+// example returns the first console block under a heading, without the line that chooses a node.
+func (s *sequence) example(page, heading string) string {
+	pattern := "(?s)# " + regexp.QuoteMeta(heading) + "\n.*?```console\n(?:\\$ N=n\\d\n)?(.*?)```"
+	found := regexp.MustCompile(pattern).FindStringSubmatch(read(s.t, "docs/operations/"+page))
+	if found == nil {
+		s.t.Fatalf("%s has no example under %q", page, heading)
+	}
+	return found[1]
+}
+
+func (s *sequence) follow(heading, node string) {
+	s.t.Log(s.sent+1, heading, node)
+	s.run("N=%s", node)
+	s.script += s.example("maintenance.md", heading)
+}
+
+func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
+
+func (s *sequence) install(fromRelease bool) {
+	s.nodes, s.machines = []string{"n1", "n2", "n3"}, 3
+	s.run("path=$PATH repo=$REPO")
+	if fromRelease {
+		s.heldBack = s.anyNode()
+		s.run("PATH=$OLD:$PATH REPO=$OLD")
+	}
+	s.script += s.example("systemd.md", "1. Prepare the files") + s.example("systemd.md", "2. Install and start the nodes")
+	s.run("PATH=$path REPO=$repo")
+	create := s.example("systemd.md", "4. Create the cluster")
+	if fromRelease {
+		s.run("spoolraft cluster bootstrap --data machines/%s1/var/lib/spoolraft > /dev/null", pageMachines) // The release may lack this command.
+		create = create[strings.Index(create, "$ spoolraft context"):]
+	}
+	s.script += create + s.example("maintenance.md", "Maintain a cluster under systemd")
+	s.take(func() { s.run("spoolraft queue create orders --dedup-window 24h > /dev/null") })
+}
+
+func (s *sequence) grow() {
+	for range 1 + s.IntN(2) {
+		if len(s.nodes) < 5 {
+			s.machines++
+			s.nodes = append(s.nodes, fmt.Sprint("n", s.machines))
+			s.follow("Add a node", s.nodes[len(s.nodes)-1])
+		}
+	}
+}
+
+func (s *sequence) shrink() {
+	if len(s.nodes) == 3 {
+		s.take(s.grow)
+	}
+	node := s.heldBack
+	for node == s.heldBack {
+		node = s.anyNode()
+	}
+	s.nodes = slices.DeleteFunc(s.nodes, func(n string) bool { return n == node })
+	s.follow("Remove a node", node)
+	s.run("for n in $(ls prod/nodes); do on $n 'grep -F %s%s: /etc/spoolraft/config.yaml /etc/spoolraft/backup.env'; done", pageMachines, node[1:])
+}
+
+func (s *sequence) replace() {
+	node := s.anyNode()
+	if s.IntN(2) == 0 {
+		s.run("lose_disk %s", node)
+	}
+	s.follow("Replace a node's data", node)
+}
+
+func (s *sequence) renew() {
+	s.follow("Renew the certificates", "")
+	s.checkKeys()
+}
+
+func (s *sequence) changeCA() {
+	s.follow("Change the CA", "")
+	s.checkKeys()
+}
+
+func (s *sequence) checkKeys() {
+	if s.heldBack == "" {
+		s.run("for n in $(ls prod/nodes); do eventually presents_api_key $n; done")
+	}
+}
+
+func (s *sequence) upgrade() {
+	s.follow("Upgrade", s.heldBack)
+	s.follow("Finish the upgrade", s.heldBack)
+	s.heldBack = ""
+	s.checkKeys()
+	s.run("eventually grep -q '\"logOp\": %d' machines/%s%s/var/lib/spoolraft/node.json", fsm.LastVersion, pageMachines, s.nodes[0][1:])
+}
+
+func (s *sequence) rollBack() {
+	switch {
+	case s.heldBack != "":
+		s.take(func() { s.follow("Upgrade", s.heldBack) })
+		s.follow("Roll back", s.heldBack)
+	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
+		node := s.anyNode()
+		s.run("(PATH=$OLD:$PATH; install_node %s --upgrade); refuses %[1]s 'run the version that wrote it'", node)
+		s.follow("Finish the upgrade", node)
+	}
+}
+
+// loseDisks restarts the nodes with empty disks. They must wait, however many they are.
+func (s *sequence) loseDisks(nodes []string) {
+	s.t.Log(s.sent+1, "Lose the disks of", nodes)
+	s.run("for step in lose_disk install_node; do for n in %s; do $step $n; done; done", strings.Join(nodes, " "))
+	s.run("for n in %s; do eventually responds $n /readyz 'waits to join\\|has not joined'; done", strings.Join(nodes, " "))
+}
+
+func (s *sequence) recover() {
+	nodes := shuffled(s, s.nodes)
+	majority := nodes[(len(nodes)-1)/2:]
+	if s.IntN(2) == 0 {
+		s.loseDisks(majority)
+		s.follow("Recover from quorum loss", nodes[0])
+		return
+	}
+	// A majority is unreachable during the recovery, and then returns with its old data.
+	away := strings.Join(majority, " ")
+	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
+	s.follow("Recover from quorum loss", nodes[0])
+	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
+	s.run("for n in %s; do eventually on $n '! systemctl is-active spoolraft'; refuses $n 'cluster reset'; done", away)
+	for _, node := range majority {
+		s.follow("Replace a node's data", node)
+	}
+}
+
+func (s *sequence) restore() {
+	if s.IntN(2) == 0 {
+		s.loseDisks(shuffled(s, s.nodes))
+	}
+	s.messages = slices.Clone(s.backedUp)
+	s.take(func() { s.follow("Restore a backup", s.anyNode()) })
+	s.follow("Delete the old data", "")
+}

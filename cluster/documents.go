@@ -15,6 +15,15 @@ func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan stru
 // entries, in Unix milliseconds.
 func (n *Node) NowMs() int64 { return n.clock.NowMs() }
 
+// LeaderTimeMs returns log time by this node's clock. It reports false unless this node leads and a quorum's
+// clocks support that time.
+func (n *Node) LeaderTimeMs() (int64, bool) {
+	if nowMs := n.logTime.TrustedMs(); nowMs != 0 {
+		return nowMs, n.raft.Serving()
+	}
+	return n.NowMs(), false
+}
+
 // Alone reports whether this node is the only member of its cluster.
 func (n *Node) Alone() bool { return len(n.raft.Committed().Servers) == 1 }
 

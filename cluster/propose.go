@@ -51,6 +51,24 @@ func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outs
 }
 
+// Rejection returns the result with which the cluster would reject the message of c, or a zero result. It
+// writes nothing. It judges by this node's state, once that has reached the log index or ctx has ended.
+func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.Result {
+	for moved := n.replica.NextBatch(); n.replica.AppliedIndex() < index && ctx.Err() == nil; moved = n.replica.NextBatch() {
+		select {
+		case <-moved:
+		case <-ctx.Done():
+		}
+	}
+	if full := n.capacity.Full(); full != nil {
+		return full.Refusal()
+	}
+	if c.Topic != "" {
+		n.router.Preview(ctx, &c)
+	}
+	return n.replica.Rejection(&c)
+}
+
 // offer makes one attempt to submit commands. It passes them to the batcher if this node leads, and to the
 // forwarder otherwise. It may reorder items. Only the first command is traced.
 func (n *Node) offer(ctx context.Context, items []*propose.Item) {

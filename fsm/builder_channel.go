@@ -14,7 +14,7 @@ func (b *Builder) AddChannel(r ChannelRecord) error {
 	}
 	b.endChannel()
 	last, _, _ := b.m.channels.Max()
-	if err := b.checkDocument(r.DocumentRecord, last, b.m.channels.Len()); err != nil {
+	if err := b.checkDocument(r.DocumentRecord, last, b.m.documentCount(b.m.kindOfChannel(r.Name))); err != nil {
 		return fmt.Errorf("channel %w", err)
 	}
 	ch := b.m.newChannel(r.Name)

@@ -16,9 +16,13 @@ const (
 	ConnectorDocument DocumentKind = 2
 	APIKeyDocument    DocumentKind = 3 // the permissions of an API key, named by the key's digest
 	KeyStoresDocument DocumentKind = 4 // the list of stores that hold a channel's deduplication keys, named after that channel
+	ScheduleDocument  DocumentKind = 5 // a schedule, named by its [ScheduleID]; a put with version 0 only creates one
 )
 
-func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= KeyStoresDocument }
+func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= ScheduleDocument }
+
+// inChannels reports whether documents of this kind have further state, and are stored in Machine.channels.
+func (k DocumentKind) inChannels() bool { return k == ChannelDocument || k == ScheduleDocument }
 
 // document is a piece of configuration that the machine stores but does not interpret. It is an
 // immutable value.
@@ -31,6 +35,9 @@ type document struct {
 }
 
 func newDocument(kind DocumentKind, name, text string, version uint64, changedAtMs int64) document {
+	if kind.inChannels() {
+		kind = ChannelDocument // Snapshots have one record for both kinds.
+	}
 	return document{
 		name: name, text: text, version: version, changedAtMs: changedAtMs,
 		identity: digest(5).word(uint64(kind)).text(name).word(version).word(uint64(changedAtMs)).text(text),
@@ -43,14 +50,16 @@ func newDocument(kind DocumentKind, name, text string, version uint64, changedAt
 func (m *Machine) putDocument(c *Command) Result {
 	was, exists := m.document(c.Kind, c.Name)
 	switch {
-	case c.Version != 0 && c.Version != was.version:
+	case c.Kind.inChannels() && c.Kind != m.kindOfChannel(c.Name):
+		return Result{Code: CodeInvalidCommand}
+	case (c.Version != 0 || c.Kind == ScheduleDocument) && c.Version != was.version:
 		return Result{Code: CodeVersionConflict, Version: was.version}
 	case !exists && m.documentCount(c.Kind) >= MaxDocuments:
 		return Result{Code: CodeDocumentLimit, Max: MaxDocuments}
 	}
 	m.revision++
 	d := newDocument(c.Kind, c.Name, c.Payload, m.revision, m.nowMs)
-	if c.Kind != ChannelDocument {
+	if !c.Kind.inChannels() {
 		m.setPlain(c.Kind, d)
 		return Result{Version: d.version}
 	}
@@ -59,6 +68,11 @@ func (m *Machine) putDocument(c *Command) Result {
 		ch = m.newChannel(c.Name)
 	}
 	ch.document = d
+	if c.Kind == ScheduleDocument {
+		x, _ := ch.marks.bySource.Get(mark{})
+		x.generation = d.version // This fences the ticks that were planned for an earlier version.
+		ch.marks.set(x)
+	}
 	m.doneChannel(ch)
 	return Result{Version: d.version}
 }
@@ -74,7 +88,7 @@ func (m *Machine) deleteDocument(c *Command) Result {
 		return Result{Code: CodeVersionConflict, Version: was.version}
 	}
 	m.revision++
-	if c.Kind == ChannelDocument {
+	if c.Kind.inChannels() {
 		m.dropChannel(c.Name)
 		return Result{}
 	}
@@ -83,8 +97,8 @@ func (m *Machine) deleteDocument(c *Command) Result {
 	return Result{}
 }
 
-// plain returns the map that holds the documents of the given kind. The kind must not be ChannelDocument,
-// because channels have additional state and are stored separately.
+// plain returns the map that holds the documents of the given kind. The kind must not be one of those
+// that are stored with the channels.
 func (m *Machine) plain(kind DocumentKind) treeMap[string, document] {
 	switch kind {
 	case APIKeyDocument:
@@ -101,21 +115,24 @@ func (m *Machine) setPlain(kind DocumentKind, d document) {
 }
 
 func (m *Machine) document(kind DocumentKind, name string) (document, bool) {
-	if kind != ChannelDocument {
+	if !kind.inChannels() {
 		return m.plain(kind).Get(name)
 	}
 	ch, ok := m.channels.Get(name)
-	if !ok {
+	if !ok || kind != m.kindOfChannel(name) {
 		return document{}, false
 	}
 	return ch.document, true
 }
 
 func (m *Machine) documentCount(kind DocumentKind) int {
-	if kind != ChannelDocument {
-		return m.plain(kind).Len()
+	switch kind {
+	case ScheduleDocument:
+		return len(m.scheduleIDs(schedulePrefix))
+	case ChannelDocument:
+		return m.channels.Len() - m.documentCount(ScheduleDocument)
 	}
-	return m.channels.Len()
+	return m.plain(kind).Len()
 }
 
 // Revision returns a number that increases whenever any document changes, so that a node knows when to
@@ -133,6 +150,10 @@ func (m *Machine) readDocuments(q *Query, a *Answer) {
 			return
 		}
 		a.Documents = []DocumentInfo{d.info()}
+		if q.Document == ScheduleDocument {
+			ch, _ := m.channels.Get(q.Name)
+			a.Documents[0].LastTick = ch.lastTick()
+		}
 		return
 	}
 	if q.Limit < 1 {
@@ -148,13 +169,20 @@ func (m *Machine) readDocuments(q *Query, a *Answer) {
 		}
 		return !a.More
 	}
-	if q.Document != ChannelDocument {
+	if !q.Document.inChannels() {
 		m.plain(q.Document).Ascend(q.After, func(_ string, d document) bool { return take(d.info()) })
 		return
 	}
-	m.channels.Ascend(q.After, func(_ string, ch *channel) bool {
+	m.channels.Ascend(q.After, func(name string, ch *channel) bool {
+		if m.kindOfChannel(name) != q.Document {
+			return true
+		}
 		info := ch.document.info()
-		info.Claims = ch.claims.stats()
+		if q.Document == ScheduleDocument {
+			info.LastTick = ch.lastTick()
+		} else {
+			info.Claims = ch.claims.stats()
+		}
 		return take(info)
 	})
 }

@@ -123,6 +123,9 @@ func (m *Machine) markAndSend(sp *spool, c *Command) Result {
 	if !ok {
 		return r
 	}
+	if m.kindOfChannel(c.Name) == ScheduleDocument && c.Offset > uint64(m.nowMs/1000) {
+		return Result{Code: CodeVersionConflict} // The tick is not due by log time.
+	}
 	if r = m.sendOnce(sp, ch, c); r.Code == CodeOK || r.Code == CodeDuplicate {
 		x.next = c.Offset + 1
 		ch.marks.set(x)

@@ -34,6 +34,7 @@ func everyCargo() []cargo {
 		{"Since", 26, []fsm.Op{fsm.OpPutDocument}, func(c *fsm.Command) { c.Since = max(c.Since, 26) }},
 		{"Since", 27, []fsm.Op{fsm.OpPutDocument}, func(c *fsm.Command) { c.Since = 27 }},
 		{"Kind", 28, []fsm.Op{fsm.OpPutDocument, fsm.OpDeleteDocument}, func(c *fsm.Command) { c.Kind = fsm.KeyStoresDocument }},
+		{"Kind", 29, []fsm.Op{fsm.OpPutDocument, fsm.OpDeleteDocument}, func(c *fsm.Command) { c.Kind = fsm.ScheduleDocument }},
 		{"Rules", 27, []fsm.Op{fsm.OpAdoptRules}, func(c *fsm.Command) { c.Rules = 27 }},
 		setting(0, fsm.FieldDedupWindow, func(s *fsm.Settings) { s.DedupWindowSeconds = 604_800 }),
 		setting(0, fsm.FieldRecvRateLimit, func(*fsm.Settings) {}),

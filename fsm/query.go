@@ -197,6 +197,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.Document == ScheduleDocument:
+		return Schedules
 	case q.Tenant != "":
 		return TenantOperations
 	case q.Kind == QueryTopic, q.Kind == QueryTopics, q.Topic != "":
@@ -251,6 +253,7 @@ type DocumentInfo struct {
 	ChangedAtMs int64
 	Document    string
 	Claims      ClaimStats // set only for a channel
+	LastTick    int64      `json:",omitempty"` // for a schedule, the tick of its last stored message, in Unix seconds
 }
 
 // ClaimInfo describes one of a channel's deduplication keys: which delivery to the channel has claimed the
@@ -268,5 +271,5 @@ func (q Query) Light() bool {
 	case QueryQueue, QueryInspect, QueryDocument, QueryJobs, QueryFind, QueryFindKey, QueryClaim, QueryTopic:
 		return true
 	}
-	return false
+	return q.Kind == QueryDocuments && q.Document == ScheduleDocument
 }

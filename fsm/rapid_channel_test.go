@@ -44,7 +44,7 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 	if c.Op == fsm.OpPutDocument || c.Op == fsm.OpDeleteDocument {
 		c.Kind = oneOf(t, "kind", fsm.ChannelDocument, fsm.ChannelDocument, fsm.ChannelDocument, fsm.ConnectorDocument, fsm.APIKeyDocument, fsm.KeyStoresDocument)
 		if seldom(t, "odd kind", 40) {
-			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 5)
+			c.Kind = oneOf[fsm.DocumentKind](t, "odd", 0, 6)
 		}
 		c.Version = oneOf[uint64](t, "version", 0, 0, 0, 1, 2, 3)
 		if c.Op == fsm.OpPutDocument {

@@ -85,6 +85,9 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 	if sp.queues.Len() > 0 || sp.topics.Len() > 0 {
 		return Result{Code: CodeSpoolNotEmpty}
 	}
+	for _, id := range m.scheduleIDs(ScheduleID(sp.name, "")) { // They must not send to a later spool of this name.
+		m.deleteDocument(&Command{Kind: ScheduleDocument, Name: id})
+	}
 	m.spools.Delete(sp.name)
 	return Result{}
 }

@@ -97,6 +97,9 @@ const (
 	// Bundles adds [OpSendMany] and [OpAckMany], which combine several sends or acks into one command.
 	Bundles Version = 28
 
+	// Schedules adds [ScheduleDocument].
+	Schedules Version = 29
+
 	// FairShares makes a queue choose among its tenants by the service that each has had.
 	FairShares Version = 29
 
@@ -155,6 +158,9 @@ func (c *Command) Needs() Version {
 	}
 	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
 		v = max(v, KeyStores)
+	}
+	if c.Kind == ScheduleDocument && fieldsOf(c.Op)&hasDocument != 0 {
+		v = max(v, Schedules)
 	}
 	if options&optNoFailedState != 0 {
 		v = max(v, VisibilityTimeouts)

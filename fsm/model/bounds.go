@@ -2,6 +2,7 @@ package model
 
 import (
 	"regexp"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -125,9 +126,12 @@ func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 		return false
 	}
 	kind := c.Kind == fsm.ChannelDocument || c.Kind == fsm.ConnectorDocument || c.Kind == fsm.APIKeyDocument ||
-		c.Kind == fsm.KeyStoresDocument && m.rules >= 28
+		c.Kind == fsm.KeyStoresDocument && m.rules >= 28 || c.Kind == fsm.ScheduleDocument && m.rules >= 29
 	switch c.Op {
 	case fsm.OpPutDocument:
+		if c.Kind == fsm.ChannelDocument || c.Kind == fsm.ScheduleDocument {
+			kind = (c.Kind == fsm.ScheduleDocument) == (m.rules >= 29 && strings.HasPrefix(c.Name, "::schedule:"))
+		}
 		return kind && len(c.Payload) <= 65_536
 	case fsm.OpDeleteDocument:
 		return kind

@@ -8,9 +8,9 @@ import (
 )
 
 // document is a stored piece of configuration of any [fsm.DocumentKind]. One kind configures a channel,
-// which runs a workflow for each incoming event (a delivery). Only that kind has claims and marks. A claim
+// which runs a workflow for each incoming event (a delivery). Only that kind has claims. A claim
 // reserves a deduplication key for one delivery. A mark is the channel's read position in a source, such
-// as a Kafka partition.
+// as a Kafka partition, or a schedule's position in time.
 type document struct {
 	kind        fsm.DocumentKind
 	name        string
@@ -101,7 +101,7 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 	if d == nil && c.Version != 0 {
 		return refuse(fsm.CodeVersionConflict)
 	}
-	if d != nil && c.Version != 0 && c.Version != d.version {
+	if d != nil && (c.Version != 0 || c.Kind == fsm.ScheduleDocument) && c.Version != d.version {
 		return fsm.Result{Code: fsm.CodeVersionConflict, Version: d.version}
 	}
 	if d == nil {
@@ -113,6 +113,9 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 	}
 	m.revision++
 	d.version, d.changedAtMs, d.text = m.revision, m.nowMs, c.Payload
+	if d.kind == fsm.ScheduleDocument {
+		d.markOf(fsm.Fingerprint{}).generation = d.version
+	}
 	return fsm.Result{Version: d.version}
 }
 
@@ -299,5 +302,9 @@ func (m *Model) Documents(q fsm.Query) fsm.Answer {
 }
 
 func (d *document) info() fsm.DocumentInfo {
-	return fsm.DocumentInfo{Name: d.name, Version: d.version, ChangedAtMs: d.changedAtMs, Document: d.text}
+	info := fsm.DocumentInfo{Name: d.name, Version: d.version, ChangedAtMs: d.changedAtMs, Document: d.text}
+	if d.kind == fsm.ScheduleDocument && d.marks[0].next > 0 {
+		info.LastTick = int64(d.marks[0].next - 1)
+	}
+	return info
 }

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -55,7 +56,7 @@ func (d *document) moveMark(c *fsm.Command) fsm.Result {
 }
 
 func (m *Model) markAndSend(c *fsm.Command) fsm.Result {
-	d := m.documentNamed(fsm.ChannelDocument, c.Name)
+	d := cmp.Or(m.documentNamed(fsm.ChannelDocument, c.Name), m.documentNamed(fsm.ScheduleDocument, c.Name))
 	if d == nil {
 		return refuse(fsm.CodeDocumentNotFound)
 	}
@@ -66,7 +67,7 @@ func (m *Model) markAndSend(c *fsm.Command) fsm.Result {
 	if c.Offset < x.next {
 		return fsm.Result{} // The record was already handled.
 	}
-	if x.next != c.After {
+	if x.next != c.After || d.kind == fsm.ScheduleDocument && int64(c.Offset) > m.nowMs/1000 {
 		return refuse(fsm.CodeVersionConflict)
 	}
 	r := m.sendOnce(d, c)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -58,6 +59,11 @@ func (m *Model) deleteSpool() fsm.Result {
 		return refuse(fsm.CodeInvalidCommand)
 	case len(m.queues) > 0, len(m.topics) > 0:
 		return refuse(fsm.CodeSpoolNotEmpty)
+	}
+	for _, d := range m.documentsOf(fsm.ScheduleDocument) {
+		if strings.HasPrefix(d.name, fsm.ScheduleID(m.spool.name, "")) {
+			m.deleteDocument(&fsm.Command{Kind: d.kind, Name: d.name})
+		}
 	}
 	m.spools = slices.DeleteFunc(m.spools, func(s *spool) bool { return s == m.spool })
 	return fsm.Result{}

@@ -65,6 +65,14 @@ func (r *Router) Do(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outs
 }
 
+// Preview adds the route that this node's filters give a publish, without proposing it. If the filters
+// cannot be read, the route excludes no subscription.
+func (r *Router) Preview(ctx context.Context, c *fsm.Command) {
+	if f, err := r.localFilters(ctx, c.Spool, c.Topic); err == nil {
+		f.route(c)
+	}
+}
+
 // Publishes reports whether a command sends a message to a topic, as opposed to managing one.
 func Publishes(c *fsm.Command) bool {
 	switch c.Op {

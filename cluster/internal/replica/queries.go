@@ -35,6 +35,13 @@ func (r *Replica) Grows(c *fsm.Command) bool {
 	return r.m.Grows(r.NowMs(), c)
 }
 
+// Rejection calls [fsm.Machine.Rejection].
+func (r *Replica) Rejection(c *fsm.Command) fsm.Result {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Rejection(c)
+}
+
 // LogTimeMs returns log time, which is the latest timestamp of any applied entry.
 func (r *Replica) LogTimeMs() int64 {
 	r.mu.RLock()

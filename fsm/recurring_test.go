@@ -1,0 +1,63 @@
+package fsm_test
+
+import (
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/fsm/model"
+)
+
+// TestSchedulesMatchTheModel also checks that the resulting state can be rebuilt from a snapshot's records.
+func TestSchedulesMatchTheModel(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		m, reference, nowMs := fsm.New(), model.New(), int64(startMs)
+		apply := func(c fsm.Command) {
+			b := fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}}
+			got, want := m.Apply(m.AppliedIndex()+1, b)[0], reference.Apply(b)[0]
+			if got.Code != want.Code || got.ID != want.ID || got.Version != want.Version {
+				rt.Fatalf("%s: got %+v, want %+v", show(c), got, want)
+			}
+			for _, kind := range []fsm.DocumentKind{fsm.ChannelDocument, fsm.ScheduleDocument} {
+				for _, q := range []fsm.Query{{Kind: fsm.QueryDocuments, Document: kind, Limit: 10}, {Kind: fsm.QueryDocument, Document: kind, Name: c.Name}} {
+					if got, want := m.Read(nowMs, q).Documents, reference.Read(q).Documents; !reflect.DeepEqual(got, want) {
+						rt.Fatalf("after %s: got %+v, want %+v", show(c), got, want)
+					}
+				}
+			}
+		}
+		id := fsm.ScheduleID(fsm.DefaultSpool, "s")
+		apply(fsm.Command{Op: fsm.OpInit, ClusterID: "c"})
+		apply(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "q"})
+		for _, version := range []fsm.Version{fsm.Schedules - 1, fsm.Schedules} {
+			apply(fsm.AdoptRules(version, false))
+			apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: id})
+		}
+		for range 30 {
+			nowMs += oneOf[int64](rt, "time", 0, 999, 2000)
+			c := fsm.Command{
+				Op:   oneOf(rt, "op", fsm.OpMarkAndSend, fsm.OpPutDocument, fsm.OpPutDocument, fsm.OpDeleteDocument, fsm.OpCreateSpool, fsm.OpDeleteSpool),
+				Kind: oneOf(rt, "kind", fsm.ScheduleDocument, fsm.ScheduleDocument, fsm.ChannelDocument),
+				Name: oneOf(rt, "name", id, fsm.ScheduleID("other", "s"), "channel"),
+			}
+			for _, d := range m.Read(nowMs, fsm.Query{Kind: fsm.QueryDocument, Document: c.Kind, Name: c.Name}).Documents {
+				c.Version, c.After = oneOf(rt, "version", d.Version, d.Version, d.Version-1, 0), oneOf(rt, "after", 0, uint64(d.LastTick)+1)
+			}
+			switch c.Op {
+			case fsm.OpMarkAndSend:
+				c.Spool, c.Queue, c.Generation, c.Offset = fsm.DefaultSpool, "q", c.Version, uint64(nowMs/1000+oneOf[int64](rt, "tick", 0, -1, 1))
+			case fsm.OpCreateSpool, fsm.OpDeleteSpool:
+				c.Spool = "other"
+			}
+			apply(c)
+		}
+		image := m.Image()
+		b := fsm.NewBuilder(image.Header())
+		fill(t, b, image)
+		if rebuilt, err := b.Finish(); err != nil || rebuilt.Hash() != m.Hash() {
+			rt.Fatalf("the rebuilt state differs: %v", err)
+		}
+	})
+}

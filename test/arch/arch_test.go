@@ -27,8 +27,14 @@ type pkg struct {
 // name returns the package's path relative to the module.
 func (p *pkg) name() string { return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/") }
 
-func (p *pkg) top() string {
-	top, _, _ := strings.Cut(p.name(), "/")
+func (p *pkg) top() string { return rowOf(p.name()) }
+
+// rowOf returns the row of mayImport for a package: its own, or else that of its top directory.
+func rowOf(name string) string {
+	if _, ok := mayImport[name]; ok {
+		return name
+	}
+	top, _, _ := strings.Cut(name, "/")
 	return top
 }
 
@@ -70,14 +76,16 @@ var mayImport = map[string][]string{
 	"durable":  nil,
 	"backlog":  {"fsm", "durable"},
 	"cluster":  {"snapshot", "backlog", "fsm", "budget", "durable", "history"},
-	"httpapi":  {"channel", "fsm", "budget", "history"},
+	"httpapi":  {"internal/schedule", "channel", "fsm", "budget", "history"},
 	"client":   nil,
 	"console":  nil,
-	"cmd":      {"client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
+	"cmd":      {"internal/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
 	"jepsen":   {"test", "internal"}, // The harness's tests use test/await.
 	"test":     {"internal"},
 	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
+
+	"internal/schedule": {"fsm"},
 }
 
 // testHelpers lists the packages that a test support package may import in addition to those in mayImport.
@@ -101,7 +109,7 @@ func TestImportDirections(t *testing.T) {
 		}
 		for _, path := range imports {
 			name, ours := strings.CutPrefix(path, module+"/")
-			top, _, _ := strings.Cut(name, "/")
+			top := rowOf(name)
 			if ours && slices.Contains(testHelpers, name) && strings.HasSuffix(p.name(), "test") {
 				continue
 			}

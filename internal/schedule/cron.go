@@ -1,0 +1,142 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// set holds the numbers that a cron field selects, one bit for each.
+type set uint64
+
+func (s set) has(n int) bool { return s&(1<<n) != 0 }
+
+const allHours set = 1<<24 - 1
+
+// cron is a parsed expression. It selects wall times, and knows nothing of time zones.
+type cron struct {
+	minutes, hours, days, months, weekdays set
+
+	eitherDay bool // as in crontab, one matching day field is enough if neither begins with *
+}
+
+type cronField struct {
+	name      string
+	low, high int
+	words     []string // the names of the numbers from low on
+}
+
+var cronFields = [...]cronField{
+	{"minute", 0, 59, nil},
+	{"hour", 0, 23, nil},
+	{"day of the month", 1, 31, nil},
+	{"month", 1, 12, strings.Fields("jan feb mar apr may jun jul aug sep oct nov dec")},
+	{"day of the week", 0, 7, strings.Fields("sun mon tue wed thu fri sat")},
+}
+
+var cronNames = map[string]string{
+	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
+}
+
+func parseCron(text string) (*cron, error) {
+	text = strings.ToLower(strings.TrimSpace(text))
+	if strings.HasPrefix(text, "@") {
+		if text = cronNames[text]; text == "" {
+			return nil, errors.New("the known names are @hourly, @daily, @weekly, @monthly and @yearly")
+		}
+	}
+	fields := strings.Fields(text)
+	if len(fields) != len(cronFields) {
+		return nil, fmt.Errorf("it needs 5 fields (minute, hour, day of the month, month and day of the week), but has %d", len(fields))
+	}
+	c := &cron{eitherDay: fields[2][0] != '*' && fields[4][0] != '*'}
+	for i, to := range []*set{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
+		for item := range strings.SplitSeq(fields[i], ",") {
+			if err := cronFields[i].add(to, item); err != nil {
+				return nil, fmt.Errorf("the %s %w", cronFields[i].name, err)
+			}
+		}
+	}
+	c.weekdays |= c.weekdays >> 7 // Both 0 and 7 are Sunday.
+	if c.first(0, longestGap) == longestGap {
+		return nil, errors.New("it never ticks, because none of its months has that day of the month")
+	}
+	return c, nil
+}
+
+// add adds one item of a list to a set. The item is *, N or N-M, optionally followed by /STEP.
+func (f *cronField) add(to *set, item string) error {
+	span, stepText, stepped := strings.Cut(item, "/")
+	low, high, step := f.low, f.high, 1
+	if span != "*" {
+		first, last, ranged := strings.Cut(span, "-")
+		switch low = f.number(first); {
+		case ranged && f.high == 7 && low > 0 && f.number(last) == 0: // as in sat-sun
+		case ranged:
+			high = f.number(last)
+		case !stepped:
+			high = low
+		}
+	}
+	if low < f.low || high > f.high || low > high {
+		return fmt.Errorf("must be *, or numbers and ascending ranges from %d to %d", f.low, f.high)
+	}
+	if stepped {
+		// A longer step would not mean what it seems to: */90 in the minute field would tick hourly.
+		if step, _ = strconv.Atoi(stepText); step < 1 || step > f.high-f.low+1 {
+			return fmt.Errorf("must have a step from 1 to %d", f.high-f.low+1)
+		}
+	}
+	for n := low; n <= high; n += step {
+		*to |= 1 << n
+	}
+	return nil
+}
+
+// number returns the value of a number or a name, or -1.
+func (f *cronField) number(text string) int {
+	if i := slices.Index(f.words, text); i >= 0 {
+		return f.low + i
+	}
+	if n, err := strconv.ParseUint(text, 10, 8); err == nil {
+		return int(n)
+	}
+	return -1
+}
+
+const (
+	minute = 60
+	hour   = 60 * minute
+	day    = 24 * hour
+
+	// longestGap exceeds the 40 years that can pass before February 29 falls on the same day of the week.
+	longestGap = 41 * 366 * day
+)
+
+// first returns the first selected wall time in [from, until), or else until. A wall time is a Unix time
+// plus the zone's offset.
+func (c *cron) first(from, until int64) int64 {
+	for at := (from + minute - 1) / minute * minute; at < until; {
+		switch t := time.Unix(at, 0).UTC(); {
+		case !c.selectsDay(t):
+			at += day - at%day
+		case !c.hours.has(t.Hour()):
+			at += hour - at%hour
+		case !c.minutes.has(t.Minute()):
+			at += minute
+		default:
+			return at
+		}
+	}
+	return until
+}
+
+func (c *cron) selectsDay(t time.Time) bool {
+	_, month, date := t.Date()
+	byDate, byWeekday := c.days.has(date), c.weekdays.has(int(t.Weekday()))
+	return c.months.has(int(month)) && (byDate && byWeekday || c.eitherDay && (byDate || byWeekday))
+}

@@ -1,0 +1,190 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/sleep"
+)
+
+const (
+	graceSeconds = 60 // a tick that is at most this late is always sent
+	checkSeconds = 10 // how often an idle schedule is checked for being blocked
+
+	// A round proposes one tick of every due schedule. Further ticks must fit the schedule's share of the
+	// first two limits.
+	roundTicks = 4000
+	roundBytes = 4 << 20
+	chainTicks = 100 // of one schedule, because all that follow a rejected tick are wasted
+)
+
+// Node is the part of a cluster member that a [Runner] needs.
+type Node interface {
+	DryRunner
+	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
+	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
+	// LeaderTimeMs returns log time, and whether this node leads and trusts that time.
+	LeaderTimeMs() (int64, bool)
+}
+
+// Runner sends the ticks of all schedules while its node leads.
+type Runner struct {
+	node    Node
+	logger  *slog.Logger
+	ticks   *prometheus.CounterVec
+	blocked *prometheus.GaugeVec
+	entries map[string]*entry // by the schedule's id
+}
+
+// entry is a schedule with what this node remembers about it. None of that is needed for correctness.
+type entry struct {
+	*Schedule
+	wake    int64  // the schedule needs no attention before this time
+	dropped int64  // the last tick that was counted as dropped
+	cause   string // why the schedule is blocked
+}
+
+// NewRunner returns a runner that has not started.
+func NewRunner(node Node, logger *slog.Logger) *Runner {
+	return &Runner{
+		node: node, logger: logger,
+		ticks: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "spoolraft_schedule_ticks_total", Help: "Ticks that this node sent or dropped while it led.",
+		}, []string{"spool", "schedule", "outcome"}),
+		blocked: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "spoolraft_schedule_blocked", Help: "1 if this node leads and the schedule cannot store its message.",
+		}, []string{"spool", "schedule"}),
+	}
+}
+
+// Collectors returns the runner's metrics.
+func (r *Runner) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{r.ticks, r.blocked}
+}
+
+// Run runs a round at each whole second of log time, until ctx ends.
+func (r *Runner) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		if begunMs, _ := r.node.LeaderTimeMs(); !r.round(ctx) {
+			nowMs, _ := r.node.LeaderTimeMs()
+			sleep.For(ctx, time.Duration(min(begunMs/1000*1000+1000-nowMs, 1000))*time.Millisecond)
+		}
+	}
+}
+
+// round proposes ticks that are due. It reports whether it stored any, in which case more may be due.
+func (r *Runner) round(ctx context.Context) (stored bool) {
+	nowMs, leads := r.node.LeaderTimeMs()
+	now := nowMs / 1000
+	r.reload()
+	var due []*entry
+	for _, e := range r.entries {
+		switch {
+		case !leads || e.Paused:
+			e.wake = 0
+			r.setCause(e, "")
+		case now >= e.wake && r.check(ctx, e, now):
+			due = append(due, e)
+		}
+	}
+	if len(due) == 0 {
+		return false
+	}
+	slices.SortFunc(due, func(a, b *entry) int {
+		return cmp.Or(cmp.Compare(a.LastTick, b.LastTick), cmp.Compare(a.id, b.id))
+	})
+	var commands []fsm.Command
+	var owners []*entry
+	for _, e := range due {
+		for _, c := range e.commands(now, len(due)) {
+			commands, owners = append(commands, c), append(owners, e)
+		}
+	}
+	for i, out := range r.node.DoAll(ctx, commands) {
+		switch e := owners[i]; {
+		case out.Err != nil: // A later round learns from the position whether the tick was stored.
+		case out.Result.Code == fsm.CodeOK && out.Result.ID != fsm.MessageID{}:
+			r.ticks.WithLabelValues(e.Spool, e.Name, "sent").Inc()
+			stored = true
+		case e.reason(out.Result) != "":
+			r.setCause(e, e.reason(out.Result))
+			e.wake = now + 1
+		}
+	}
+	return stored
+}
+
+// reload brings the entries and their metric series up to date with the node's state.
+func (r *Runner) reload() {
+	documents, _ := r.node.Documents(fsm.ScheduleDocument)
+	old := r.entries
+	r.entries = make(map[string]*entry, len(documents))
+	for i := range documents {
+		d := &documents[i]
+		e := old[d.Name]
+		if e == nil {
+			e = &entry{Schedule: load(d, 0)}
+			r.ticks.WithLabelValues(e.Spool, e.Name, "sent")
+			r.ticks.WithLabelValues(e.Spool, e.Name, "dropped")
+			r.blocked.WithLabelValues(e.Spool, e.Name)
+		} else if e.version != d.Version {
+			e.Schedule, e.wake = load(d, 0), 0
+		}
+		e.LastTick, r.entries[d.Name] = d.LastTick, e
+		delete(old, d.Name)
+	}
+	for _, e := range old {
+		r.ticks.DeleteLabelValues(e.Spool, e.Name, "sent")
+		r.ticks.DeleteLabelValues(e.Spool, e.Name, "dropped")
+		r.blocked.DeleteLabelValues(e.Spool, e.Name)
+	}
+}
+
+// check reports whether a schedule has a tick to send and can store it. It drops the missed ticks that the
+// schedule's policy does not keep.
+func (r *Runner) check(ctx context.Context, e *entry, now int64) bool {
+	if r.setCause(e, e.Blocked(ctx, r.node, now)); e.cause != "" {
+		e.wake = now + 1
+		return false
+	}
+	if count, last := e.clock.drop(max(e.position(), e.dropped), now-graceSeconds-1, keptTicks[e.Missed]); count > 0 {
+		r.logger.Warn("a schedule dropped missed ticks", "spool", e.Spool, "schedule", e.Name, "missed", e.Missed,
+			"count", count, "first", formatTick(e.firstUnsent()), "last", formatTick(last))
+		r.ticks.WithLabelValues(e.Spool, e.Name, "dropped").Add(float64(count))
+		e.dropped = last
+	}
+	e.wake = min(e.firstUnsent(), now+checkSeconds)
+	return e.wake <= now
+}
+
+func (r *Runner) setCause(e *entry, cause string) {
+	if cause == e.cause {
+		return
+	}
+	gauge := r.blocked.WithLabelValues(e.Spool, e.Name)
+	if e.cause = cause; cause == "" {
+		gauge.Set(0)
+		return
+	}
+	gauge.Set(1)
+	r.logger.Warn("a schedule is blocked", "spool", e.Spool, "schedule", e.Name, "cause", cause)
+}
+
+func (e *entry) firstUnsent() int64 { return e.clock.next(max(e.position(), e.dropped)) }
+
+// commands returns the commands for the oldest due ticks, in a round that so many schedules share.
+func (e *entry) commands(now int64, shares int) (cs []fsm.Command) {
+	for previous, tick := e.LastTick, e.firstUnsent(); tick <= now; previous, tick = tick, e.clock.next(tick) {
+		cs = append(cs, e.command(previous, tick))
+		if len(cs) >= min(chainTicks, roundTicks/shares, roundBytes/shares/max(1, cs[0].DataBytes())) {
+			break
+		}
+	}
+	return cs
+}

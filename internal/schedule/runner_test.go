@@ -1,0 +1,150 @@
+package schedule
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func TestMissedTicks(t *testing.T) {
+	const end = 2000 * minute
+	for missed, old := range map[Missed]int64{"skip": 0, "latest": 1, "all": 1000} {
+		for _, timing := range []Timing{{EverySeconds: minute}, {Cron: "* * * * *", TimeZone: "Asia/Kolkata"}} {
+			for late, recent := range []int64{2, 1} { // A tick that is 60 seconds old is not missed yet.
+				r := newRig(t)
+				r.put("s", Definition{Timing: timing, Missed: missed, Queue: "q"})
+				want := series(end-(old+recent-1)*minute, end, minute)
+				r.at(end+int64(late), want...)
+				r.at(end + 30)
+				r.wantMetric(r.runner.ticks.WithLabelValues("default", "s", "sent"), len(want))
+				r.wantMetric(r.runner.ticks.WithLabelValues("default", "s", "dropped"), 2000-len(want))
+			}
+		}
+	}
+}
+
+func TestChangesSendNothingForThePast(t *testing.T) {
+	r, d := newRig(t), every(10)
+	r.elapsed = 15
+	r.put("s", d)
+	r.at(20, 20)
+	r.elapsed, d.Payload = 35, []byte("a new payload keeps the due tick")
+	r.put("s", d)
+	r.writesNothing(func() { r.put("s", d); r.pause(false) })
+	r.at(35, 30)
+	r.elapsed = 39
+	r.put("s", every(4))
+	r.at(40, 40)
+	r.pause(true)
+	r.writesNothing(func() { r.put("s", every(4)); r.at(50) })
+	r.put("s", d)
+	r.at(75)
+	r.pause(false)
+	r.at(80, 80)
+}
+
+func TestAChangeFencesTheTickInFlight(t *testing.T) {
+	for _, change := range []func(*rig){
+		func(r *rig) { r.pause(true) },
+		func(r *rig) { r.put("s", every(hour)) },
+		func(r *rig) { must(t, r.store.Delete(t.Context(), "s")); r.put("s", every(10)) },
+		func(r *rig) { r.elapsed = 9 }, // The runner's clock was ahead of log time.
+	} {
+		r := newRig(t)
+		r.put("s", every(10))
+		r.meanwhile = func() { change(r) }
+		r.at(10)
+	}
+}
+
+func TestADelayedCreationChangesNothing(t *testing.T) {
+	r := newRig(t)
+	r.meanwhile = func() { r.put("s", every(10)); r.pause(true) }
+	r.put("s", every(10))
+	r.at(20)
+}
+
+func TestABlockedScheduleKeepsItsPositionAndWritesNothing(t *testing.T) {
+	type commands = []fsm.Command
+	var (
+		create    = fsm.Command{Op: fsm.OpCreateQueue, Queue: "q"}
+		remove    = fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"}
+		send      = fsm.Command{Op: fsm.OpSend, Queue: "q"}
+		unlimit   = fsm.Command{Op: fsm.OpSetCaps}
+		topic     = fsm.Command{Op: fsm.OpCreateTopic, Topic: "t", TopicPatch: &fsm.TopicPatch{RequireMatch: new(true)}}
+		subscribe = fsm.Command{Op: fsm.OpSubscribe, Topic: "t", Queue: "q", Subscription: &fsm.Subscription{}}
+	)
+	for cause, x := range map[string]struct{ block, fix commands }{
+		"queue q does not exist":   {commands{remove}, commands{create}},
+		"queue q is being deleted": {commands{send, {Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}}, commands{remove, create}},
+		"is suspended":             {commands{{Op: fsm.OpSetCaps, Suspended: true}}, commands{unlimit}},
+		"is full":                  {commands{send, {Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}}, commands{unlimit}},
+		"topic t does not exist":   {nil, commands{topic, subscribe}},
+		"topic t requires a match": {commands{topic}, commands{subscribe}},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			r, d := newRig(t), every(100)
+			if d.Missed = "all"; strings.HasPrefix(cause, "topic") {
+				d.Queue, d.Topic = "", "t"
+			}
+			r.put("s", d)
+			r.ok(x.block...)
+			r.writesNothing(func() { r.at(100); r.at(350) })
+			r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 1)
+			s, err := r.store.Get(t.Context(), "s")
+			if must(t, err); !strings.Contains(s.Blocked(t.Context(), r, start), cause) {
+				t.Errorf("the cause is %q", s.Blocked(t.Context(), r, start))
+			}
+			r.ok(x.fix...)
+			r.at(351, 100, 200, 300)
+			r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 0)
+		})
+	}
+}
+
+func TestAThousandSchedulesShareOneRound(t *testing.T) {
+	r := newRig(t)
+	for i := range fsm.MaxDocuments {
+		r.put(fmt.Sprint(i), every(hour))
+	}
+	if _, _, err := r.store.Put(t.Context(), "more", every(hour)); err == nil || !strings.Contains(err.Error(), "limit of 1000") {
+		t.Errorf("one more: %v", err)
+	}
+	r.ok(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "channels-have-their-own-limit"})
+	r.writesNothing(func() { r.at(1); r.elect(); r.at(hour - 1) })
+	before := r.m.AppliedIndex()
+	r.at(hour, slices.Repeat([]int64{hour}, fsm.MaxDocuments)...)
+	if rounds := r.m.AppliedIndex() - before; rounds != 1 {
+		t.Errorf("the ticks took %d rounds", rounds)
+	}
+}
+
+func TestTicksSurviveLostRepeatedAndReorderedCommands(t *testing.T) {
+	for seed := range uint64(20) {
+		r, d, random := newRig(t), every(1), rand.New(rand.NewPCG(seed, 0))
+		d.Missed = "all"
+		r.put("s", d)
+		var proposed []fsm.Command
+		r.network = func(cs []fsm.Command) []fsm.Outcome {
+			proposed = append(proposed, cs...)
+			for range random.IntN(12) {
+				i := len(proposed) - 1 - random.IntN(min(len(proposed), 2*len(cs)))
+				r.apply(proposed[i : i+1])
+			}
+			return slices.Repeat([]fsm.Outcome{{Err: fsm.ErrUnknown}}, len(cs))
+		}
+		for ; r.elapsed < 100; r.elapsed += random.Int64N(2) {
+			if r.runner.round(t.Context()); random.IntN(5) == 0 {
+				d.Payload = fmt.Append(nil, r.elapsed)
+				r.put("s", d)
+				r.elect()
+			}
+		}
+		r.network = r.apply
+		r.at(100, series(1, 100, 1)...)
+	}
+}

@@ -1,0 +1,131 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Store reads and changes the schedules of one spool, through any node. An error is a [*RejectedError], or
+// wraps one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
+type Store struct {
+	Node interface {
+		Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
+		Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	}
+	Spool string
+}
+
+// RejectedError reports that a schedule does not exist, or that there is no room for it.
+type RejectedError struct{ Result fsm.Result }
+
+func (e *RejectedError) Error() string {
+	if full := e.Result.FullNode(); full != nil {
+		return full.String()
+	}
+	if e.Result.Code == fsm.CodeDocumentLimit {
+		return fmt.Sprintf("the cluster has reached its limit of %d schedules", e.Result.Max)
+	}
+	return fmt.Sprintf("the request was rejected with code %d", e.Result.Code)
+}
+
+var errNotFound error = &RejectedError{fsm.Result{Code: fsm.CodeDocumentNotFound}}
+
+func (st Store) read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
+	q.Document = fsm.ScheduleDocument
+	a, err := st.Node.Read(ctx, q)
+	if _, behind := errors.AsType[*fsm.BehindError](err); behind {
+		return fsm.Answer{}, nil // A cluster whose leader does not know schedules has none.
+	}
+	return a, err
+}
+
+// Get returns a schedule.
+func (st Store) Get(ctx context.Context, name string) (*Schedule, error) {
+	switch a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocument, Name: fsm.ScheduleID(st.Spool, name)}); {
+	case err != nil:
+		return nil, err
+	case len(a.Documents) == 0:
+		return nil, errNotFound
+	default:
+		return load(&a.Documents[0], a.AppliedIndex), nil
+	}
+}
+
+// List returns up to limit schedules whose names follow after, and whether there are more.
+func (st Store) List(ctx context.Context, after string, limit int) (page []Schedule, more bool, err error) {
+	prefix := fsm.ScheduleID(st.Spool, "")
+	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, After: prefix + after, Limit: limit + 1})
+	for i := range a.Documents {
+		if d := &a.Documents[i]; strings.HasPrefix(d.Name, prefix) {
+			page = append(page, *load(d, a.AppliedIndex))
+		}
+	}
+	return page[:min(limit, len(page))], len(page) > limit, err
+}
+
+// Put creates a schedule, or replaces its definition, which must be valid. A pause stays in effect. The
+// ticks that are due stay due unless the timing changes.
+func (st Store) Put(ctx context.Context, name string, d Definition) (s *Schedule, created bool, err error) {
+	return st.change(ctx, name, true, func(doc *document) {
+		if doc.Timing != d.Timing {
+			doc.SinceMs = 0
+		}
+		doc.Spool, doc.Definition = st.Spool, d
+	})
+}
+
+// SetPaused pauses or resumes a schedule. The ticks during a pause are never sent.
+func (st Store) SetPaused(ctx context.Context, name string, paused bool) (*Schedule, error) {
+	s, _, err := st.change(ctx, name, false, func(doc *document) {
+		if doc.Paused != paused {
+			doc.Paused, doc.SinceMs = paused, 0
+		}
+	})
+	return s, err
+}
+
+// change edits a schedule's document, and starts again if another change came first. It writes nothing if
+// the edit makes no difference.
+func (st Store) change(ctx context.Context, name string, create bool, edit func(*document)) (s *Schedule, created bool, err error) {
+	for {
+		was, err := st.Get(ctx, name)
+		if create && err == errNotFound {
+			was = new(Schedule)
+		} else if err != nil {
+			return nil, false, err
+		}
+		doc := was.document
+		if edit(&doc); doc.text() == was.text() {
+			return was, false, nil
+		}
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
+		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
+			continue
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		if s, err = st.Get(ctx, name); err != nil {
+			return nil, false, fsm.ErrUnknown // The read's own error would say that nothing was changed.
+		}
+		return s, was.version == 0, nil
+	}
+}
+
+// Delete removes a schedule. The messages that it has sent stay in their queues.
+func (st Store) Delete(ctx context.Context, name string) error {
+	return st.do(ctx, name, fsm.Command{Op: fsm.OpDeleteDocument})
+}
+
+func (st Store) do(ctx context.Context, name string, c fsm.Command) error {
+	c.Kind, c.Name = fsm.ScheduleDocument, fsm.ScheduleID(st.Spool, name)
+	r, err := st.Node.Do(ctx, &c)
+	if err == nil && r.Code != fsm.CodeOK {
+		return &RejectedError{r}
+	}
+	return err
+}

@@ -42,7 +42,7 @@ SLOWEST       = ./cluster ./cmd/spoolraft ./httpapi ./channel/kafka ./test/worke
 # because Chromium drops its requests when a network interface appears.
 LARGE_STAGES = test-norace test-race
 SMALL_STAGES = test-containers test-clients test-deploy test-python test-typescript test-sqs test-race-fsm test-exhaustive test-compare
-NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades test-runbooks \
+NIGHTLY      = vulncheck simulate planted-fsm planted fuzz crashpoints faults faults-delayed test-race-slow test-upgrades test-runbooks test-schedules \
                test-sqs-clients test-workers test-npm-git test-limits test-overload test-fanout test-kafka test-kubernetes test-restore
 
 # Tests build releases and planted bugs in temporary directories. Without paths in the
@@ -177,6 +177,10 @@ test-limits: ## Send requests at several limits at once to small nodes, with new
 
 test-overload: ## Overload tenants with 200 seeds, and print the worst wait and share
 	$(GO) test -count=1 -v -timeout 1h ./fsm -run TestOverload -overload-seeds 200
+
+.PHONY: test-schedules
+test-schedules: ## Run a one-second schedule through 20 leader kills, 20 partitions and a full restart
+	$(GO) test -count=1 -v -timeout 30m ./cmd/spoolraft -run TestScheduleThroughFaults -schedule-kills 20
 
 test-fanout: ## Publish 20,000 keyed messages to three queues while responses are dropped and leaders are killed
 	$(GO) test -count=1 -v -timeout 30m ./test/fanout -publishes 20000 -kills 10

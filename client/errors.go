@@ -73,6 +73,10 @@ const (
 	UnknownHeader        Kind = "unknown_header"
 	UpgradePending       Kind = "upgrade_pending"
 
+	// These kinds concern schedules.
+	ScheduleLimit    Kind = "schedule_limit"
+	ScheduleNotFound Kind = "schedule_not_found"
+
 	// These kinds concern topics.
 	NoSubscription       Kind = "no_subscription"
 	SubscriptionLimit    Kind = "subscription_limit"

@@ -149,7 +149,7 @@ func problemInvalidConfig(e *channel.ConfigError) *problem {
 }
 
 // documentWords are the names of the document kinds in error responses.
-var documentWords = map[fsm.DocumentKind]string{fsm.ChannelDocument: "channel", fsm.ConnectorDocument: "connector"}
+var documentWords = map[fsm.DocumentKind]string{fsm.ChannelDocument: "channel", fsm.ConnectorDocument: "connector", fsm.ScheduleDocument: "schedule"}
 
 // problemOfDocument returns the response to an error code that is specific to channel and connector
 // documents. It returns nil for any other code.

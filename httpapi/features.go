@@ -30,6 +30,9 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.Tenants {
 		out.Features = append(out.Features, "tenants")
 	}
+	if c.s.delivery.Rules() >= fsm.Schedules {
+		out.Features = append(out.Features, "schedules")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

@@ -119,7 +119,7 @@ func sealed(sort fsm.TokenSort) string {
 
 // example returns a valid path for the operation.
 func example(op *operation) string {
-	return strings.NewReplacer(":spool", "default", ":queue", "orders", ":topic", "orders", ":job", "j", ":node", "n1", ":key", idOf("k"), ":channel", "c", ":connector", "c").Replace(op.path)
+	return strings.NewReplacer(":spool", "default", ":queue", "orders", ":topic", "orders", ":job", "j", ":schedule", "s", ":node", "n1", ":key", idOf("k"), ":channel", "c", ":connector", "c").Replace(op.path)
 }
 
 // newQueue creates the queue that the tests use.

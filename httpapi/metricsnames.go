@@ -15,7 +15,7 @@ import (
 const hiddenName = "(hidden)"
 
 var (
-	nameLabels = []string{"spool", "channel", "queue", "topic"}
+	nameLabels = []string{"spool", "channel", "schedule", "queue", "topic"}
 	// Hiding the names in labels normally merges the series that differ only in those names. Series that have
 	// one of the partialLabels are omitted instead: only a limited number of queues and topics get their own
 	// series, so a sum over them could be incomplete. The alertMetrics are merged despite having such a label,

@@ -35,6 +35,8 @@ tags:
     description: Send, receive and settle messages.
   - name: topics
     description: A topic copies each message to the queues that subscribe to it, in one step.
+  - name: schedules
+    description: A schedule stores one message for each tick of a cron expression or an interval.
   - name: batches
     description: |
       Many messages per request, in JSON or in the binary format `application/vnd.spoolraft.batch`, which
@@ -1608,6 +1610,167 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/schedules:
+    get:
+      operationId: listSchedules
+      tags: [schedules]
+      summary: List the schedules of a spool by name.
+      description: Requires the scope `read` or `admin`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/limit"
+        - $ref: "#/components/parameters/afterName"
+      responses:
+        "200":
+          description: A page of schedules.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SchedulePage" }
+              example: { items: [] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/schedules/{schedule}:
+    put:
+      operationId: putSchedule
+      tags: [schedules]
+      summary: Create a schedule or replace its definition.
+      description: |
+        Requires the scopes `admin` and `send`. An equal definition changes nothing and a pause stays in effect, so the request is
+        safe to repeat. The queue or topic need not exist yet.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/scheduleName"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SchedulePut" }
+            example: { cron: "30 2 * * *", timeZone: Europe/Berlin, queue: reports, payload: sales }
+      responses:
+        "200":
+          description: The schedule existed, and has this definition now.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Schedule" }
+              example: &schedule { name: nightly, cron: "30 2 * * *", timeZone: Europe/Berlin, missed: latest, queue: reports, payload: sales, changedAt: "2026-01-02T03:04:05.678Z", state: active, nextTicks: ["2026-01-03T01:30:00.000Z", "2026-01-04T01:30:00.000Z", "2026-01-05T01:30:00.000Z"] }
+        "201":
+          description: The new schedule.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Schedule" }
+              example: *schedule
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+        "507": { $ref: "#/components/responses/NodeFull" }
+    get:
+      operationId: getSchedule
+      tags: [schedules]
+      summary: Get a schedule with its last and next ticks.
+      description: Requires the scope `read` or `admin`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/scheduleName"
+      responses:
+        "200":
+          description: The schedule.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Schedule" }
+              example: *schedule
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+    delete:
+      operationId: deleteSchedule
+      tags: [schedules]
+      summary: Delete a schedule.
+      description: Requires the scope `admin`. The messages that it has sent stay in their queues.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/scheduleName"
+      responses:
+        "204":
+          description: The schedule was deleted.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/schedules/{schedule}/pause:
+    post:
+      operationId: pauseSchedule
+      tags: [schedules]
+      summary: Pause a schedule.
+      description: Requires the scope `admin`. The schedule stores no message after the response.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/scheduleName"
+      responses:
+        "200":
+          description: The schedule.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Schedule" }
+              example: *schedule
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/schedules/{schedule}/resume:
+    post:
+      operationId: resumeSchedule
+      tags: [schedules]
+      summary: Resume a schedule.
+      description: Requires the scope `admin`. The ticks during the pause are not sent.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/scheduleName"
+      responses:
+        "200":
+          description: The schedule.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/Schedule" }
+              example: *schedule
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/cluster:
     get:
       operationId: clusterOverview
@@ -2189,7 +2352,7 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. `topics` and `tenants` stand for those features. Ignore names that you do not know.
+        a whole group. `topics`, `tenants` and `schedules` stand for those features. Ignore names that you do not know.
       responses:
         "200":
           description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
@@ -2197,7 +2360,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants] }
+              example: { features: [delivery, expiry, topics, tenants, schedules] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -2295,6 +2458,12 @@ components:
       required: true
       schema: { $ref: "#/components/schemas/Name" }
       example: orders
+    scheduleName:
+      name: schedule
+      in: path
+      required: true
+      schema: { type: string, minLength: 1, maxLength: 80, pattern: "^[A-Za-z0-9_:-]+$" }
+      example: nightly
     topicName:
       name: topic
       in: path
@@ -3028,6 +3197,54 @@ components:
       required: [items]
       properties:
         items: { type: array, minItems: 1, maxItems: 1000, items: { $ref: "#/components/schemas/SendItem" } }
+    SchedulePut:
+      description: A schedule needs exactly one of `cron` and `everySeconds`, and one of `queue` and `topic`. Its message may have 32 KiB and 30 attributes.
+      type: object
+      additionalProperties: false
+      properties:
+        cron: { type: string, description: "Five fields, or a name such as `@daily`." }
+        timeZone: { type: string, description: The IANA time zone of `cron`. The default is UTC. }
+        everySeconds: { type: integer, minimum: 1, maximum: 31622400, description: The schedule ticks at its multiples since the Unix epoch. }
+        missed: { type: string, enum: [latest, all, skip], description: Which ticks are sent if they are more than a minute late. The default is `latest`. }
+        queue: { $ref: "#/components/schemas/Name" }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        payload: { type: string, description: The payload as text. }
+        payloadBase64: { type: string, contentEncoding: base64, description: The payload as padded base64. }
+        attributes: { $ref: "#/components/schemas/Attributes" }
+        group: { $ref: "#/components/schemas/Group" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
+    Schedule:
+      description: Only a key with the scope `admin` gets the payload and the attributes.
+      type: object
+      additionalProperties: true
+      required: [name, missed, changedAt, state, nextTicks]
+      properties:
+        name: { $ref: "#/components/schemas/Name" }
+        cron: { type: string }
+        timeZone: { type: string }
+        everySeconds: { type: integer }
+        missed: { type: string, enum: [latest, all, skip] }
+        queue: { $ref: "#/components/schemas/Name" }
+        topic: { $ref: "#/components/schemas/TopicName" }
+        payload: { type: string, description: The payload as text. }
+        payloadBase64: { type: string, contentEncoding: base64, description: The payload as padded base64. }
+        attributes: { $ref: "#/components/schemas/Attributes" }
+        group: { $ref: "#/components/schemas/Group" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
+        delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
+        changedAt: { type: string, format: date-time }
+        state: { type: string, enum: [active, paused, blocked] }
+        reason: { type: string, description: Why a blocked schedule cannot store its message. }
+        lastTick: { type: string, format: date-time, description: "The tick of the last stored message, if any." }
+        nextTicks: { type: array, items: { type: string, format: date-time }, description: "The next three ticks, or none during a pause." }
+    SchedulePage:
+      type: object
+      additionalProperties: true
+      required: [items]
+      properties:
+        items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Schedule" } }
+        next: { $ref: "#/components/schemas/Name" }
     SendItem:
       description: A message to send. It needs exactly one of `payload` and `payloadBase64`, and may have one of `dedupString` and `dedupHash`.
       type: object
@@ -3527,7 +3744,7 @@ components:
           example: {"kind": "account_suspended", "message": "The spool is suspended. Nothing was changed, and its messages are kept. Ask the server's administrator to resume the spool."}
     Forbidden:
       description: |
-        The API key is blocked (`account_blocked`) or lacks permission (no kind), or a limit was reached (`retention_limit`,
+        The API key is blocked (`account_blocked`) or lacks permission (no kind), or a limit was reached (`retention_limit`, `schedule_limit`,
         `queue_limit`, `spool_limit`, `job_limit`, `topic_limit` or `subscription_limit`).
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
@@ -3537,7 +3754,7 @@ components:
           schema: { $ref: "#/components/schemas/ApiError" }
           example: {"kind": "queue_limit", "message": "The spool has reached its quota of 100 queues, so the queue was not created. Delete one that is no longer needed, or raise the quota.", "details": {"max": 100}}
     NotFound:
-      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found`, `job_not_found`, `topic_not_found` or `subscription_not_found`.
+      description: The resource does not exist. The kind is `queue_not_found`, `spool_not_found`, `job_not_found`, `topic_not_found`, `schedule_not_found` or `subscription_not_found`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }
         Spooler-Leader: { $ref: "#/components/headers/Leader" }

@@ -48,7 +48,7 @@ var loadContract = sync.OnceValue(func() *contract {
 
 // template converts a route to the document's path syntax.
 func template(path string) string {
-	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":topic", "{topic}", ":job", "{job}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
+	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":topic", "{topic}", ":job", "{job}", ":schedule", "{schedule}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
 }
 
 // operationOf returns the operation that a request matches, or nil.

@@ -45,7 +45,7 @@ type request struct {
 	queue    string // from the path, or the target of an ack-and-send
 	topic    string // from the path, or the target of an ack-and-send
 	node     string // the name of a cluster node
-	document string // the name of a channel or a connector, or the id of an API key or a job
+	document string // the name of a channel, a connector or a schedule, or the id of an API key or a job
 
 	sealer       fsm.Sealer
 	token        fsm.Token
@@ -224,6 +224,10 @@ func (c *request) readPath() *problem {
 			c.queue, p = c.readName(what, text)
 		case "topic":
 			c.topic, p = checkTopicName("topic name in the path", c.unescaped(text))
+		case "schedule":
+			if c.document = c.unescaped(text); !fsm.ValidScheduleName(c.document) {
+				return badRequest("The schedule name in the path must have 1 to %d characters from A-Z a-z 0-9 _ : -", fsm.MaxScheduleNameBytes)
+			}
 		default:
 			c.document, p = c.readName(what, text)
 		}

@@ -48,6 +48,8 @@ const (
 	topicPath        = spoolPath + "/topics/:topic"
 	subscriptionPath = topicPath + "/subscriptions/:queue"
 
+	schedulePath = spoolPath + "/schedules/:schedule"
+
 	clusterPath = "/v1/cluster"
 
 	channelPath   = "/v1/channels"
@@ -87,6 +89,13 @@ var operations = []operation{
 	{name: "unsubscribe", method: http.MethodDelete, path: subscriptionPath, scope: ScopeAdmin, run: unsubscribe},
 	{name: "publish", method: http.MethodPost, path: topicPath + "/publish", scope: ScopeSend, headers: takesDelay | takesDedup | takesEnvelope, body: bodyPayload, run: send},
 	{name: "publish_batch", method: http.MethodPost, path: topicPath + "/publish-batch", scope: ScopeSend, body: bodyBatch, run: sendBatch},
+
+	{name: "schedule_put", method: http.MethodPut, path: schedulePath, scope: ScopeAdmin | ScopeSend, body: bodyJSON, run: putSchedule},
+	{name: "schedule_get", method: http.MethodGet, path: schedulePath, scope: ScopeRead, orScope: ScopeAdmin, run: getSchedule},
+	{name: "schedule_delete", method: http.MethodDelete, path: schedulePath, scope: ScopeAdmin, run: deleteSchedule},
+	{name: "schedule_pause", method: http.MethodPost, path: schedulePath + "/pause", scope: ScopeAdmin, run: setSchedulePaused(true)},
+	{name: "schedule_resume", method: http.MethodPost, path: schedulePath + "/resume", scope: ScopeAdmin, run: setSchedulePaused(false)},
+	{name: "schedules_list", method: http.MethodGet, path: spoolPath + "/schedules", scope: ScopeRead, orScope: ScopeAdmin, query: pageParams, run: listSchedules},
 
 	{name: "job_put", method: http.MethodPut, path: jobPath, scope: ScopeReceive, body: bodyJSON, run: putJob},
 	{name: "job_get", method: http.MethodGet, path: jobPath, scope: ScopeRead, orScope: ScopeReceive, run: getJob},

@@ -384,6 +384,10 @@ var featuresOf28 = features{
 const tenantListing = "listing of one tenant"
 
 var featuresOf29 = features{
+	"schedule": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "yearly", api.ScheduleSettings{Cron: "@yearly", Queue: "missing"})
+		return err
+	},
 	tenantListing: func(t *testing.T, c *api.Client) error {
 		_, err := c.Messages(t.Context(), "features", api.MessageList{Tenant: "acme"})
 		return err

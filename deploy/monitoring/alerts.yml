@@ -251,6 +251,14 @@ groups:
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is quarantined and rejects deliveries"
           description: "`spoolraft channel status {{ $labels.channel }}` shows the cause. The channel resumes by itself once that is fixed."
 
+      - alert: SpoolraftScheduleBlocked
+        expr: max by (job, spool, schedule) (spoolraft_schedule_blocked) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Schedule {{ $labels.schedule }} in spool {{ $labels.spool }} of {{ $labels.job }} cannot store its message"
+          description: "`spoolraft schedule get {{ $labels.schedule }} --spool {{ $labels.spool }}` shows the cause. The schedule continues by itself once that is fixed."
+
       - alert: SpoolraftChannelDegraded
         expr: max by (job, channel) (spoolraft_channel_degraded) == 1
         for: 2m # a single failure sets the metric for one minute

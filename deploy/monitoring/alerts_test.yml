@@ -276,6 +276,7 @@ tests:
       - {series: 'spoolraft_channel_kafka_missing_topics{job="spoolraft", instance="a", channel="payments"}', values: 0x40}
       - {series: 'spoolraft_channel_warning{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
       - {series: 'spoolraft_channel_quarantined{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
+      - {series: 'spoolraft_schedule_blocked{job="spoolraft", instance="a", spool="default", schedule="nightly"}', values: 0x20 1x30}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 1m}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 5m}
@@ -304,6 +305,7 @@ tests:
           - {labels: '{alertname="SpoolraftPayloadsLost"}', value: 1}
           - {labels: '{alertname="SpoolraftPayloadsRepaired"}', value: 1}
           - {labels: '{alertname="SpoolraftPayloadsUnreadable"}', value: 1}
+          - {labels: '{alertname="SpoolraftScheduleBlocked"}', value: 1}
           - {labels: '{alertname="SpoolraftSpoolNearlyFull"}', value: 1}
           - {labels: '{alertname="SpoolraftStatesDiffer"}', value: 1}
           - {labels: '{alertname="SpoolraftUnknownOutcomes"}', value: 1}

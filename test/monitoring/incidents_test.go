@@ -95,6 +95,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted"}},
+		{"spoolraft-schedules", parts.StartClusterOf(t, binary, 1), blockSchedule, []string{"SpoolraftScheduleBlocked"}},
 	}
 	jobs, held := map[string][]string{}, slices.Clone(transientAlerts)
 	for _, i := range incidents {
@@ -301,6 +302,11 @@ func advertiseWrongly(t *testing.T, nodes []*parts.Node, _ server) {
 	nodes[1].Kill()
 	nodes[1].Flags = []string{"--peer", parts.FreeAddress(t), "--advertise", parts.RefusingAddress(t)}
 	nodes[1].Start(t)
+}
+
+func blockSchedule(t *testing.T, nodes []*parts.Node, _ server) {
+	_, err := clientOf(t, nodes...).PutSchedule(t.Context(), "nightly", client.ScheduleSettings{Cron: "@daily", Queue: "missing"})
+	must(t, err)
 }
 
 // damagePayloads damages one payload on both nodes, and a second payload on only one node. It also

@@ -81,6 +81,7 @@ func TestMetricsReference(t *testing.T) {
 	failDeliveries(t, nodes, prometheus)
 	neglectSubscribers(t, nodes, prometheus)
 	breakChannels(t, nodes, prometheus)
+	blockSchedule(t, nodes, prometheus)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, nodes[0].URL+"/v1/channels/degraded/deliver", strings.NewReader("12 EUR"))
 	must(t, err)
 	r.Header = http.Header{"Authorization": {"Bearer dev"}, "Payment": {"1"}}

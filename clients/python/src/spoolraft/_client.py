@@ -200,6 +200,43 @@ class Client:
         request = self._requests.unsubscribe(topic, queue)
         self._delete(request, "subscription_not_found" if missing_ok else None, timeout)
 
+    def put_schedule(
+        self,
+        name: str,
+        payload: bytes | str = b"",
+        *,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        every: float | None = None,
+        queue: str | None = None,
+        topic: str | None = None,
+        missed: Literal["latest", "all", "skip"] | None = None,
+        delay: float = 0,
+        attributes: Mapping[str, str] | None = None,
+        group: str | None = None,
+        tenant: str | None = None,
+        timeout: float | None = None,
+    ) -> dict[str, Any]:
+        """Makes the cluster send a message to `queue` or `topic` at each tick of `cron`, or `every` so many seconds.
+
+        An equal schedule is left unchanged and a pause stays in effect, so call it at every start.
+        """
+        check_seconds("every", every)
+        if every is not None and every != int(every):
+            raise ValueError(f"every must be a whole number of seconds, not {every!r}")
+        timing = {"cron": cron, "timeZone": time_zone, "everySeconds": every and int(every), "missed": missed}
+        message = Message(payload, delay=delay, attributes=attributes, group=group, tenant=tenant)
+        request = self._requests.put_schedule(name, {**timing, "queue": queue, "topic": topic}, message)
+        return self._call(request, _end(timeout))
+
+    def get_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+        """Returns a schedule with its `state`, `lastTick` and `nextTicks`."""
+        return self._call(self._requests.schedule(name), _end(timeout))
+
+    def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
+        """Deletes a schedule. The messages that it has sent stay in their queues."""
+        self._delete(self._requests.delete_schedule(name), "schedule_not_found" if missing_ok else None, timeout)
+
     def send(
         self,
         queue: str,

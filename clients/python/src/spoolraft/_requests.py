@@ -62,6 +62,9 @@ class Requests:
     def _topic(self, topic: str) -> str:
         return f"{self._spool}/topics/{quote(topic, safe='')}"
 
+    def _schedule(self, name: str) -> str:
+        return f"{self._spool}/schedules/{quote(name, safe='')}"
+
     def _subscription(self, topic: str, queue: str) -> str:
         return f"{self._topic(topic)}/subscriptions/{quote(queue, safe='')}"
 
@@ -73,6 +76,16 @@ class Requests:
 
     def queue(self, method: str, queue: str, settings: Json | None = None) -> Request[Json]:
         return _resource(method, self._queue(queue), settings)
+
+    def schedule(self, name: str) -> Request[Json]:
+        return Request("GET", self._schedule(name), _read_schedule)
+
+    def put_schedule(self, name: str, fields: Json, message: Message) -> Request[Json]:
+        body = _encode(without_none(fields) | encode_message(message))
+        return Request("PUT", self._schedule(name), _read_schedule, headers=JSON_HEADERS, body=body)
+
+    def delete_schedule(self, name: str) -> Request[None]:
+        return Request("DELETE", self._schedule(name), _read_nothing, idempotent=False)
 
     def topic(self, method: str, topic: str, settings: Json | None = None) -> Request[Json]:
         """Creating a topic is idempotent, because the server accepts an existing one with equal settings."""
@@ -233,6 +246,13 @@ def _read_subscription(response: Response) -> Json:
     if "queue" not in subscription:
         raise ValueError("a subscription names its queue")
     return subscription
+
+
+def _read_schedule(response: Response) -> Json:
+    schedule: Json = response.json()
+    if "nextTicks" not in schedule:
+        raise ValueError("a schedule has its next ticks")
+    return schedule
 
 
 def _read_page(response: Response) -> Page:

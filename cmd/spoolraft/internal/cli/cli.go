@@ -112,7 +112,7 @@ with the same deduplication key, at any node, is stored once.
 		&cobra.Group{ID: groupMessages, Title: "Messages:"},
 		&cobra.Group{ID: groupChannels, Title: "Channels:"},
 	)
-	root.AddCommand(clusterCommand(), certCommand(), keyCommand(), faultsCommand(), debugCommand(), benchCommand(), backupCommand(), restoreCommand(), spoolCommand(), queueCommand(), topicCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
+	root.AddCommand(clusterCommand(), certCommand(), keyCommand(), faultsCommand(), debugCommand(), benchCommand(), backupCommand(), restoreCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
 	root.AddCommand(settleCommands()...)
 	root.AddCommand(peekCommand(), inspectCommand(), recoverCommand(), messagesCommand(), findCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
 	return root

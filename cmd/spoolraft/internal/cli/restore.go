@@ -186,7 +186,11 @@ func notesOn(m *fsm.Machine, s snapshot.Summary, now time.Time) (notes string) {
 	if lost := snapshot.LeftOut(m); len(lost) > 0 {
 		notes += "These messages were not restored, because their payloads were damaged when the backup was made:\n" + listLosses(lost)
 	}
-	if s.Channels > 0 {
+	schedules := len(m.Read(m.NowMs(), fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ScheduleDocument, Limit: fsm.MaxDocuments}).Documents)
+	if schedules > 0 {
+		notes += "The backup's schedules will run in the new cluster. Ticks since the backup can be sent again, with the same spoolraft.tick.\n"
+	}
+	if s.Channels > uint64(schedules) { // A snapshot stores a schedule as a channel.
 		notes += "The backup's channels will run in the new cluster. While the old cluster is running, both consume the same sources.\n"
 	}
 	return notes

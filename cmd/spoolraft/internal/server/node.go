@@ -25,6 +25,7 @@ import (
 	"github.com/spoolraft/spoolraft/console"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
+	"github.com/spoolraft/spoolraft/internal/schedule"
 )
 
 const (
@@ -51,6 +52,8 @@ type node struct {
 	traces   *sdktrace.TracerProvider // nil if tracing is off
 	broken   chan error               // receives the error of an HTTP server that stopped unexpectedly
 	logger   *slog.Logger
+
+	stopSchedules context.CancelFunc
 }
 
 // nodeConfig holds everything that startNode needs.
@@ -83,11 +86,15 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		Node: member, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Start, Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Logger: config.Logger, Tracer: config.Tracer,
 	})
+	schedules := schedule.NewRunner(member, config.Logger)
+	var scheduling context.Context
+	scheduling, n.stopSchedules = context.WithCancel(context.Background())
+	go schedules.Run(scheduling)
 	n.broker = &declaring{Node: member}
 	go n.broker.declare(ctx, all.queues, config.Logger)
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
-	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), all.further))
+	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))
 	if err != nil {
 		apiListeners(at).close()
 		return nil, errors.Join(fmt.Errorf("the API could not start: %w", err), n.leave(ctx))
@@ -178,6 +185,7 @@ func (n *node) stop() error {
 // cluster to record the outcome of the deduplication keys that they have claimed. The "draining" context
 // limits how long the channels may take to close.
 func (n *node) leave(draining context.Context) error {
+	n.stopSchedules()
 	n.channels.Close(draining)
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()

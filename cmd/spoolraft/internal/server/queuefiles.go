@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -16,33 +17,38 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/schedule"
 )
 
 const (
 	// defaultQueues is the default directory for queue files. It is the same as in Spooler's local container
 	// image.
 	defaultQueues = "/etc/spooler/queues.d"
-	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing (default " + defaultQueues + ", if it exists)"
+	queuesUsage   = "`directory` with one NAME.yaml or NAME.yml file for each queue, and one NAME.topic.yaml for each topic, to create if it is missing, and one NAME.schedule.yaml for each schedule (default " + defaultQueues + ", if it exists)"
 )
 
-// declaration is the content of a file that declares a queue or a topic in the default spool.
+// declaration is the content of a file that declares a queue, a topic or a schedule in the default spool.
 type declaration struct {
 	name, path string
-	settings   fsm.Patch      // set only for a queue
-	topic      *declaredTopic // nil for a queue
+	settings   fsm.Patch            // set only for a queue
+	topic      *declaredTopic       // set only for a topic
+	schedule   *schedule.Definition // set only for a schedule
 }
 
-// kind returns "queue" or "topic".
+// kind returns "queue", "topic" or "schedule".
 func (q *declaration) kind() string {
 	if q.topic != nil {
 		return "topic"
 	}
+	if q.schedule != nil {
+		return "schedule"
+	}
 	return "queue"
 }
 
-// readQueues reads the queue and topic files in a directory, or in defaultQueues if directory is "". It
-// returns the queues before the topics, because a topic may refer to a queue. It logs each file that it
-// skips.
+// readQueues reads the files in a directory, or in defaultQueues if directory is "". It returns the queues,
+// the topics and then the schedules, because each kind may refer to the earlier ones. It logs each file
+// that it skips.
 //
 // Earlier releases read only files named *.yaml, and only their first YAML document. An upgraded node may
 // therefore find mistakes in other files or documents that it never noticed before. If hasData is true,
@@ -56,7 +62,7 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declarat
 	if err != nil {
 		return nil, configErrorf("cannot read the queue directory: %s", err)
 	}
-	var queues, topics []declaration
+	var queues, topics, schedules []declaration
 	declaredBy := map[string]string{}
 	for _, file := range files {
 		extension := filepath.Ext(file.Name())
@@ -72,6 +78,10 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declarat
 		if strings.EqualFold(filepath.Ext(stem), topicSuffix) {
 			q.name, q.topic = stem[:len(stem)-len(topicSuffix)], new(declaredTopic)
 			stem, err = q.name+topicSuffix, q.topic.read(q.name, q.path)
+		} else if strings.EqualFold(filepath.Ext(stem), scheduleSuffix) {
+			q.name = stem[:len(stem)-len(scheduleSuffix)]
+			stem = q.name + scheduleSuffix
+			q.schedule, err = readSchedule(q.name, q.path)
 		} else {
 			validDocuments, err = q.read()
 		}
@@ -82,6 +92,8 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declarat
 		switch {
 		case err == nil && q.topic != nil:
 			topics, declaredBy[stem] = append(topics, q), q.path
+		case err == nil && q.schedule != nil:
+			schedules, declaredBy[stem] = append(schedules, q), q.path
 		case err == nil:
 			queues, declaredBy[stem] = append(queues, q), q.path
 		case hasData && !alwaysRejected:
@@ -90,7 +102,7 @@ func readQueues(directory string, hasData bool, logger *slog.Logger) ([]declarat
 			return nil, ConfigError{err.Error()}
 		}
 	}
-	return append(queues, topics...), nil
+	return slices.Concat(queues, topics, schedules), nil
 }
 
 // hasData reports whether a node has run on a data directory before.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/schedule"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -47,7 +48,7 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 		var causes []error
 		for _, q := range queues {
 			err := d.declareOne(ctx, q, logger)
-			for err != nil && !errors.Is(err, errNoTarget) && !awaitsUpgrade(err) && sleep.For(ctx, declarePause) {
+			for err != nil && !needsOperator(err) && sleep.For(ctx, declarePause) {
 				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
@@ -62,6 +63,9 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 				if q.topic != nil {
 					message = "a topic declared in a file is incomplete until its queues exist and all nodes support topics"
 				}
+				if q.schedule != nil {
+					message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"
+				}
 				logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", slices.ContainsFunc(causes, awaitsUpgrade), "error", causes[i])
 			}
 		}
@@ -75,19 +79,32 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 
 var errNoTarget = errors.New("a queue that the file names is missing or draining")
 
+// needsOperator reports whether an immediate retry would fail in the same way.
+func needsOperator(err error) bool {
+	_, rejected := errors.AsType[*schedule.RejectedError](err)
+	return rejected || errors.Is(err, errNoTarget) || awaitsUpgrade(err)
+}
+
 // awaitsUpgrade reports whether a command failed because some nodes run an older version.
 func awaitsUpgrade(err error) bool {
 	behind, ok := errors.AsType[*fsm.BehindError](err)
 	return ok && len(behind.Nodes) > 0
 }
 
-// declareOne creates a queue or a topic if it is missing. It returns an error if the attempt must
-// be repeated.
+// declareOne creates a queue or a topic if it is missing, or declares a schedule. It returns an error if
+// the attempt must be repeated.
 func (d *declaring) declareOne(ctx context.Context, q declaration, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
 	if q.topic != nil {
 		return d.declareTopic(ctx, q, logger)
+	}
+	if q.schedule != nil {
+		s, _, err := schedule.Store{Node: d.Node, Spool: fsm.DefaultSpool}.Put(ctx, q.name, *q.schedule)
+		if err == nil {
+			logger.Info("declared a schedule from its file", "schedule", q.name, "file", q.path, "paused", s.Paused)
+		}
+		return err
 	}
 	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: q.name})
 	if err != nil {

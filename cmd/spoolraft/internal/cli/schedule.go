@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/httpapi"
+)
+
+func scheduleCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:        "schedule",
+		Short:      "Manage schedules, which send a message at recurring times",
+		GroupID:    groupQueues,
+		SuggestFor: []string{"cron", "recurring", "periodic"},
+		Args:       cobra.NoArgs,
+		RunE:       func(c *cobra.Command, _ []string) error { return c.Help() },
+		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports
+  spoolraft schedule list`,
+	}
+	c.AddCommand(schedulePutCommand(), scheduleListCommand(), scheduleDeleteCommand(),
+		scheduleActionCommand("get", "Show a schedule with its last and next ticks", (*client.Client).Schedule),
+		scheduleActionCommand("pause", "Stop a schedule until it is resumed", (*client.Client).PauseSchedule),
+		scheduleActionCommand("resume", "Continue a schedule, without the ticks during its pause", (*client.Client).ResumeSchedule))
+	return c
+}
+
+// scheduleFlagNames rewords the API's errors for the command line.
+var scheduleFlagNames = strings.NewReplacer(
+	"The field timeZone", "--time-zone", "The field everySeconds", "--every, in seconds,", "The field delaySeconds", "--delay, in seconds,",
+	"The field attributes", "--attribute", "The field payload", "the payload", "The field ", "--")
+
+func schedulePutCommand() *cobra.Command {
+	var (
+		r            remote
+		s            client.ScheduleSettings
+		m            client.Message
+		file         string
+		attributes   []string
+		every, delay seconds
+	)
+	c := &cobra.Command{
+		Use:        "put SCHEDULE [PAYLOAD]",
+		Short:      "Create or replace a schedule",
+		SuggestFor: []string{"create", "add", "update"},
+		Long: `Create or replace a schedule, and show its next three ticks. The cluster stores one message
+for each tick. An equal schedule is left unchanged, and a pause stays in effect. The payload
+is the argument, a file, or empty. See docs/guides/recurring-jobs.md.`,
+		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
+  spoolraft schedule put poll --every 10s --topic feeds --missed all`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	f := c.Flags()
+	f.StringVar(&s.Cron, "cron", "", "cron `expression` with five fields, in quotes, or a name such as @daily")
+	f.StringVar(&s.TimeZone, "time-zone", "", "IANA time `zone` of --cron (default UTC)")
+	f.Var(&every, "every", "interval; it ticks at its multiples since the Unix epoch")
+	f.StringVar(&s.Missed, "missed", "", "which ticks to send if they are more than a minute late: latest, all or skip (default latest)")
+	f.StringVar(&s.Queue, "queue", "", "queue to send to")
+	f.StringVar(&s.Topic, "topic", "", "topic to publish to")
+	f.StringVar(&file, "file", "", "file with the payload; - is standard input")
+	f.Var(&delay, "delay", "time before each message becomes visible")
+	f.StringVar(&m.Group, "group", "", "ordered group; a failed run blocks the later ones unless the queue has a dead-letter queue")
+	f.StringVar(&m.Tenant, "tenant", "", "tenant of the messages; with the queue's --tenant-concurrency 1, runs do not overlap")
+	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 30")
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) (err error) {
+		switch {
+		case (s.Cron == "") == (every == 0):
+			return usagef("give either --cron, or --every with at least 1s")
+		case (s.Queue == "") == (s.Topic == ""):
+			return usagef("give either --queue or --topic")
+		}
+		if err := setMetadata(&m, attributes); err != nil {
+			return err
+		}
+		if len(args) > 1 || file != "" {
+			if s.Payload, err = readPayload(c.InOrStdin(), args[1:], file); err != nil {
+				return err
+			}
+		}
+		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.whole(), delay.whole(), m.Attributes, m.Group, m.Tenant
+		body, _ := json.Marshal(s) // All of its types encode.
+		if _, err := httpapi.ParseSchedule(string(body)); err != nil {
+			return usagef("nothing was changed: %s", scheduleFlagNames.Replace(err.Error()))
+		}
+		stored, err := api.PutSchedule(c.Context(), args[0], s)
+		return r.printSchedule(c, stored, err)
+	})
+}
+
+func scheduleActionCommand(verb, short string, act func(*client.Client, context.Context, string) (client.Schedule, error)) *cobra.Command {
+	var r remote
+	c := &cobra.Command{Use: verb + " SCHEDULE", Short: short, Example: "  spoolraft schedule " + verb + " nightly", Args: cobra.ExactArgs(1)}
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		s, err := act(api, c.Context(), args[0])
+		return r.printSchedule(c, s, err)
+	})
+}
+
+func scheduleDeleteCommand() *cobra.Command {
+	var r remote
+	c := &cobra.Command{
+		Use:     "delete SCHEDULE",
+		Short:   "Delete a schedule, and keep the messages that it has sent",
+		Example: `  spoolraft schedule delete nightly`,
+		Args:    cobra.ExactArgs(1),
+	}
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		return api.DeleteSchedule(c.Context(), args[0])
+	})
+}
+
+func scheduleListCommand() *cobra.Command {
+	var (
+		r remote
+		l listFlags
+	)
+	c := &cobra.Command{Use: "list", Short: "List schedules", Example: `  spoolraft schedule list`, Args: cobra.NoArgs}
+	l.add(c.Flags(), false)
+	return r.command(c, func(c *cobra.Command, api *client.Client, _ []string) error {
+		page, err := api.Schedules(c.Context(), l.List)
+		if err != nil || r.json {
+			return r.printResponse(c, err)
+		}
+		rows := [][]string{{"NAME", "WHEN", "TARGET", "LAST TICK", "NEXT TICK", "STATE"}}
+		for _, s := range page.Items {
+			next := "-"
+			if len(s.NextTicks) > 0 {
+				next = tickText(s.NextTicks[0], "")
+			}
+			when, target, state := describeSchedule(s)
+			rows = append(rows, []string{s.Name, when, target, tickText(s.LastTick, ""), next, state})
+		}
+		more(c.ErrOrStderr(), page.Next)
+		return table(c.OutOrStdout(), rows)
+	})
+}
+
+func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) error {
+	if err != nil || r.json {
+		return r.printResponse(c, err)
+	}
+	when, target, state := describeSchedule(s)
+	rows := [][]string{{"Name", s.Name}, {"State", state}, {"When", when}, {"Missed", s.Missed}, {"Target", target}}
+	for _, row := range [][]string{{"Payload", cell(string(s.Payload))}, {"Group", s.Group}, {"Tenant", s.Tenant}} {
+		if row[1] != "" {
+			rows = append(rows, row)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Attributes)) {
+		rows = append(rows, []string{"Attribute", cell(name + "=" + s.Attributes[name])})
+	}
+	if s.DelaySeconds > 0 {
+		rows = append(rows, []string{"Delay", span(s.DelaySeconds)})
+	}
+	rows = append(rows, []string{"Last tick", tickText(s.LastTick, s.TimeZone)})
+	label := "Next ticks"
+	for _, tick := range s.NextTicks {
+		rows, label = append(rows, []string{label, tickText(tick, s.TimeZone)}), ""
+	}
+	return table(c.OutOrStdout(), rows)
+}
+
+func describeSchedule(s client.Schedule) (when, target, state string) {
+	when, target, state = s.Cron+" in "+s.TimeZone, "queue "+s.Queue, s.State
+	if s.Cron == "" {
+		when = "every " + span(s.EverySeconds)
+	}
+	if s.Topic != "" {
+		target = "topic " + s.Topic
+	}
+	if s.Reason != "" {
+		state += ": " + s.Reason
+	}
+	return when, target, state
+}
+
+// tickText returns a tick in UTC, and also in the given zone if that is another one.
+func tickText(tick time.Time, zone string) string {
+	if tick.IsZero() {
+		return "-"
+	}
+	text := tick.UTC().Format(time.RFC3339)
+	if in, err := time.LoadLocation(zone); err == nil && in != time.UTC {
+		text += tick.In(in).Format(" (Mon 2006-01-02 15:04 MST)")
+	}
+	return text
+}

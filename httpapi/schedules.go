@@ -1,0 +1,131 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/internal/schedule"
+)
+
+const (
+	shownTicks = 3
+	// catchUpTimeout is how long a lagging node waits before it judges by its own state whether a schedule is
+	// blocked.
+	catchUpTimeout = time.Second
+)
+
+type scheduleJSON struct {
+	Name string `json:"name"`
+	schedule.Definition
+	Text      string   `json:"payload,omitempty"`
+	ChangedAt string   `json:"changedAt"`
+	State     string   `json:"state"`
+	Reason    string   `json:"reason,omitempty"`
+	LastTick  string   `json:"lastTick,omitempty"`
+	NextTicks []string `json:"nextTicks"`
+}
+
+func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) scheduleJSON {
+	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active", NextTicks: []string{}}
+	if c.key.Scopes&ScopeAdmin == 0 { // The scope read never shows what a message contains.
+		out.Payload, out.Attributes = nil, nil
+	}
+	if utf8.Valid(out.Payload) {
+		out.Text, out.Payload = string(out.Payload), nil
+	}
+	now := c.s.broker.NowMs() / 1000
+	if node, ok := c.s.broker.(schedule.DryRunner); ok {
+		out.Reason = s.Blocked(ctx, node, now)
+	}
+	if s.Paused {
+		out.State = "paused"
+	} else if out.Reason != "" {
+		out.State = "blocked"
+	}
+	if s.LastTick > 0 {
+		out.LastTick = format.Time(s.LastTick * 1000)
+	}
+	for _, tick := range s.NextTicks(now, shownTicks) {
+		out.NextTicks = append(out.NextTicks, format.Time(tick*1000))
+	}
+	return out
+}
+
+func (c *request) schedules() schedule.Store { return schedule.Store{Node: c.s.broker, Spool: c.spool} }
+
+func (c *request) problemOfSchedule(err error) *problem {
+	if rejected, ok := errors.AsType[*schedule.RejectedError](err); ok {
+		r := &rejected.Result
+		return cmp.Or(problemOfDocument(r.Code, fsm.ScheduleDocument, r.Max), problemOfResult(r, ""), problemUnconfirmed)
+	}
+	if c.op.method == http.MethodGet {
+		return unreadable(err)
+	}
+	return problemOfError(err)
+}
+
+func (c *request) respondWithSchedule(status int, s *schedule.Schedule, err error) *problem {
+	if err != nil {
+		return c.problemOfSchedule(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+	defer cancel()
+	c.respondJSON(status, c.scheduleOf(ctx, s))
+	return nil
+}
+
+func putSchedule(c *request) *problem {
+	d, err := ParseSchedule(c.payload)
+	if err != nil {
+		return problemOfInput(err)
+	}
+	c.queue, c.topic = d.Queue, d.Topic      // for the audit log
+	envelope, _ := d.Envelope(c.document, 0) // ParseSchedule has checked it.
+	if p := c.checkSize(&input.Send{Payload: string(d.Payload), Envelope: envelope}); p != nil {
+		return p
+	}
+	s, created, err := c.schedules().Put(c.commandContext(), c.document, d)
+	if created {
+		return c.respondWithSchedule(http.StatusCreated, s, err)
+	}
+	return c.respondWithSchedule(http.StatusOK, s, err)
+}
+
+func getSchedule(c *request) *problem {
+	s, err := c.schedules().Get(c.commandContext(), c.document)
+	return c.respondWithSchedule(http.StatusOK, s, err)
+}
+
+func setSchedulePaused(paused bool) func(*request) *problem {
+	return func(c *request) *problem {
+		s, err := c.schedules().SetPaused(c.commandContext(), c.document, paused)
+		return c.respondWithSchedule(http.StatusOK, s, err)
+	}
+}
+
+func deleteSchedule(c *request) *problem {
+	if err := c.schedules().Delete(c.commandContext(), c.document); err != nil {
+		return c.problemOfSchedule(err)
+	}
+	c.respond(http.StatusNoContent)
+	return nil
+}
+
+func listSchedules(c *request) *problem {
+	found, more, err := c.schedules().List(c.commandContext(), c.query.afterName, c.query.limit)
+	if err != nil {
+		return c.problemOfSchedule(err)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+	defer cancel()
+	item := func(s *schedule.Schedule) scheduleJSON { return c.scheduleOf(ctx, s) }
+	c.respondJSON(http.StatusOK, pageOf(found, more, item, func(s *schedule.Schedule) string { return s.Name }))
+	return nil
+}

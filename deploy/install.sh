@@ -93,7 +93,9 @@ chgrp -R spoolraft "$etc"
 carry_addresses backup.env '^SPOOLER_API='
 carry_addresses config.yaml '^join: \[.*\]'
 carry config.yaml '^expect: '
-carry config.yaml '^tls: \(\.\|api\)[[:space:]]*$'
+if grep -q '^tls: api' "$node/config.yaml"; then
+  sed -E -i --follow-symlinks 's/^tls: \.([[:space:]]|$)/tls: api\1/' "$etc/config.yaml"
+fi
 # An earlier release refuses to start with a setting that it does not know.
 if settings=$("$bin/spoolraft" serve --help) && [ "${settings#*--bootstrap}" = "$settings" ]; then
   sed -i --follow-symlinks '/^bootstrap:/d' "$etc/config.yaml"

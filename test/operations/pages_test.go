@@ -44,7 +44,7 @@ func TestPages(t *testing.T) {
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			t.Parallel()
-			runPage(t, binary, filepath.Join(root, path))
+			runPage(t, binary, filepath.Join(root, path), pageTimeout)
 		})
 	}
 }
@@ -65,7 +65,7 @@ func TestRunbooksRunTheirCommands(t *testing.T) {
 }
 
 // runPage runs the examples of a page in an empty directory and on free ports.
-func runPage(t *testing.T, binary, page string) {
+func runPage(t *testing.T, binary, page string, timeout time.Duration) {
 	repo, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
@@ -75,7 +75,7 @@ func runPage(t *testing.T, binary, page string) {
 		t.Fatal(err)
 	}
 	work := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash")
 	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) } // SIGTERM lets the shell kill its jobs.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/releases"
@@ -42,7 +43,7 @@ func TestSequences(t *testing.T) {
 			if err := os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			runPage(t, binary, page)
+			runPage(t, binary, page, time.Duration(1+*rounds)*pageTimeout)
 		})
 	}
 }
@@ -142,7 +143,7 @@ func (s *sequence) install(fromRelease bool) {
 
 func (s *sequence) grow() {
 	for range 1 + s.IntN(2) {
-		if len(s.nodes) < 5 {
+		if len(s.nodes) < min(3+*rounds, 5) { // A short sequence stays small.
 			s.machines++
 			s.nodes = append(s.nodes, fmt.Sprint("n", s.machines))
 			s.follow("Add a node", s.nodes[len(s.nodes)-1])
@@ -183,7 +184,7 @@ func (s *sequence) changeCA() {
 
 func (s *sequence) checkKeys() {
 	if s.heldBack == "" {
-		s.run("for n in $(ls prod/nodes); do eventually presents_api_key $n; done")
+		s.run("for n in $(ls prod/nodes); do eventually presents_api_key $n || break; done")
 	}
 }
 

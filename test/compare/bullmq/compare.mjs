@@ -15,7 +15,7 @@ import * as bullmq from "bullmq";
 import { Client, Worker } from "../../../clients/typescript/dist/index.js";
 
 const number = (value) => ({ type: "string", default: String(value) });
-const options = { jobs: number(20_000), rounds: number(3), slots: number(100) };
+const options = { jobs: number(12_000), rounds: number(3), slots: number(100) };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [jobs, rounds, concurrency] = [values.jobs, values.rounds, values.slots].map(Number);
 const warmup = Math.ceil(jobs / 4);

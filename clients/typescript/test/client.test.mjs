@@ -152,3 +152,20 @@ test("topics", async (t) => {
   await client.deleteTopic("shop:events");
   assert.deepEqual(await client.listTopics(), []);
 });
+
+test("schedules", async (t) => {
+  const { client } = await withQueue(t);
+  const definition = { everyMs: 1000, queue: "q", payload: { report: "sales" }, tenant: "acme" };
+  await client.putSchedule("often", definition);
+  const { data, attributes, tenant } = await client.receive("q", { waitMs: 60_000 });
+  assert.deepEqual([data, attributes["spoolraft.schedule"], tenant], [definition.payload, "often", "acme"]);
+  await client.pauseSchedule("often");
+  assert.equal((await client.putSchedule("often", definition)).state, "paused");
+  await client.resumeSchedule("often");
+  await client.putSchedule("often", { cron: "30 2 * * *", timeZone: "Asia/Tokyo", queue: "q" });
+  assert.match((await client.getSchedule("often")).nextTicks[0], /T17:30:00/);
+  await assert.rejects(client.putSchedule("bad", { cron: "@daily", timeZone: "Mars", queue: "q" }), /timeZone/);
+  await assert.rejects(client.putSchedule("bad", { everyMs: 60, queue: "q" }), /everyMs/);
+  await client.deleteSchedule("often");
+  assert.deepEqual(await client.listSchedules(), []);
+});

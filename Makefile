@@ -254,7 +254,7 @@ lint: lint-python typescript ## Check the Go modules, Python, TypeScript, JavaSc
 lint-python: python-env
 	$(VENV)/bin/ruff format --check $(PYTHON_SRC)
 	$(VENV)/bin/ruff check $(PYTHON_SRC)
-	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src
+	$(VENV)/bin/mypy --strict --config-file clients/python/pyproject.toml --cache-dir out/python/mypy clients/python/src clients/server
 
 fmt: python-env ## Format the code
 	$(VENV)/bin/ruff format $(PYTHON_SRC)
@@ -293,7 +293,7 @@ image: ## Build the image (IMAGE, spoolraft:latest) from a binary built here
 	$(STATIC) -o out/image/spoolraft ./cmd/spoolraft
 	docker build --target host --tag $(IMAGE) .
 
-release: ## Build dist/: binaries for Linux and macOS with SBOMs, images, the chart and the Python package; VERSION checks their versions
+release: ## Build dist/: binaries for Linux and macOS with SBOMs, images, the chart, wheels and npm packages; VERSION checks their versions, and PLATFORMS selects some
 	tools/release.sh $(VERSION)
 
 clean: ## Remove what was built here

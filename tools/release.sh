@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
 # Usage: release.sh [VERSION]
 # Builds the files of a release in dist/, and publishes nothing. A part whose tool is missing is reported as
-# skipped. The Go client needs no file, because the tag is its package.
+# skipped. The Go client needs no file, because the tag is its package. PLATFORMS selects some of the
+# platforms, as in PLATFORMS=linux-amd64.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 version=${1:-latest}
 version=${version#v}
+read -ra platforms <<<"${PLATFORMS:-linux-amd64 linux-arm64 darwin-amd64 darwin-arm64}"
+package_version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' clients/python/src/spoolraft/__init__.py)
 
 need() { go run ./internal/testtool/need "$@"; }
 
@@ -17,10 +20,13 @@ if [ $# -gt 0 ]; then
   require_line deploy/helm/Chart.yaml "version: $version"
   require_line clients/python/src/spoolraft/__init__.py "__version__ = \"$version\""
 fi
+for manifest in package.json clients/typescript/package.json; do
+  require_line "$manifest" "  \"version\": \"$package_version\","
+done
 
 rm -rf dist out/image
 mkdir -p dist out/image/data
-for platform in {linux,darwin}-{amd64,arm64}; do
+for platform in "${platforms[@]}"; do
   binary=dist/spoolraft-$platform
   echo "$binary"
   CGO_ENABLED=0 GOOS=${platform%-*} GOARCH=${platform#*-} go build -trimpath -ldflags='-s -w' -o "$binary" ./cmd/spoolraft
@@ -28,6 +34,7 @@ for platform in {linux,darwin}-{amd64,arm64}; do
 done
 
 for arch in amd64 arm64; do
+  [ -e "dist/spoolraft-linux-$arch" ] || continue
   cp "dist/spoolraft-linux-$arch" out/image/spoolraft
   need docker -- docker build --quiet --platform "linux/$arch" --target host --tag "spoolraft:$version-$arch" .
   need docker -- docker save --output "dist/spoolraft-image-$arch.tar" "spoolraft:$version-$arch"
@@ -36,6 +43,8 @@ done
 helm=$(need helm)
 [ -z "$helm" ] || "$helm" package deploy/helm --destination dist
 need python3 -- sh -c 'make -s python-env && out/python/venv/bin/python -m build --outdir dist clients/python'
+need python3 -- python3 clients/server/pack.py "$package_version" dist
+need node npm -- sh -c 'make -s typescript && npm pack --silent ./clients/typescript --pack-destination dist'
 
 cd dist
-sha256sum spoolraft-* | tee SHA256SUMS
+sha256sum spoolraft[-_]* | tee SHA256SUMS

@@ -1,5 +1,6 @@
 // Package workers runs one set of scenarios against every worker: the Go Consumer, the Python and
-// TypeScript Workers and the "spoolraft work" command. Each runs as a real process against real nodes.
+// TypeScript Workers, and "spoolraft work" with a command and with a URL. Each runs as a real process
+// against real nodes.
 //
 // They all run the same handler, which prints "start PAYLOAD" and, if it succeeds, "done PAYLOAD". The
 // handler fails while the file "down" exists in its directory. Otherwise the payload's first word selects

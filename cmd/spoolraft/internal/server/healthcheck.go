@@ -32,29 +32,38 @@ func healthcheckCommand() *cobra.Command {
 	c.Flags().StringVar(&plain, "http", DefaultHTTP, "HTTP address of the node (env "+EnvName("http")+")")
 	c.Flags().StringVar(&https, "https", "", "HTTPS address of the node (env "+EnvName("https")+", default "+DefaultHTTPS+" with "+EnvName("tls")+")")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		scheme, address := "http://", plain
+		node := new(Config)
 		if !c.Flags().Changed("http") {
-			node := configWithoutFlags()
-			switch encrypted := cmp.Or(https, node.HTTPS); {
-			case encrypted != "" || node.TLS != "":
-				scheme, address = "https://", cmp.Or(encrypted, DefaultHTTPS)
-			default:
-				address = cmp.Or(node.HTTP, plain)
-			}
+			node = configWithoutFlags()
+			node.HTTPS = cmp.Or(https, node.HTTPS)
 		}
-		host, port, err := net.SplitHostPort(address)
+		node.HTTP = cmp.Or(node.HTTP, plain)
+		url, err := node.localURL()
 		if err != nil {
-			return configErrorf("the address %q must be host:port or :port", address)
+			return err
 		}
-		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-			host = "127.0.0.1"
-		}
-		if err := askReady(scheme + net.JoinHostPort(host, port) + "/readyz"); err != nil {
+		if err := askReady(url + "/readyz"); err != nil {
 			return cli.Failure{Err: err}
 		}
 		return nil
 	}
 	return c
+}
+
+// localURL returns the URL at which a process on the same machine reaches the node's API.
+func (c *Config) localURL() (string, error) {
+	scheme, address := "http://", c.HTTP
+	if c.HTTPS != "" || c.TLS != "" {
+		scheme, address = "https://", cmp.Or(c.HTTPS, DefaultHTTPS)
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return "", configErrorf("the address %q must be host:port or :port", address)
+	}
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return scheme + net.JoinHostPort(host, port), nil
 }
 
 // configWithoutFlags returns the settings from the environment and the configuration file. It ignores
@@ -67,12 +76,14 @@ func configWithoutFlags() *Config {
 	return config
 }
 
-// askReady requests the node's readiness endpoint. It skips certificate verification, because
+// localClient calls the node on this machine. It skips certificate verification, because
 // the certificate names the hosts that clients use and not the local address. That is safe,
 // since the request stays on this machine and carries no secret.
+var localClient = http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+
+// askReady requests the node's readiness endpoint.
 func askReady(url string) error {
-	client := http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	res, err := client.Get(url)
+	res, err := localClient.Get(url)
 	if err != nil {
 		return fmt.Errorf("the node does not respond: %w", err)
 	}

@@ -16,12 +16,14 @@ func TestSupervisorsAllowAWholeGracefulShutdown(t *testing.T) {
 	setting := regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminationGracePeriodSeconds: )(\d+)`)
 	for _, file := range []string{"deploy/spoolraft.service", "deploy/kubernetes.yaml", "docker-compose.yml"} {
 		text, err := os.ReadFile("../../../../" + file)
-		match := setting.FindSubmatch(text)
-		if match == nil {
+		matches := setting.FindAllSubmatch(text, -1)
+		if matches == nil {
 			t.Fatalf("%s has no stop timeout (%v)", file, err)
 		}
-		if seconds, _ := strconv.Atoi(string(match[1])); time.Duration(seconds)*time.Second < longest {
-			t.Errorf("%s allows %d s, but a shutdown can take %v", file, seconds, longest)
+		for _, match := range matches {
+			if seconds, _ := strconv.Atoi(string(match[1])); time.Duration(seconds)*time.Second < longest {
+				t.Errorf("%s allows %d s, but a shutdown can take %v", file, seconds, longest)
+			}
 		}
 	}
 }

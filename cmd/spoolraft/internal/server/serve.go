@@ -20,7 +20,7 @@ import (
 
 // Commands returns the commands that run nodes, and the helper commands for the container image.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand(), idleCommand()}
+	return []*cobra.Command{devCommand(), serveCommand(), healthcheckCommand(), holdCommand(), idleCommand()}
 }
 
 func serveCommand() *cobra.Command {

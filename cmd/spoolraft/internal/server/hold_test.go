@@ -1,0 +1,88 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
+	const never = -1
+	well, needed := podView{others: 2, members: 3, mayFail: true}, podView{others: 1, members: 3}
+	for name, tt := range map[string]struct {
+		views  []podView // The last one repeats.
+		checks int
+	}{
+		"all are well":                 {[]podView{well}, 1},
+		"another pod is down":          {[]podView{needed}, never},
+		"the other pod returns":        {[]podView{needed, needed, well}, 3},
+		"a dead pod is still listed":   {[]podView{{others: 2, members: 3}}, never},
+		"two of three are deleted":     {[]podView{{others: 1, members: 3, mayFail: true}}, never},
+		"two of four are deleted":      {[]podView{{others: 2, members: 4, mayFail: true}}, never},
+		"two of five are deleted":      {[]podView{{others: 3, members: 5, mayFail: true}}, 1},
+		"DNS lags behind a scale-down": {[]podView{{others: 6, listed: true, members: 7, mayFail: true}, {others: 3, members: 7, mayFail: true}}, never},
+		"only the container restarts":  {[]podView{{others: 2, listed: true, members: 3, mayFail: true}}, staleChecks + 1},
+		"all are deleted":              {[]podView{{members: 3}}, uselessChecks},
+		"DNS fails now and then":       {[]podView{{}, {}, needed, {}, {}, needed}, never},
+		"this node is the broken one":  {[]podView{{others: 1, unready: true}}, uselessChecks},
+		"this node is the slow one":    {[]podView{{others: 2, members: 3, faulty: true}}, 1},
+		"it is slow, but needed":       {[]podView{{others: 1, first: true, members: 3, faulty: true}}, never},
+		"it is the first of two":       {[]podView{{others: 1, first: true, members: 3, mayFail: true}}, turnChecks},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			defer cancel()
+			var log strings.Builder
+			checks := 0
+			hold(ctx, slog.New(slog.NewTextHandler(&log, nil)), func() podView {
+				checks++
+				return tt.views[min(checks, len(tt.views))-1]
+			})
+			if ctx.Err() != nil {
+				checks = never
+			}
+			if checks != tt.checks || checks == never && strings.Count(log.String(), "the quorum needs it") != 2 {
+				t.Errorf("%s: the hold ended after %d checks, want %d\n%s", name, checks, tt.checks, &log)
+			}
+		})
+	}
+}
+
+func TestOnlyOneDeletedPodIsFirst(t *testing.T) {
+	for self, want := range map[string]podView{"a": {listed: true}, "b": {others: 1, first: true}, "c": {others: 1}} {
+		var got podView
+		if got.place(self, []string{"a"}, []string{"c", "a", "b"}); got != want {
+			t.Errorf("%s: got %+v, want %+v", self, got, want)
+		}
+	}
+}
+
+func TestHoldAsksTheNode(t *testing.T) {
+	const members = "spoolraft_member_reachable{member=\"n1\"} 1\nspoolraft_member_reachable{member=\"n2\"} 0\n"
+	for _, tt := range []struct {
+		ready int
+		line  string
+		want  podView
+	}{
+		{200, "spoolraft_voters_may_fail 1", podView{members: 2, mayFail: true}},
+		{200, "spoolraft_voters_may_fail 0", podView{members: 2}},
+		{503, "spoolraft_voters_may_fail 0", podView{unready: true}},
+		{200, `spoolraft_cluster_fault{kind="disk_slow",member="n1",peer=""} 1`, podView{members: 2, faulty: true}},
+		{200, `spoolraft_cluster_fault{kind="link_down",member="n2",peer="n10"} 1`, podView{members: 2}},
+	} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(map[string]int{"/readyz": tt.ready, "/metrics": http.StatusOK}[r.URL.Path])
+			fmt.Fprintln(w, members+tt.line)
+		}))
+		if got := viewOf(node.URL, "n1"); got != tt.want {
+			t.Errorf("%+v: got %+v", tt, got)
+		}
+		node.Close()
+	}
+}

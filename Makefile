@@ -192,7 +192,7 @@ test-compose: ## Run three containers through kills, pauses and partitions; need
 	SPOOLRAFT_TEST_COMPOSE=1 $(GO) test -count=1 -v -timeout 20m ./test/compose
 
 test-kubernetes: ## Give the chart and its page to a real Kubernetes API server on loopback; needs micromamba, or Helm and Kubernetes' programs
-	$(GO) -C test/deploy test -count=1 -v -tags apiserver -run TestAPIServer .
+	$(GO) -C test/deploy test -count=1 -v -timeout 30m -tags apiserver -run TestAPIServer .
 
 manifest: ## Generate deploy/kubernetes.yaml from the Helm chart; needs Helm or micromamba
 	@mkdir -p out

@@ -46,6 +46,16 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: spoolraft}
 ---
+# At bootstrap, this must equal the number of replicas.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: spoolraft-size
+  # Running pods still need it after a rollback to a chart without it.
+  annotations: {helm.sh/resource-policy: keep}
+data:
+  nodes: "3"
+---
 # Clients connect to this service, which routes to ready nodes only.
 apiVersion: v1
 kind: Service
@@ -73,15 +83,26 @@ spec:
     - {name: gossip, port: 7946}
     - {name: gossip-udp, port: 7946, protocol: UDP}
 ---
+# A deleted pod learns from this service how many other pods will keep running.
+apiVersion: v1
+kind: Service
+metadata:
+  name: spoolraft-ready
+  labels: {app.kubernetes.io/name: spoolraft}
+spec:
+  clusterIP: None
+  selector: {app.kubernetes.io/name: spoolraft}
+  ports:
+    - {name: peer, port: 7000}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: spoolraft
   labels: {app.kubernetes.io/name: spoolraft}
+  annotations: {spoolraft/chart: "spoolraft", spoolraft/pod-checksum: "cfa9ff65ed812175"}
 spec:
   serviceName: spoolraft-nodes
-  # At bootstrap this must equal SPOOLRAFT_EXPECT, and SPOOLRAFT_JOIN must list every pod.
-  # Otherwise the cluster may never form.
   replicas: 3
   # No node becomes ready alone. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
@@ -92,13 +113,13 @@ spec:
     matchLabels: {app.kubernetes.io/name: spoolraft}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: spoolraft}
+      labels: {"app.kubernetes.io/name":"spoolraft"}
     spec:
       # Service links would add SPOOLRAFT_ variables, which the node reads as settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # A graceful shutdown waits for channel deliveries. Allow 65 s more than the longest timeout_ms.
-      terminationGracePeriodSeconds: 95
+      # This is the limit of the hold below, plus 95 s for a graceful shutdown.
+      terminationGracePeriodSeconds: 86495
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -127,9 +148,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: SPOOLRAFT_ADVERTISE
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            - name: SPOOLRAFT_JOIN
-              value: spoolraft-0.spoolraft-nodes:7946,spoolraft-1.spoolraft-nodes:7946,spoolraft-2.spoolraft-nodes:7946
-            - {name: SPOOLRAFT_EXPECT, value: "3"}
+            - {name: SPOOLRAFT_JOIN, value: "spoolraft-nodes:7946"}
+            - {name: SPOOLRAFT_BOOTSTRAP, value: manual}
+            - name: SPOOLRAFT_EXPECT
+              valueFrom: {configMapKeyRef: {name: spoolraft-size, key: nodes}}
             - {name: SPOOLRAFT_DATA, value: /data}
             - {name: SPOOLRAFT_KEYS, value: /etc/spoolraft/keys}
             - {name: SPOOLRAFT_GOSSIP_KEYS, value: /etc/spoolraft/gossip.keys}
@@ -150,19 +172,22 @@ spec:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             periodSeconds: 5
             failureThreshold: 120
+            terminationGracePeriodSeconds: 95
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTP}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 95
+          # A deleted pod keeps running while the quorum needs it. Updates ignore the disruption budget.
+          lifecycle:
+            preStop:
+              exec: {command: [/spoolraft, hold, spoolraft-ready, --limit=86400s, --log=/proc/1/fd/2]}
           # A node is ready once it serves and votes, and a rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: http, scheme: HTTP}
             periodSeconds: 5
             timeoutSeconds: 5
-          # The node keeps serving until the service has stopped routing to it.
-          lifecycle:
-            preStop: {sleep: {seconds: 5}}
           resources:
             limits:
               memory: 2Gi
@@ -176,9 +201,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/spoolraft, readOnly: true}
-            # Each pod mounts only its own private key. Kubernetes never updates such a mount,
-            # so the node reads its certificate from a second volume, which has no keys.
-            - {name: certificates, mountPath: /etc/spoolraft-tls, subPathExpr: $(SPOOLRAFT_NODE_ID), readOnly: true}
+            # Each pod mounts only its own private key. Kubernetes never updates such a file, and would
+            # empty such a directory, so the certificates come from a second volume, which has no keys.
+            - {name: certificates, mountPath: /etc/spoolraft-tls/tls.key, subPathExpr: $(SPOOLRAFT_NODE_ID)/tls.key, readOnly: true}
             - {name: public-certificates, mountPath: /etc/spoolraft-certs, readOnly: true}
       volumes:
         - name: secrets
@@ -187,42 +212,27 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - secret:
-                  name: spoolraft-0
-                  items:
-                    - {key: tls.crt, path: spoolraft-0/tls.crt}
-                    - {key: tls.key, path: spoolraft-0/tls.key}
-                    - {key: ca.crt, path: spoolraft-0/ca.crt}
-              - secret:
-                  name: spoolraft-1
-                  items:
-                    - {key: tls.crt, path: spoolraft-1/tls.crt}
-                    - {key: tls.key, path: spoolraft-1/tls.key}
-                    - {key: ca.crt, path: spoolraft-1/ca.crt}
-              - secret:
-                  name: spoolraft-2
-                  items:
-                    - {key: tls.crt, path: spoolraft-2/tls.crt}
-                    - {key: tls.key, path: spoolraft-2/tls.key}
-                    - {key: ca.crt, path: spoolraft-2/ca.crt}
+              - secret: {name: spoolraft-0, optional: false, items: [{key: tls.key, path: spoolraft-0/tls.key}]}
+              - secret: {name: spoolraft-1, optional: false, items: [{key: tls.key, path: spoolraft-1/tls.key}]}
+              - secret: {name: spoolraft-2, optional: false, items: [{key: tls.key, path: spoolraft-2/tls.key}]}
+              - secret: {name: spoolraft-3, optional: true, items: [{key: tls.key, path: spoolraft-3/tls.key}]}
+              - secret: {name: spoolraft-4, optional: true, items: [{key: tls.key, path: spoolraft-4/tls.key}]}
+              - secret: {name: spoolraft-5, optional: true, items: [{key: tls.key, path: spoolraft-5/tls.key}]}
+              - secret: {name: spoolraft-6, optional: true, items: [{key: tls.key, path: spoolraft-6/tls.key}]}
+              - secret: {name: spoolraft-7, optional: true, items: [{key: tls.key, path: spoolraft-7/tls.key}]}
+              - secret: {name: spoolraft-8, optional: true, items: [{key: tls.key, path: spoolraft-8/tls.key}]}
         - name: public-certificates
           projected:
             sources:
-              - secret:
-                  name: spoolraft-0
-                  items:
-                    - {key: tls.crt, path: spoolraft-0/tls.crt}
-                    - {key: ca.crt, path: spoolraft-0/ca.crt}
-              - secret:
-                  name: spoolraft-1
-                  items:
-                    - {key: tls.crt, path: spoolraft-1/tls.crt}
-                    - {key: ca.crt, path: spoolraft-1/ca.crt}
-              - secret:
-                  name: spoolraft-2
-                  items:
-                    - {key: tls.crt, path: spoolraft-2/tls.crt}
-                    - {key: ca.crt, path: spoolraft-2/ca.crt}
+              - secret: {name: spoolraft-0, optional: false, items: [{key: tls.crt, path: spoolraft-0/tls.crt}, {key: ca.crt, path: spoolraft-0/ca.crt}]}
+              - secret: {name: spoolraft-1, optional: false, items: [{key: tls.crt, path: spoolraft-1/tls.crt}, {key: ca.crt, path: spoolraft-1/ca.crt}]}
+              - secret: {name: spoolraft-2, optional: false, items: [{key: tls.crt, path: spoolraft-2/tls.crt}, {key: ca.crt, path: spoolraft-2/ca.crt}]}
+              - secret: {name: spoolraft-3, optional: true, items: [{key: tls.crt, path: spoolraft-3/tls.crt}, {key: ca.crt, path: spoolraft-3/ca.crt}]}
+              - secret: {name: spoolraft-4, optional: true, items: [{key: tls.crt, path: spoolraft-4/tls.crt}, {key: ca.crt, path: spoolraft-4/ca.crt}]}
+              - secret: {name: spoolraft-5, optional: true, items: [{key: tls.crt, path: spoolraft-5/tls.crt}, {key: ca.crt, path: spoolraft-5/ca.crt}]}
+              - secret: {name: spoolraft-6, optional: true, items: [{key: tls.crt, path: spoolraft-6/tls.crt}, {key: ca.crt, path: spoolraft-6/ca.crt}]}
+              - secret: {name: spoolraft-7, optional: true, items: [{key: tls.crt, path: spoolraft-7/tls.crt}, {key: ca.crt, path: spoolraft-7/ca.crt}]}
+              - secret: {name: spoolraft-8, optional: true, items: [{key: tls.crt, path: spoolraft-8/tls.crt}, {key: ca.crt, path: spoolraft-8/ca.crt}]}
   volumeClaimTemplates:
     - metadata:
         name: data

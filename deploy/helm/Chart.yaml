@@ -3,5 +3,5 @@ name: spoolraft
 description: A replicated message queue with safe retries
 type: application
 version: 1.0.0
-kubeVersion: ">=1.30.0-0" # for the sleep before a pod stops
+kubeVersion: ">=1.30.0-0"
 home: https://github.com/spoolraft/spoolraft

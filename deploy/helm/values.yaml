@@ -1,4 +1,12 @@
-# See docs/operations/kubernetes.md. All resources and secrets are named after the release.
+# See docs/operations/kubernetes.md.
+
+# Resources and secrets are named after the release, or RELEASE-spoolraft in a dependency whose
+# release does not have "spoolraft" in its name. This value replaces that NAME. Never change the
+# name of a running cluster, because its volumes have it too.
+fullnameOverride: ""
+
+# A parent chart can use this as the condition of its dependency.
+enabled: true
 
 # Required: your image with a fixed tag or a digest. With a moving tag, a rescheduled pod
 # would upgrade by itself, and the upgrade of the last node cannot be undone.
@@ -12,19 +20,39 @@ replicas: 3
 # Traffic between nodes is always encrypted.
 clientTLS: true
 
+# The secret with tls.crt, tls.key and ca.crt for clients. Without it and without an issuer, the
+# nodes serve clients with their peer keys.
+clientTLSSecret: ""
+
 # The SQS API listens on port 9324. It needs sqs.keys in the secret.
 sqs: true
 
-# By default, pod N reads its certificate from the secret RELEASE-N. If you name an issuer,
+# By default, pod N reads its certificate from the secret NAME-N. If you name an issuer,
 # cert-manager's CSI driver gives each pod its own certificate instead. The issuer must sign
 # only this cluster's nodes.
 issuer:
   name: ""
   kind: Issuer
+  clusterDomain: cluster.local
+
+# These map names to the files of docs/guides/queue-files.md. A change restarts the pods. It
+# replaces a schedule, but never changes an existing queue, topic or subscription. For example:
+#
+#   queues: {audit: {}}
+#   schedules:
+#     nightly: {cron: "0 2 * * *", queue: audit}
+#   topics:
+#     events: | # A topic must be text, because Helm drops empty entries and rounds long numbers.
+#       subscriptions:
+#         audit:
+queues: {}
+topics: {}
+schedules: {}
 
 # Further environment variables of the nodes, in the form of a container's env. The quotas fit
 # the memory and storage below, and apply at bootstrap only.
 env: []
+envFrom: []
 quotas:
   messages: 1000000
   dataBytes: 500000000
@@ -35,13 +63,31 @@ resources:
   limits: {memory: 2Gi}
 nodeSelector: {}
 tolerations: []
+topologySpreadConstraints: []
+priorityClassName: ""
+serviceAccountName: ""
+podLabels: {}
+podAnnotations: {}
+extraVolumes: []
+extraVolumeMounts: []
+
+# Each of these replaces the chart's default as a whole. By default, every pod needs its own
+# machine, and runs without privileges as the user and group 65532. OpenShift chooses the user
+# itself, so set podSecurityContext to {runAsNonRoot: true} there.
+affinity: {}
+podSecurityContext: {}
+securityContext: {}
+
+service:
+  type: "" # ClusterIP by default
+  annotations: {}
 
 # Kubernetes does not let an upgrade change these two.
 storage:
   size: 10Gi
   className: ""
 
-# A restore or a recovery writes a new directory on the volume. Name it here from then on.
+# Leave this as it is, also if an earlier restore made you change it.
 dataDirectory: /data
 
 # The pods idle instead of running nodes, so that you can run commands on their volumes.
@@ -53,7 +99,14 @@ partition: 0
 # A graceful shutdown waits for channel deliveries. Allow 65 s more than the longest timeout_ms.
 stopSeconds: 95
 
+# A deleted pod keeps running for up to this long while the quorum needs it.
+holdSeconds: 86400
+
+# With true, an upgrade proceeds whatever the state of the pods.
+skipChecks: false
+
 networkPolicy:
+  enabled: true
   # Who may reach the API ports, as peers of a network policy. Empty allows everyone.
   clients: []
   # Nodes can reach only each other and DNS. Add rules for channel backends, Kafka, Redis and
@@ -67,11 +120,17 @@ monitoring:
   labels: {} # the labels by which your Prometheus selects them
 
 backup:
-  # An rclone directory, such as s3:backups/prod, turns backups on. The secret RELEASE-backup
-  # holds the job's environment: SPOOLER_KEY, and the RCLONE_CONFIG_* variables of the remote.
+  # An rclone directory, such as s3:backups/prod, turns backups on. The secret NAME-backup
+  # holds the job's environment: SPOOLER_KEY from a node's backup.env, and the remote's
+  # RCLONE_CONFIG_* variables.
   to: ""
   schedule: "0 */6 * * *"
   image: rclone/rclone:1.73.3
   serviceAccountName: default
   # The job keeps the backup on its machine's disk until it is uploaded.
   scratchSize: 10Gi
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 1Gi}
+  podLabels: {}
+  podAnnotations: {}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/internal/testtool"
@@ -21,6 +22,9 @@ import (
 // no pod runs.
 type controlPlane struct{ env []string }
 
+// pollPause keeps kubectl, which is expensive to start, from starving the servers that it polls.
+const pollPause = time.Second
+
 func startControlPlane(t *testing.T) controlPlane {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
@@ -31,7 +35,7 @@ func startControlPlane(t *testing.T) controlPlane {
 		"clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:%s", "certificate-authority": %q}}],
 		"users": [{"name": "test", "user": {"token": "token"}}],
 		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, port, in("ca.crt")), 0o600))
-	background(t, testtool.Command(t, testtool.Etcd, "--data-dir", in("etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
+	background(t, testtool.Command(t, testtool.Etcd, "--unsafe-no-fsync", "--data-dir", in("etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer))
 	background(t, testtool.Command(t, testtool.KubeAPIServer, "--etcd-servers", etcd, "--bind-address", "127.0.0.1", "--secure-port", port,
 		"--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "10.96.0.0/16",
@@ -39,6 +43,7 @@ func startControlPlane(t *testing.T) controlPlane {
 		"--service-account-issuer", "test", "--service-account-key-file", in("ca.key"), "--service-account-signing-key-file", in("ca.key")))
 	c := controlPlane{append(testtool.Unhidden(), "KUBECONFIG="+in("kubeconfig"), "KUBECACHEDIR="+in("cache"), "XDG_CONFIG_HOME="+dir, "XDG_CACHE_HOME="+dir)}
 	await.UntilState(t, "the API server", func() (bool, string) {
+		time.Sleep(pollPause)
 		out, err := c.command(t, testtool.Kubectl, "get", "--raw", "/readyz").CombinedOutput() // The controllers wait only ten seconds for that.
 		return err == nil, string(out)
 	})
@@ -69,6 +74,7 @@ func (c controlPlane) restrict(t *testing.T, namespace string) {
 func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
 	t.Helper()
 	await.UntilState(t, "pods that run "+want, func() (bool, string) {
+		time.Sleep(pollPause)
 		got := c.kubectl(t, "", "get pods -n "+namespace+" -o jsonpath={.items[*].spec.containers[0].args[0]}")
 		return got == want, got
 	})
@@ -112,6 +118,9 @@ func TestAPIServer(t *testing.T) {
 		}
 	})
 
+	t.Run("over the released chart", c.checkUpgradeInPlace)
+	t.Run("changes that endanger the quorum", c.checkRefusals)
+
 	t.Run("the manual", func(t *testing.T) {
 		repo, err := filepath.Abs(root)
 		must(t, err)
@@ -119,7 +128,17 @@ func TestAPIServer(t *testing.T) {
 		shell.Dir, shell.Env = t.TempDir(), append(slices.Clone(c.env), "REPO="+repo, "PATH="+binaryDir+":"+testtool.Dir(t, testtool.Kubectl)+":"+os.Getenv("PATH"))
 		parts.RunPage(t, shell, filepath.Join(repo, "docs/operations/kubernetes.md"), 5, strings.NewReplacer())
 		c.awaitPods(t, "default", "serve serve serve")
-		for _, step := range []struct{ value, pods string }{{"maintenance=true", "idle idle idle"}, {"dataDirectory=/data/2", "serve serve serve"}} {
+		// A renewal must not undo a change to the API keys.
+		c.kubectl(t, "", `patch secret spoolraft -p {"data":{"keys":"edit"}}`)
+		renew := exec.Command("bash", "-ec", "spoolraft cluster prepare prod --renew; $REPO/deploy/kubernetes-secrets.sh prod default")
+		renew.Dir, renew.Env = shell.Dir, shell.Env
+		const certificate = `get secret spoolraft-2 -o jsonpath={.data.tls\.crt}`
+		before := c.kubectl(t, "", certificate)
+		output(t, renew)
+		if c.kubectl(t, "", certificate) == before || c.kubectl(t, "", "get secret spoolraft -o jsonpath={.data.keys}") != "edit" {
+			t.Error("the script has kept a certificate or replaced the API keys")
+		}
+		for _, step := range []struct{ value, pods string }{{"maintenance=true", "idle idle idle"}, {"maintenance=false", "serve serve serve"}} {
 			output(t, c.command(t, testtool.Helm, append([]string{"upgrade", "spoolraft", chart}, setFlags(step.value)...)...))
 			c.kubectl(t, "", "delete pods -l app.kubernetes.io/name=spoolraft")
 			c.awaitPods(t, "default", step.pods)

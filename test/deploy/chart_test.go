@@ -1,7 +1,10 @@
 package deploy
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -25,15 +28,34 @@ var variants = map[string][]string{
 	"default":     nil,
 	"five nodes":  {"replicas=5", "partition=1", "storage.size=1Ti", "storage.className=fast", "stopSeconds=300", "quotas.dataBytes=900000000000"},
 	"plain":       {"clientTLS=false", "sqs=false", "backup.to=s3:backups", "monitoring.scrape=true"},
-	"issuer":      {"issuer.name=nodes", "issuer.kind=ClusterIssuer"},
+	"issuer":      {"issuer.name=nodes", "issuer.kind=ClusterIssuer", "issuer.clusterDomain=example.test"},
 	"maintenance": {"maintenance=true", "dataDirectory=/data/2", "backup.to=s3:backups"},
 	"monitored":   {"monitoring.scrape=true", "monitoring.alerts=true", "monitoring.labels.release=prometheus"},
+	"declared":    declared,
+	"platform": {
+		"enabled=true", "fullnameOverride=queue", "holdSeconds=60", "skipChecks=true", "podLabels.team=shop", "podAnnotations.owner=shop",
+		"priorityClassName=system-cluster-critical", "serviceAccountName=default", "service.type=NodePort", "service.annotations.owner=shop",
+		"podSecurityContext.runAsNonRoot=true", "podSecurityContext.seccompProfile.type=RuntimeDefault", "envFrom[0].secretRef.name=channels",
+		"securityContext.allowPrivilegeEscalation=false", "securityContext.capabilities.drop[0]=ALL",
+		"affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack",
+		"affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector.matchLabels.team=shop",
+		"topologySpreadConstraints[0].labelSelector.matchLabels.team=shop",
+		"topologySpreadConstraints[0].maxSkew=1", "topologySpreadConstraints[0].topologyKey=zone", "topologySpreadConstraints[0].whenUnsatisfiable=DoNotSchedule",
+		"extraVolumes[0].name=kafka", "extraVolumes[0].secret.secretName=kafka", "extraVolumeMounts[0].name=kafka", "extraVolumeMounts[0].mountPath=/kafka",
+		"backup.to=s3:backups", "backup.resources.limits.cpu=1", "backup.podLabels.team=shop", "backup.podAnnotations.owner=shop",
+	},
 	"customized": {
 		"env[0].name=SPOOLRAFT_LOG_LEVEL", "env[0].value=warn", "imagePullSecrets[0].name=registry", "nodeSelector.disk=ssd", "resources.limits.cpu=4",
 		"tolerations[0].operator=Exists", "networkPolicy.clients[0].namespaceSelector.matchLabels.team=shop",
 		"networkPolicy.egress[0].to[0].ipBlock.cidr=10.0.0.0/8", "networkPolicy.egress[0].ports[0].port=9092",
 		"backup.to=s3:backups", "backup.schedule=@daily", "backup.serviceAccountName=uploader", "backup.scratchSize=1Ti", "backup.image=rclone:1",
 	},
+}
+
+// declared holds the values with which TestPods runs nodes.
+var declared = []string{
+	"clientTLSSecret=spoolraft-api", "queues.orders.dedupWindowSeconds=3600", "queues.audit:eu=retentionSeconds: 1209600",
+	`topics.events=subscriptions: {"audit:eu": null}`, "schedules.leap.cron=0 0 29 2 *", "schedules.leap.topic=events",
 }
 
 // setFlags returns the Helm flags that set a test image and the given chart values.
@@ -53,6 +75,7 @@ func render(t *testing.T, values ...string) string {
 // manifest holds the resources of one installation.
 type manifest struct {
 	set      appsv1.StatefulSet
+	size     corev1.ConfigMap
 	policy   networkingv1.NetworkPolicy
 	backup   batchv1.CronJob
 	services map[string]corev1.Service
@@ -71,7 +94,7 @@ func decode(t *testing.T, text string) manifest {
 		}
 		var service corev1.Service
 		into, known := map[string]any{
-			"v1/Service": &service, "apps/v1/StatefulSet": &m.set, "policy/v1/PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
+			"v1/ConfigMap": &m.size, "v1/Service": &service, "apps/v1/StatefulSet": &m.set, "policy/v1/PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
 			"networking.k8s.io/v1/NetworkPolicy": &m.policy, "batch/v1/CronJob": &m.backup,
 			"monitoring.coreos.com/v1/PodMonitor": new(map[string]any), "monitoring.coreos.com/v1/PrometheusRule": &m.rules,
 		}[kind.APIVersion+"/"+kind.Kind]
@@ -98,8 +121,54 @@ func TestTheChartHasEveryAlert(t *testing.T) {
 	var rules map[string]any
 	must(t, yaml.Unmarshal([]byte(read(t, "monitoring/alerts.yml")), &rules))
 	want, _ := yaml.Marshal(rules)
-	if got, _ := yaml.Marshal(decode(t, render(t, variants["monitored"]...)).rules["spec"]); string(got) != string(want) {
+	if got, _ := yaml.Marshal(decode(t, render(t, "monitoring.alerts=true")).rules["spec"]); string(got) != string(want) {
 		t.Errorf("the chart has the rules\n%s", got)
+	}
+}
+
+func TestScalingRestartsNoPod(t *testing.T) {
+	if !reflect.DeepEqual(decode(t, render(t)).set.Spec.Template, decode(t, render(t, "replicas=5")).set.Spec.Template) {
+		t.Error("the pod template depends on the number of replicas")
+	}
+}
+
+func TestPlatformValuesReplaceTheDefaults(t *testing.T) {
+	m := decode(t, render(t, slices.Concat(variants["platform"], []string{"networkPolicy.enabled=false"})...))
+	job := m.backup.Spec.JobTemplate.Spec.Template
+	for _, pod := range []corev1.PodTemplateSpec{m.set.Spec.Template, job} {
+		if user := pod.Spec.SecurityContext; user.RunAsUser != nil || user.FSGroup != nil || pod.Labels["team"] != "shop" || pod.Annotations["owner"] != "shop" {
+			t.Errorf("a pod has the labels %v, the annotations %v and %v", pod.Labels, pod.Annotations, user)
+		}
+	}
+	for _, c := range slices.Concat(job.Spec.InitContainers, job.Spec.Containers) {
+		if len(c.Resources.Requests) != 2 || len(c.Resources.Limits) != 2 {
+			t.Errorf("a compute quota would reject the container %s: %v", c.Name, c.Resources)
+		}
+	}
+	if m.policy.Name != "" {
+		t.Error("the network policy is still there")
+	}
+}
+
+// parentOf returns an empty chart named shop that depends on the chart in dir.
+func parentOf(t *testing.T, dir string) string {
+	parent := t.TempDir()
+	const text = "{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: spoolraft, version: '*', condition: spoolraft.enabled}]}"
+	must(t, os.WriteFile(filepath.Join(parent, "Chart.yaml"), []byte(text), 0o600))
+	must(t, os.Mkdir(filepath.Join(parent, "charts"), 0o700))
+	output(t, exec.Command("cp", "-RL", dir, filepath.Join(parent, "charts/spoolraft")))
+	return parent
+}
+
+func TestADependencyLeavesTheReleaseNameToItsParent(t *testing.T) {
+	helm := []string{"template", "acme", parentOf(t, chart), "--kube-version", "1.30.0", "--set"}
+	text := output(t, testtool.Command(t, testtool.Helm, append(helm, "spoolraft.image=spoolraft:2,spoolraft.backup.to=s3:b,spoolraft.monitoring.scrape=true")...))
+	checkManifest(t, decode(t, text), settings(t))
+	if strings.Count(text, "acme") != strings.Count(text, "acme-spoolraft") {
+		t.Errorf("the chart uses the bare name of the release:\n%s", text)
+	}
+	if text := output(t, testtool.Command(t, testtool.Helm, append(helm, "spoolraft.enabled=false")...)); strings.TrimSpace(text) != "" {
+		t.Errorf("a disabled dependency renders\n%s", text)
 	}
 }
 
@@ -107,7 +176,8 @@ func TestTheChartRejectsMistakes(t *testing.T) {
 	for value, want := range map[string]string{
 		"image=": "fixed tag", "image=spoolraft": "fixed tag", "image=spoolraft:latest": "fixed tag", "image=registry:5000/spoolraft": "fixed tag",
 		"replicas=2": "replicas", "replica=5": "replica", "dataDirectory=/restored": "dataDirectory", "backup.too=s3:backups": "too",
-		"quotas.messages=null": "messages",
+		"quotas.messages=null": "messages", "maintenance=true,partition=1": "set partition to 0", "enabled=false": "condition",
+		"queues.a/b.maxRetries=1": "a/b", "topics.events.subscriptions.audit.filter.id[0]=9007199254740993": "as text",
 	} {
 		if out, err := template(t, value).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v\n%s", value, err, out)

@@ -64,12 +64,13 @@ func checkManifest(t *testing.T, m manifest, known map[string]bool) {
 		}
 		values[env.Name] = env.Value
 	}
-	var join []string
-	for i := range *set.Spec.Replicas {
-		join = append(join, fmt.Sprintf("%s-%d.%s:7946", set.Name, i, set.Spec.ServiceName))
+	if values["SPOOLRAFT_JOIN"] != set.Spec.ServiceName+":7946" || values["SPOOLRAFT_BOOTSTRAP"] != "manual" || m.size.Data["nodes"] != fmt.Sprint(*set.Spec.Replicas) {
+		t.Errorf("%d pods expect %v and have the settings %v", *set.Spec.Replicas, m.size.Data, values)
 	}
-	if want := strings.Join(join, ","); values["SPOOLRAFT_JOIN"] != want || values["SPOOLRAFT_EXPECT"] != fmt.Sprint(len(join)) {
-		t.Errorf("%s of %s nodes are to be joined, the pods are %s", values["SPOOLRAFT_JOIN"], values["SPOOLRAFT_EXPECT"], want)
+	if c := set.Spec.Template.Spec.Containers[0]; c.Args[0] == "serve" {
+		if ready := services[c.Lifecycle.PreStop.Exec.Command[2]]; ready.Spec.ClusterIP != corev1.ClusterIPNone || ready.Spec.PublishNotReadyAddresses {
+			t.Errorf("%v does not name a service that lists only the ready pods", c.Lifecycle.PreStop.Exec.Command)
+		}
 	}
 	ownCertificates(t, &set, values["SPOOLRAFT_PEER_TLS"])
 
@@ -103,7 +104,7 @@ func checkManifest(t *testing.T, m manifest, known map[string]bool) {
 func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 	t.Helper()
 	pod := set.Spec.Template.Spec
-	mount := pod.Containers[0].VolumeMounts[slices.IndexFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == path })]
+	mount := pod.Containers[0].VolumeMounts[slices.IndexFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool { return strings.HasPrefix(m.MountPath, path) })]
 	if slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name && v.CSI != nil }) {
 		return // The driver issues a certificate for each pod.
 	}
@@ -112,13 +113,18 @@ func ownCertificates(t *testing.T, set *appsv1.StatefulSet, path string) {
 			t.Errorf("every pod has the private keys in the volume %s", v.Name)
 		}
 	}
-	if mount.SubPathExpr != "$(SPOOLRAFT_NODE_ID)" {
+	if mount.SubPathExpr != "$(SPOOLRAFT_NODE_ID)/tls.key" {
 		t.Errorf("every pod has %q of the certificates", mount.SubPathExpr)
 	}
 	files := map[string]bool{}
-	for _, source := range pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })].Projected.Sources {
-		for _, item := range source.Secret.Items {
-			files[source.Secret.Name+"/"+item.Key] = item.Path == source.Secret.Name+"/"+item.Key
+	for _, v := range pod.Volumes {
+		if v.Projected == nil {
+			continue
+		}
+		for _, source := range v.Projected.Sources {
+			for _, item := range source.Secret.Items {
+				files[source.Secret.Name+"/"+item.Key] = item.Path == source.Secret.Name+"/"+item.Key
+			}
 		}
 	}
 	for i := range *set.Spec.Replicas {

@@ -18,18 +18,19 @@ type kubelet struct {
 	t       *testing.T
 	dir     string
 	network string
-	secrets map[string]map[string]string // the contents of each secret, by name and key
+	secrets map[string]map[string]string // the contents of each secret and ConfigMap, by name and key
 }
 
 // pod is one pod on a kubelet.
 type pod struct {
 	*kubelet
-	name, ip string
-	spec     corev1.PodSpec
+	name, ip    string
+	spec        corev1.PodSpec
+	annotations map[string]string
 }
 
-func (k *kubelet) pod(name string, number int, spec corev1.PodSpec) pod {
-	p := pod{k, name, k.address(number), spec}
+func (k *kubelet) pod(name string, number int, template corev1.PodTemplateSpec) pod {
+	p := pod{k, name, k.address(number), template.Spec, template.Annotations}
 	p.updateVolumes(true)
 	return p
 }
@@ -44,15 +45,20 @@ func (p pod) expand(text string) string {
 }
 
 // updateVolumes writes the secrets into the pod's mounts. As in Kubernetes, a mount of a subpath
-// is written only when the pod starts.
+// is written only when the pod starts, and an update empties it if it is a directory.
 func (p pod) updateVolumes(starting bool) {
 	for _, c := range append(p.spec.InitContainers, p.spec.Containers...) {
 		for _, mount := range c.VolumeMounts {
 			subPath := p.expand(cmp.Or(mount.SubPathExpr, mount.SubPath))
 			if subPath != "" && !starting {
+				if info, err := os.Stat(p.path(mount.MountPath)); err == nil && info.IsDir() {
+					must(p.t, os.RemoveAll(p.path(mount.MountPath)))
+				}
 				continue
 			}
-			must(p.t, os.MkdirAll(p.path(mount.MountPath), 0o700))
+			if subPath == "" {
+				must(p.t, os.MkdirAll(p.path(mount.MountPath), 0o700))
+			}
 			for name, content := range p.filesOf(mount.Name) {
 				if name, inside := strings.CutPrefix(name, subPath); inside {
 					path := filepath.Join(p.path(mount.MountPath), name)
@@ -65,7 +71,7 @@ func (p pod) updateVolumes(starting bool) {
 	}
 }
 
-// filesOf returns the files that secrets put into a volume.
+// filesOf returns the files that secrets and annotations put into a volume.
 func (p pod) filesOf(volume string) map[string]string {
 	files := map[string]string{}
 	add := func(secret string, items []corev1.KeyToPath) {
@@ -83,7 +89,13 @@ func (p pod) filesOf(volume string) map[string]string {
 			add(v.Secret.SecretName, v.Secret.Items)
 		case v.Projected != nil:
 			for _, source := range v.Projected.Sources {
-				add(source.Secret.Name, source.Secret.Items)
+				if p.secrets[source.Secret.Name] != nil || !*source.Secret.Optional {
+					add(source.Secret.Name, source.Secret.Items)
+				}
+			}
+		case v.DownwardAPI != nil:
+			for _, item := range v.DownwardAPI.Items {
+				files[item.Path] = p.annotations[strings.Split(item.FieldRef.FieldPath, "'")[1]]
 			}
 		}
 	}
@@ -102,10 +114,7 @@ func (k *kubelet) secret(name, key string) string {
 // the container's own arguments, as in kubectl exec.
 func (p pod) command(program string, c corev1.Container, args ...string) *exec.Cmd {
 	// These replacements stand in for the cluster's DNS.
-	names := []string{"//spoolraft:", "//" + p.address(0) + ":"}
-	for i := range 9 {
-		names = append(names, fmt.Sprintf("spoolraft-%d.spoolraft-nodes", i), p.address(i))
-	}
+	names := []string{"//spoolraft:", "//" + p.address(0) + ":", "spoolraft-nodes", p.address(0) + ":7946," + p.address(1) + ":7946," + p.address(2)}
 	local := func(text string) string {
 		if text = p.expand(text); strings.HasPrefix(text, "/") {
 			return p.path(text)
@@ -132,6 +141,8 @@ func (p pod) command(program string, c corev1.Container, args ...string) *exec.C
 		value := local(env.Value)
 		if from := env.ValueFrom; from != nil && from.FieldRef != nil {
 			value = map[string]string{"metadata.name": p.name, "status.podIP": p.ip}[from.FieldRef.FieldPath]
+		} else if from != nil && from.ConfigMapKeyRef != nil {
+			value = p.secret(from.ConfigMapKeyRef.Name, from.ConfigMapKeyRef.Key)
 		} else if from != nil {
 			value = p.secret(from.SecretKeyRef.Name, from.SecretKeyRef.Key)
 		}

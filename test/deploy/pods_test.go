@@ -57,6 +57,7 @@ func (in *installation) loadSecrets() {
 		in.secrets[node] = load(node, "tls.crt", "tls.key", "ca.crt")
 	}
 	in.secrets["spoolraft"] = load("spoolraft-0", "keys", "gossip.keys", "sqs.keys", "ca.crt")
+	in.secrets["spoolraft-api"] = load("spoolraft-0/api", "tls.crt", "tls.key", "ca.crt")
 	_, key, _ := strings.Cut(load("spoolraft-0", "backup.env")["backup.env"], "SPOOLER_KEY=")
 	in.secrets["spoolraft-backup"] = map[string]string{"SPOOLER_KEY": strings.TrimSpace(key)}
 }
@@ -67,9 +68,11 @@ func (in *installation) replacePods(values ...string) {
 		kill()
 	}
 	in.pods, in.kill = nil, nil
-	set := decode(in.t, render(in.t, values...)).set
+	m := decode(in.t, render(in.t, slices.Concat(declared, values)...))
+	set := m.set
+	in.secrets[m.size.Name] = m.size.Data
 	for i := range int(*set.Spec.Replicas) {
-		p := in.pod(fmt.Sprintf("%s-%d", set.Name, i), i, set.Spec.Template.Spec)
+		p := in.pod(fmt.Sprintf("%s-%d", set.Name, i), i, set.Spec.Template)
 		in.pods, in.kill = append(in.pods, p), append(in.kill, background(in.t, p.command(binary(in.t), p.spec.Containers[0])))
 	}
 }
@@ -116,12 +119,20 @@ func TestPods(t *testing.T) {
 	}
 	store := startS3(t)
 	in := &installation{kubelet: &kubelet{t, t.TempDir(), parts.LoopbackNetwork(), map[string]map[string]string{}}}
-	in.run(fmt.Sprintf("cluster prepare prod spoolraft-0=%s spoolraft-1=%s spoolraft-2=%s --host spoolraft", in.address(0), in.address(1), in.address(2)))
+	in.run(fmt.Sprintf("cluster prepare prod spoolraft-0=%s spoolraft-1=%s spoolraft-2=%s --host spoolraft,%[2]s,%[3]s", in.address(0), in.address(1), in.address(2)))
 	in.run("context use prod")
 	in.loadSecrets()
 	in.replacePods()
+	await.UntilState(t, "an empty pod says that it waits", func() (bool, string) {
+		_, body, _ := in.get(in.pods[0].url("https", "http", "/readyz"))
+		return strings.Contains(body, "cluster bootstrap"), body
+	})
+	in.exec(0, "", "cluster bootstrap")
 	in.awaitProbes()
-	in.run("queue create orders --dedup-window 1h")
+	in.run("schedule get leap")
+	if topic := in.run("topic get events"); !strings.Contains(topic, "audit:eu") {
+		t.Errorf("the declared subscription is missing: %s", topic)
+	}
 	payload := strings.Repeat(rand.Text(), 20_000) // large enough that rclone uploads the stream in parts
 	output(t, withInput(payload, in.spoolraft("send", "orders", "--dedup-key", "before")))
 
@@ -140,21 +151,28 @@ func TestPods(t *testing.T) {
 	await.Until(t, "the survivor has the last message", func() bool {
 		return strings.Contains(in.metrics(1), `spoolraft_queue_messages{queue="orders",spool="default",state="visible"} 2`)
 	})
-	in.replacePods("maintenance=true")
-	in.exec(1, "", "cluster recover --data /data --into /data/2 --accept-data-loss")
-	in.replacePods("dataDirectory=/data/2")
-	in.awaitProbes()
+	in.startOver(1, "", "cluster recover --accept-data-loss")
 	in.holds(2)
 
-	in.replacePods("maintenance=true", "dataDirectory=/data/2")
-	in.exec(0, stream, "restore - --node-id spoolraft-0 --data /data/3")
-	in.replacePods("dataDirectory=/data/3")
-	in.awaitProbes()
+	in.startOver(0, stream, "restore - --force")
 	in.run("send orders again --dedup-key before")
 	in.holds(1)
 	if got := in.run("recv orders"); !strings.HasSuffix(got, "\n\n"+payload+"\n") {
 		t.Errorf("the restored message differs from the one that was sent: %.300s", got)
 	}
+}
+
+// startOver runs a restore or a recovery in one pod during maintenance, and resets the other pods.
+func (in *installation) startOver(number int, stdin, line string) {
+	in.replacePods("maintenance=true")
+	in.exec(number, stdin, line)
+	for other := range in.pods {
+		if other != number {
+			in.exec(other, "", "cluster reset")
+		}
+	}
+	in.replacePods()
+	in.awaitProbes()
 }
 
 func (in *installation) metrics(number int) string {
@@ -174,7 +192,8 @@ func (in *installation) holds(messages int) {
 	}
 }
 
-// checkRenewal checks that a running pod presents the certificate of its updated secret.
+// checkRenewal checks that a running pod presents the certificates of its updated secrets, with one key for
+// clients and another for peers.
 func checkRenewal(t *testing.T, in *installation) {
 	in.run("cluster prepare prod --renew --host renewed")
 	in.loadSecrets()
@@ -184,9 +203,24 @@ func checkRenewal(t *testing.T, in *installation) {
 	for _, p := range in.pods {
 		await.UntilState(t, p.name+" presents the new certificate", func() (bool, error) {
 			res, _, err := in.get(p.url("https", "http", "/healthz"))
-			return err == nil && slices.Contains(res.TLS.PeerCertificates[0].DNSNames, "renewed"), err
+			if err != nil {
+				return false, err
+			}
+			api, peer := res.TLS.PeerCertificates[0], p.peerCertificate()
+			if slices.Equal(api.RawSubjectPublicKeyInfo, peer.RawSubjectPublicKeyInfo) {
+				t.Fatal("clients and peers get the same key")
+			}
+			return slices.Contains(api.DNSNames, "renewed") && slices.Contains(peer.DNSNames, "renewed"), nil
 		})
 	}
+}
+
+// peerCertificate returns the certificate that the pod presents to other nodes.
+func (p pod) peerCertificate() *x509.Certificate {
+	conn, err := tls.Dial("tcp", p.ip+":7000", &tls.Config{InsecureSkipVerify: true})
+	must(p.t, err)
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0]
 }
 
 const unconfirmed = "\nspoolraft_backup_confirmed_timestamp_seconds 0\n"
@@ -194,9 +228,8 @@ const unconfirmed = "\nspoolraft_backup_confirmed_timestamp_seconds 0\n"
 // checkCronJob runs the containers of the chart's backup job. The job's requests go to the first pod.
 func checkCronJob(t *testing.T, in *installation, store s3) {
 	maps.Copy(in.secrets["spoolraft-backup"], store.remote)
-	spec := decode(t, render(t, "backup.to=s3:backups/job")).backup.Spec.JobTemplate.Spec.Template.Spec
-	job := in.pod("job", 8, spec)
-	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
+	job := in.pod("job", 8, decode(t, render(t, "backup.to=s3:backups/job", "clientTLSSecret=spoolraft-api")).backup.Spec.JobTemplate.Spec.Template)
+	for _, c := range slices.Concat(job.spec.InitContainers, job.spec.Containers) {
 		program := binary(t)
 		if strings.Contains(c.Image, "rclone") {
 			program = testtool.Need(t, testtool.Rclone)

@@ -1,9 +1,10 @@
 {{- define "spoolraft.backupClient" -}}
+{{- $name := include "spoolraft.name" . -}}
 image: {{ include "spoolraft.image" . }}
 env:
-  - {name: SPOOLER_API, value: "{{ include "spoolraft.scheme" . }}://{{ .Release.Name }}:{{ include "spoolraft.port" . }}"}
+  - {name: SPOOLER_API, value: "{{ include "spoolraft.scheme" . }}://{{ $name }}:{{ include "spoolraft.port" . }}"}
   - name: SPOOLER_KEY
-    valueFrom: {secretKeyRef: {name: {{ .Release.Name }}-backup, key: SPOOLER_KEY}}
+    valueFrom: {secretKeyRef: {name: {{ $name }}-backup, key: SPOOLER_KEY}}
   {{- if .Values.clientTLS }}
   - {name: SSL_CERT_FILE, value: /etc/spoolraft/ca.crt}
   {{- end }}
@@ -12,17 +13,19 @@ volumeMounts:
   {{- if .Values.clientTLS }}
   - {name: ca, mountPath: /etc/spoolraft, readOnly: true}
   {{- end }}
+resources: {{ toJson (.Values.backup.resources | default dict) }}
 securityContext:
   {{- include "spoolraft.containerSecurity" . | nindent 2 }}
 {{- end }}
 
 {{- if .Values.backup.to }}
+{{- $name := include "spoolraft.name" . }}
 # Each of the three containers runs only if the one before it has succeeded. A backup that
 # lacks damaged payloads is uploaded, and the last container then fails the job.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $name }}-backup
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   suspend: {{ .Values.maintenance }}
@@ -36,7 +39,8 @@ spec:
       activeDeadlineSeconds: 18000 # A backup that hangs must not keep the next one from starting.
       template:
         metadata:
-          labels: {app.kubernetes.io/name: {{ .Release.Name }}-backup}
+          labels: {{ merge (dict "app.kubernetes.io/name" (print $name "-backup")) (.Values.backup.podLabels | default dict) | toJson }}
+          annotations: {{ toJson (.Values.backup.podAnnotations | default dict) }}
         spec:
           restartPolicy: Never
           enableServiceLinks: false
@@ -53,9 +57,10 @@ spec:
               image: {{ quote .Values.backup.image }}
               args: [copy, /backup, {{ quote .Values.backup.to }}]
               envFrom:
-                - secretRef: {name: {{ .Release.Name }}-backup}
+                - secretRef: {name: {{ $name }}-backup}
               volumeMounts:
                 - {name: scratch, mountPath: /backup, readOnly: true}
+              resources: {{ toJson (.Values.backup.resources | default dict) }}
               securityContext:
                 {{- include "spoolraft.containerSecurity" . | nindent 16 }}
           containers:
@@ -68,7 +73,7 @@ spec:
             {{- if .Values.clientTLS }}
             - name: ca
               secret:
-                secretName: {{ .Release.Name }}
+                secretName: {{ .Values.clientTLSSecret | default $name }}
                 items: [{key: ca.crt, path: ca.crt}]
             {{- end }}
 {{- end }}

@@ -1,8 +1,9 @@
+{{- $name := include "spoolraft.name" . -}}
 {{- if .Values.monitoring.scrape }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   selector:
@@ -12,22 +13,40 @@ spec:
       scheme: {{ include "spoolraft.scheme" . }}
       {{- if .Values.clientTLS }}
       tlsConfig:
-        serverName: {{ .Release.Name }}
+        serverName: {{ $name }}
         ca:
-          secret: {name: {{ .Release.Name }}, key: ca.crt}
+          secret: {name: {{ .Values.clientTLSSecret | default $name }}, key: ca.crt}
       {{- end }}
       relabelings:
         # The alerts need one job per cluster, with a name that starts with spoolraft.
-        - {action: replace, targetLabel: job, replacement: spoolraft/{{ .Release.Namespace }}/{{ .Release.Name }}}
+        - {action: replace, targetLabel: job, replacement: spoolraft/{{ .Release.Namespace }}/{{ $name }}}
         # A pod's name survives a restart, and its address does not.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+---
+# The common alerts notice only a cluster that had a target within the last day.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}-missing
+  labels: {{ toJson .Values.monitoring.labels }}
+spec:
+  groups:
+    - name: spoolraft-missing
+      rules:
+        - alert: SpoolraftClusterMissing
+          expr: absent_over_time(up{job="spoolraft/{{ .Release.Namespace }}/{{ $name }}"}[1d])
+          for: 15m
+          labels: {severity: critical}
+          annotations:
+            summary: Prometheus finds no node of spoolraft/{{ .Release.Namespace }}/{{ $name }}
+            description: No pod has an address, or Prometheus does not select the PodMonitor. Check the pods' events and monitoring.labels.
 {{- end }}
 {{- if .Values.monitoring.alerts }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   {{- .Files.Get "alerts.yml" | nindent 2 }}

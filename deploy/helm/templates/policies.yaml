@@ -1,9 +1,11 @@
+{{- $name := include "spoolraft.name" . -}}
+{{- if dig "enabled" true .Values.networkPolicy -}}
 # Only nodes can reach the peer and gossip ports. Egress allows only other nodes and DNS, so
 # add channel backends, Kafka, Redis and the trace collector if you use them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
 spec:
   podSelector:
     matchLabels: {{ include "spoolraft.labels" . }}
@@ -15,7 +17,7 @@ spec:
       {{- with .Values.networkPolicy.clients }}
       from:
         - podSelector:
-            matchLabels: {app.kubernetes.io/name: {{ $.Release.Name }}-backup}
+            matchLabels: {app.kubernetes.io/name: {{ $name }}-backup}
         {{- toYaml . | nindent 8 }}
       {{- end }}
     - from:
@@ -40,11 +42,12 @@ spec:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 ---
+{{- end }}
 # A drain waits until the cluster can tolerate the loss of another node.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
 spec:
   maxUnavailable: 1
   selector:

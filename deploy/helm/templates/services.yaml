@@ -1,10 +1,17 @@
+{{- $name := include "spoolraft.name" . -}}
 # Clients connect to this service, which routes to ready nodes only.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "spoolraft.labels" . }}
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector: {{ include "spoolraft.labels" . }}
   ports:
     - {name: {{ include "spoolraft.scheme" . }}, port: {{ include "spoolraft.port" . }}, targetPort: http}
@@ -14,7 +21,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ $name }}-nodes
   labels: {{ include "spoolraft.labels" . }}
 spec:
   clusterIP: None
@@ -24,3 +31,15 @@ spec:
     - {name: peer, port: 7000}
     - {name: gossip, port: 7946}
     - {name: gossip-udp, port: 7946, protocol: UDP}
+---
+# A deleted pod learns from this service how many other pods will keep running.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-ready
+  labels: {{ include "spoolraft.labels" . }}
+spec:
+  clusterIP: None
+  selector: {{ include "spoolraft.labels" . }}
+  ports:
+    - {name: peer, port: 7000}

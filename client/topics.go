@@ -41,6 +41,14 @@ type TopicStats struct {
 	PublishedTotal int64 `json:"publishedTotal"`
 	UnroutedTotal  int64 `json:"unroutedTotal"` // publishes that reached no queue
 	DedupKeys      int64 `json:"dedupKeys"`
+
+	// These three are sums over the current subscriptions.
+	CopiedTotal       int64 `json:"copiedTotal"`
+	SkippedTotal      int64 `json:"skippedTotal"`
+	DeadLetteredTotal int64 `json:"deadLetteredTotal"`
+
+	InactiveSubscriptions int   `json:"inactiveSubscriptions"` // those whose queues are missing or draining
+	EvictedTotal          int64 `json:"evictedTotal"`          // subscriptions of deleted queues that gave way to new ones
 }
 
 // SubscribeOptions are the options of [Client.Subscribe].
@@ -52,6 +60,10 @@ type SubscribeOptions struct {
 	FilterOn string `json:"filterOn,omitempty"`
 	// SNSEnvelope wraps each copy in an SNS notification when an SQS consumer receives it.
 	SNSEnvelope bool `json:"snsEnvelope,omitempty"`
+	// DeadLetterQueue gets the copies while the subscribed queue is missing or draining.
+	DeadLetterQueue string `json:"deadLetterQueue,omitempty"`
+	// Unordered stores the copies without their group, so that they are delivered in parallel.
+	Unordered bool `json:"unordered,omitempty"`
 }
 
 // Subscription describes an existing subscription. The totals count from its creation.
@@ -62,6 +74,22 @@ type Subscription struct {
 	CopiedTotal   int64  `json:"copiedTotal"`
 	FilteredTotal int64  `json:"filteredTotal"` // publishes that did not match the filter
 	SkippedTotal  int64  `json:"skippedTotal"`  // publishes that the queue missed because it was missing or draining
+
+	DeadLetteredTotal int64    `json:"deadLetteredTotal"`  // copies that went to DeadLetterQueue instead of being skipped
+	Warnings          []string `json:"warnings,omitempty"` // the parts of the filter that can never match or look like mistakes
+}
+
+// TopicMatch says where a message would go.
+type TopicMatch struct {
+	Copies        int                 `json:"copies"`
+	Subscriptions []SubscriptionMatch `json:"subscriptions"`
+}
+
+// SubscriptionMatch says what one subscription would do with a message, and why.
+type SubscriptionMatch struct {
+	Queue   string `json:"queue"`
+	Outcome string `json:"outcome"` // copied, filtered, dead_lettered or skipped
+	Reason  string `json:"reason"`
 }
 
 func (c *Client) topicPath(topic string) string { return c.inSpool("/topics/" + url.PathEscape(topic)) }
@@ -86,6 +114,16 @@ func (c *Client) PublishBatch(ctx context.Context, topic string, messages []Mess
 // all copies are one atomic step.
 func (c *Client) AckAndPublish(ctx context.Context, lease, topic string, m Message) (Sent, error) {
 	return c.ackAndSend(ctx, lease, headerTopic, topic, m)
+}
+
+// MatchTopic reports which subscriptions a message would reach, without publishing it. It uses the
+// message's payload, attributes and tenant, which must fit into 64 KiB of JSON.
+func (c *Client) MatchTopic(ctx context.Context, topic string, m Message) (TopicMatch, error) {
+	return fetch[TopicMatch](ctx, c, call{method: http.MethodPost, path: c.topicPath(topic) + "/match"}.withJSON(struct {
+		Payload    string            `json:"payload"`
+		Attributes map[string]string `json:"attributes,omitempty"`
+		Tenant     string            `json:"tenant,omitempty"`
+	}{string(m.Payload), m.Attributes, m.Tenant}))
 }
 
 // CreateTopic creates a topic. If the topic exists, CreateTopic succeeds provided that the

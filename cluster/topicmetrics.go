@@ -17,6 +17,8 @@ var (
 	descCopied               = desc("subscription_copied_total", "Publishes that were copied to a subscription's queue. Every node reports the same value.", "spool", "topic", "queue")
 	descFiltered             = desc("subscription_filtered_total", "Publishes that did not match a subscription's filter. Every node reports the same value.", "spool", "topic", "queue")
 	descSkipped              = desc("subscription_skipped_total", "Publishes that a subscription missed because its queue was missing or draining. Every node reports the same value.", "spool", "topic", "queue")
+	descUndelivered          = desc("subscription_dead_lettered_total", "Copies that went to a subscription's dead-letter queue. Every node reports the same value.", "spool", "topic", "queue")
+	descEvicted              = desc("topic_evicted_total", "Subscriptions of deleted queues that a full topic removed for new ones. Every node reports the same value.", "spool", "topic")
 	descSubscriberUsed       = desc("subscriber_used_ratio", "The fraction of a spool's quota that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "cap")
 	descSubscriberNode       = desc("subscriber_node_ratio", "The estimated fraction of this node's memory budget or disk that a subscribed queue uses. It is absent below a tenth.", "spool", "queue", "resource")
 	descTopicsOmitted        = desc("topics_omitted", "Topics that have no metrics of their own. Only the 1,000 with the most publishes are reported.")
@@ -24,7 +26,7 @@ var (
 
 	topicDescs = []*prometheus.Desc{
 		descPublished, descUnrouted, descTopicKeys, descCopied, descFiltered, descSkipped, descSubscriberUsed, descSubscriberNode,
-		descTopicsOmitted, descSubscriptionsOmitted,
+		descUndelivered, descEvicted, descTopicsOmitted, descSubscriptionsOmitted,
 	}
 )
 
@@ -60,12 +62,14 @@ func reportTopics(topics []*topicSample, limit int, ch series) {
 	for _, t := range topics[:min(limit, len(topics))] {
 		ch.counter(descPublished, t.Published, t.spool, t.Name)
 		ch.counter(descUnrouted, t.Unrouted, t.spool, t.Name)
+		ch.counter(descEvicted, t.Evicted, t.spool, t.Name)
 		ch.gauge(descTopicKeys, float64(t.DedupKeys), t.spool, t.Name)
 	}
 	subscriptions := subscriptionsByUrgency(topics)
 	for _, s := range subscriptions[:min(limit, len(subscriptions))] {
 		ch.counter(descCopied, s.Copied, s.topic.spool, s.topic.Name, s.Queue)
 		ch.counter(descFiltered, s.Filtered, s.topic.spool, s.topic.Name, s.Queue)
+		ch.counter(descUndelivered, s.DeadLettered, s.topic.spool, s.topic.Name, s.Queue)
 		ch.counter(descSkipped, s.Skipped, s.topic.spool, s.topic.Name, s.Queue)
 	}
 	ch.gauge(descTopicsOmitted, float64(max(0, len(topics)-limit)))
@@ -86,7 +90,7 @@ func subscriptionsByUrgency(topics []*topicSample) []subscriptionSample {
 	for _, t := range topics {
 		for i := range t.Subscriptions {
 			switch s := (subscriptionSample{t, &t.Subscriptions[i]}); {
-			case s.Skipped == 0:
+			case s.Skipped+s.DeadLettered == 0:
 				others = append(others, s)
 			case s.State == fsm.SubscriptionActive:
 				skipped = append(skipped, s)

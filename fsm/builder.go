@@ -114,7 +114,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	case r.State != StateVisible && r.State != StatePending && r.State != StateFailed, r.DueMs < 0,
 		r.FirstVisibleMs != 0 && r.FirstVisibleMs < r.CreatedAtMs,
 		r.Retries > MaxMaxRetries, r.LeaseMaxRetries > MaxMaxRetries, !r.fits(), !r.Origin.valid(), !validReason(r.Reason),
-		r.Publication != nil && !ValidTopicName(r.Publication.Topic),
+		r.Publication != nil && (!ValidTopicName(r.Publication.Topic) || b.m.rules < SubscriptionOptions && r.Publication.Form() > formSNS),
 		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending,
 		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{}), r.TurnMs > b.m.nowMs,
 		!r.Share.valid(b.m.nowMs), r.Suspicion > suspectedOnLastAttempt, r.Sheltered && r.State == StatePending && r.DueMs == 0:
@@ -134,7 +134,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		q.groups.addUnblocked(r.Number, r.UnblockedAtMs)
 	}
 	if p := r.Publication; p != nil {
-		q.addCopy(r.Number, copyOf{b.topicName(p.Topic), p.ID, p.SNSEnvelope, r.Shares})
+		q.addCopy(r.Number, copyOf{b.topicName(p.Topic), p.ID, p.Form(), r.Shares})
 	}
 	q.insert(r.Number, x, r.Tenant, r.Payload, r.Placed, r.Origin)
 	if r.TurnMs != 0 || r.Share != (Share{}) {

@@ -54,7 +54,7 @@ type namedCommand struct {
 // everyCommand returns every command with every field that it takes, in each form that the
 // field can have.
 func everyCommand() []namedCommand {
-	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands())
+	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands())
 }
 
 // laterCommands returns the commands that are valid only after the cluster has upgraded to log version 26,
@@ -197,6 +197,7 @@ func TestGoldenLog(t *testing.T) {
 	commands(topicCommands())
 	commands(tenantCommands())
 	commands(bundleCommands())
+	commands(subscriptionCommands())
 	golden(t, "log.golden", lines)
 
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})
@@ -383,7 +384,7 @@ func TestGoldenState(t *testing.T) {
 	for _, named := range laterCommands() {
 		step(named.name, laterMs+400_000, named.c)
 	}
-	for _, named := range slices.Concat(deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands()) {
+	for _, named := range slices.Concat(deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands()) {
 		if r := step(named.name, laterMs+400_000, named.c); r[0].Code != fsm.CodeOK {
 			t.Errorf("%s: code %d", named.name, r[0].Code)
 		}

@@ -28,6 +28,16 @@ func topicCommands() []namedCommand {
 	}
 }
 
+// subscriptionCommands returns commands that need log version 29.
+func subscriptionCommands() []namedCommand {
+	s := fsm.Subscription{SNSEnvelope: true, DeadLetterQueue: "wide", Unordered: true}
+	return []namedCommand{
+		{"adopt the options of subscriptions", fsm.AdoptRules(fsm.SubscriptionOptions, false)},
+		{"create a topic with subscribers", fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "declared", Subscribers: &fsm.Subscribers{{Queue: "gone", Subscription: s}, {Queue: "wide"}}}},
+		{"subscribe a missing queue", fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "declared", Queue: "unborn", Subscription: &s, AnyQueue: true}},
+	}
+}
+
 // goldenTopicNumber is the number that the topic gets in TestGoldenState.
 const goldenTopicNumber = 6
 
@@ -44,6 +54,9 @@ func topicResults() []namedResult {
 		{"received a copy", fsm.Result{ID: fsm.MessageID{Queue: 7, Message: 1}, Moves: 1, Publication: publication}},
 		{"received many, one of them a copy", fsm.Result{AtMs: 1, Deliveries: []fsm.Delivery{
 			{Moves: 1, StableID: fsm.StableID{Queue: 1}}, {Moves: 1, StableID: fsm.StableID{Queue: 2}, Publication: publication},
+		}}},
+		{"received an ungrouped copy", fsm.Result{ID: fsm.MessageID{Queue: 7, Message: 1}, Moves: 1, Publication: &fsm.Publication{
+			Topic: "events", SNSEnvelope: true, Ungrouped: true, Subscription: 300,
 		}}},
 	}
 }

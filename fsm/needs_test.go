@@ -64,6 +64,11 @@ func everyCargo() []cargo {
 		{"Attempt", 27, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt = true, 1 }},
 		{"Metadata", 27, []fsm.Op{fsm.OpCreateQueue, fsm.OpUpdateThisQueue}, func(c *fsm.Command) { c.Metadata = &fsm.Metadata{} }},
 		{"Topic", 28, append(sends, fsm.OpSendInOrder), func(c *fsm.Command) { c.Topic = "events" }},
+		{"Subscription", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.Subscription = &fsm.Subscription{Unordered: true} }},
+		{"Subscription", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.Subscription = &fsm.Subscription{DeadLetterQueue: "dead"} }},
+		{"Since", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.Since = 29 }},
+		{"AnyQueue", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.AnyQueue = true }},
+		{"Subscribers", 29, []fsm.Op{fsm.OpCreateTopic}, func(c *fsm.Command) { c.Subscribers = &fsm.Subscribers{{}} }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},
 		{"AsOf", 27, jobs, func(c *fsm.Command) { c.AsOf.Changes = 1 }},
@@ -109,7 +114,7 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 	known := []string{
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
-		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch", "Subscription",
+		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch",
 		"Bundle",
 	}
 	all := fsm.Command{JobOrder: &fsm.JobOrder{}}

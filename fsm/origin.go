@@ -35,7 +35,7 @@ func (o *Origin) valid() bool {
 
 func (o *Origin) digest(number uint64) uint64 {
 	h := digest(9).word(number).text(o.Queue).word(uint64(o.FailedAtMs)).word(uint64(o.Retries)<<8 | uint64(o.Failure))
-	if o.ID != (MessageID{}) {
+	if o.ID != (MessageID{}) || o.Reason != "" {
 		h = h.word(o.ID.Queue).word(o.ID.Message).word(uint64(o.CreatedAtMs)).text(o.Reason)
 	}
 	if o.DeadLettered {

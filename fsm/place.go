@@ -230,7 +230,7 @@ func (r *Result) Withhold() (unread, behind []Token) {
 			unread, afterUnread = append(unread, lease(d.ID, d.Moves)), true
 			continue
 		}
-		if group := d.Envelope.Group(); group != "" && (afterUnread || group == blocked) {
+		if group := d.Publication.GroupOf(d.Envelope); group != "" && (afterUnread || group == blocked) {
 			behind, blocked = append(behind, lease(d.ID, d.Moves)), group
 		} else {
 			kept = append(kept, d)

@@ -102,15 +102,28 @@ func (m *Machine) routeIsStale(c *Command) bool {
 	return c.route().Filters != t.filterVersion()
 }
 
-// targets returns how many queues would get a copy of a message that is published to the topic t. It also
-// returns the last of those queues.
+// ReasonUndelivered is the reason in the [Origin] of a copy that went to its subscription's dead-letter
+// queue. Such an origin has no id, because the copy was never in the queue that it names.
+const ReasonUndelivered = "the subscribed queue was missing or draining"
+
+// target returns the queue that gets a subscription's copies, or nil. The caller must not change it.
+func (m *Machine) target(t *queue, s *subscription, nowMs int64) *queue {
+	q, _ := m.subscriber(t.spool, s.Queue, nowMs)
+	if q == nil && s.DeadLetterQueue != "" {
+		q, _ = m.subscriber(t.spool, s.DeadLetterQueue, nowMs)
+	}
+	return q
+}
+
+// targets returns how many copies a publish to the topic t would store. It also returns the queue of the
+// last one.
 func (m *Machine) targets(t *queue, c *Command, nowMs int64) (count uint64, last *queue) {
 	for i := range t.topic.subscriptions {
 		s := &t.topic.subscriptions[i]
 		if c.excludes(s) {
 			continue
 		}
-		if q, state := m.subscriber(t.spool, s.Queue, nowMs); state == SubscriptionActive {
+		if q := m.target(t, s, nowMs); q != nil {
 			count, last = count+1, q
 		}
 	}
@@ -146,18 +159,27 @@ func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, paylo
 			s.Filtered++
 			continue
 		}
-		q, state := m.subscriber(t.spool, s.Queue, m.nowMs)
-		if state != SubscriptionActive {
+		q := m.target(t, s, m.nowMs)
+		if q == nil {
 			s.Skipped++
 			continue
 		}
 		q = m.own(q)
-		q.addCopy(q.nextMessage, copyOf{t.topic.name, MessageID{t.number, number}, s.SNSEnvelope, shares})
-		m.store(q, q.nextMessage, c, text, payload, c.delayFor(s.Queue))
+		p := Publication{SNSEnvelope: s.SNSEnvelope, Ungrouped: s.Unordered && c.Envelope.Group() != ""}
+		if s.SNSEnvelope && m.rules >= SubscriptionOptions {
+			p.Subscription = s.Number
+		}
+		q.addCopy(q.nextMessage, copyOf{t.topic.name, MessageID{t.number, number}, p.Form(), shares})
+		m.store(q, q.nextMessage, c, text, payload, c.delayFor(s.Queue), p.GroupOf(c.Envelope))
+		if q.name == s.Queue {
+			s.Copied++
+		} else {
+			s.DeadLettered++
+			q.addOrigin(q.nextMessage, &Origin{Queue: s.Queue, FailedAtMs: m.nowMs, Reason: ReasonUndelivered})
+		}
 		q.nextMessage++
 		q.totals.Added++
 		m.done(sp, q)
-		s.Copied++
 		if targets == nil {
 			targets = make([]uint64, 0, len(t.topic.subscriptions)-i)
 		}
@@ -169,13 +191,17 @@ func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, paylo
 	return targets
 }
 
-// mergeTargets returns the union of two lists of queue numbers. It appends to the first list.
+// mergeTargets returns the union of two lists of queue numbers, which has each number as often as the list
+// that has more of it. It appends to the first list.
 func mergeTargets(all, more []uint64) []uint64 {
 	if slices.Equal(all, more) {
 		return all
 	}
+	unmatched := slices.Clone(all)
 	for _, number := range more {
-		if !slices.Contains(all, number) {
+		if i := slices.Index(unmatched, number); i >= 0 {
+			unmatched[i] = 0
+		} else {
 			all = append(all, number)
 		}
 	}

@@ -154,7 +154,7 @@ const (
 	QueryFindStable QueryKind = 14 // Message (a StableID) -> Found
 
 	QueryTopic  QueryKind = 15 // Topic -> Topics[0]
-	QueryTopics QueryKind = 16 // Match, Limit, After -> Topics, More
+	QueryTopics QueryKind = 16 // Queue ("" for all topics), Match, Limit, After -> Topics, More
 
 	QueryTenants QueryKind = 17 // Queue, Name ("" for all tenants), Largest, Limit, After -> Tenants, More
 
@@ -201,6 +201,8 @@ func (q *Query) Needs() Version {
 		return Schedules
 	case q.Tenant != "":
 		return TenantOperations
+	case q.Kind == QueryTopics && q.Queue != "":
+		return SubscriptionOptions
 	case q.Kind == QueryTopic, q.Kind == QueryTopics, q.Topic != "":
 		return Topics
 	case q.Kind == QueryTenants, q.Largest:

@@ -33,6 +33,7 @@ func topicListings() []fsm.Query {
 		{Kind: fsm.QueryTopics, Spool: fsm.DefaultSpool, Limit: 1},
 		{Kind: fsm.QueryTopics, Spool: fsm.DefaultSpool, Limit: 1000, After: "a"},
 		{Kind: fsm.QueryTopics, Spool: fsm.DefaultSpool, Limit: 1, Match: "^t$"},
+		{Kind: fsm.QueryTopics, Spool: fsm.DefaultSpool, Limit: 1, Queue: "b"},
 	}
 }
 
@@ -146,10 +147,11 @@ func (a *author) manageTopic(t *rapid.T, c fsm.Command) fsm.Command {
 			DedupWindowSeconds: oneOf(t, "window", nil, new(uint32(3)), new(uint32(10)), new(uint32(0)), new(uint32(600)), new(uint32(604_801))),
 			RequireMatch:       oneOf(t, "require match", nil, new(true), new(false)),
 		}
-	case fsm.OpSubscribe:
-		c.Subscription = &fsm.Subscription{
-			Filter: oneOf(t, "filter", "", "one", "", "another"), FilterOnPayload: seldom(t, "on payload", 3), SNSEnvelope: oneOf(t, "envelope", false, true),
+		if c.Op == fsm.OpCreateTopic && seldom(t, "subscribers", 3) {
+			c.Subscribers = &fsm.Subscribers{{Queue: "b", Subscription: aSubscription(t)}, {Queue: oneOf(t, "second", "c:1", "missing", "b"), Subscription: aSubscription(t)}}
 		}
+	case fsm.OpSubscribe:
+		c.Subscription, c.AnyQueue = new(aSubscription(t)), seldom(t, "any queue", 5)
 		if seldom(t, "odd filter", 30) {
 			c.Subscription.Filter = oneOf(t, "odd", strings.Repeat("f", fsm.MaxFilterBytes), strings.Repeat("f", fsm.MaxFilterBytes+1), "\xff")
 		}
@@ -158,6 +160,16 @@ func (a *author) manageTopic(t *rapid.T, c fsm.Command) fsm.Command {
 		c.Queue, c.Version = oneOf(t, "queue", "b", "a", "c:1", "b", "c:1", "missing", ""), oneOf[uint64](t, "revision", 0, 0, 0, 0, fsm.IfAbsent, 1, 2, 3)
 	}
 	return c
+}
+
+func aSubscription(t *rapid.T) fsm.Subscription {
+	s := fsm.Subscription{
+		Filter: oneOf(t, "filter", "", "one", "", "another"), FilterOnPayload: seldom(t, "on payload", 3), SNSEnvelope: oneOf(t, "envelope", false, true),
+	}
+	if seldom(t, "options", 3) {
+		s.DeadLetterQueue, s.Unordered = oneOf(t, "dead letters", "a", "b", "", "missing", "no spaces"), oneOf(t, "unordered", true, false)
+	}
+	return s
 }
 
 // learnTopicUIDs passes the UIDs of new topics to the model, as [trial.learnUIDs] does for queues.
@@ -191,6 +203,10 @@ func topicSetup(t *rapid.T) []fsm.Command {
 	filter := oneOf(t, "filter", "", "one")
 	for _, queue := range queueNames {
 		setup = append(setup, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "a", Queue: queue, Subscription: &fsm.Subscription{Filter: filter}})
+	}
+	if seldom(t, "dead letters", 3) {
+		setup = append(setup, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "a", Queue: "missing", AnyQueue: true,
+			Subscription: &fsm.Subscription{DeadLetterQueue: "a", Unordered: oneOf(t, "unordered", true, false)}})
 	}
 	return setup
 }

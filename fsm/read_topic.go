@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"regexp"
+	"slices"
 	"sort"
 )
 
@@ -17,7 +18,12 @@ type TopicStats struct {
 	FilterRevision uint64
 	IDs            IDSpace // turns the id of a publish into its [Publication.StableID], which is unique across clusters
 
-	// QueryTopics leaves the following fields empty.
+	Copied, Skipped, DeadLettered uint64 `json:",omitempty"` // sums over the current subscriptions
+	Inactive                      int    `json:",omitempty"` // the subscriptions whose queues are missing or draining
+	Evicted                       uint64 `json:",omitempty"` // the subscriptions of deleted queues that gave way to new ones
+
+	// QueryTopics leaves the following fields empty. If it names a queue, it lists the subscriptions that have
+	// that queue as their own or as their dead-letter queue.
 	Metadata      Metadata           `json:",omitzero"`
 	Subscriptions []SubscriptionInfo `json:",omitempty"` // sorted by queue name
 }
@@ -25,7 +31,8 @@ type TopicStats struct {
 // SubscriptionInfo describes a subscription.
 type SubscriptionInfo struct {
 	SubscriptionRecord
-	State SubscriptionState
+	State         SubscriptionState
+	DeadLettering bool `json:",omitempty"` // copies now go to the dead-letter queue
 }
 
 func (m *Machine) readTopic(nowMs int64, q *Query, a *Answer) {
@@ -51,33 +58,49 @@ func (m *Machine) readTopics(nowMs int64, q *Query, a *Answer) {
 		if name == q.After || !match.MatchString(name) {
 			return true
 		}
+		t, _ := m.queues.Get(number)
+		if q.Queue != "" && !slices.ContainsFunc(t.topic.subscriptions, func(s subscription) bool { return s.feeds(q.Queue) }) {
+			return true
+		}
 		if a.More = len(a.Topics) == q.Limit; a.More {
 			return false
 		}
-		t, _ := m.queues.Get(number)
-		a.Topics = append(a.Topics, t.topicStats(nowMs))
+		a.Topics = append(a.Topics, m.topicStats(t, nowMs, func(s *subscription) bool { return s.feeds(q.Queue) }))
 		return true
 	})
 }
 
-// topicStats describes a topic for a listing.
-func (q *queue) topicStats(nowMs int64) TopicStats {
-	return TopicStats{
+func (s *subscription) feeds(queue string) bool {
+	return queue != "" && (s.Queue == queue || s.DeadLetterQueue == queue)
+}
+
+// topicStats describes a topic with the subscriptions that the function listed selects.
+func (m *Machine) topicStats(q *queue, nowMs int64, listed func(*subscription) bool) TopicStats {
+	stats := TopicStats{
 		TopicInfo: *q.topicInfo(), Published: q.totals.Added, Unrouted: q.topic.unrouted,
 		DedupKeys:         q.claims.countAfter(nowMs-q.windowMs()) + q.invocations.claims.countAfter(nowMs-q.attemptWindowMs()),
-		SubscriptionCount: len(q.topic.subscriptions), FilterRevision: q.topic.filterRevision, IDs: q.ids,
+		SubscriptionCount: len(q.topic.subscriptions), FilterRevision: q.topic.filterRevision, IDs: q.ids, Evicted: q.topic.evicted,
 	}
+	for i := range q.topic.subscriptions {
+		s := &q.topic.subscriptions[i]
+		stats.Copied += s.Copied
+		stats.Skipped += s.Skipped
+		stats.DeadLettered += s.DeadLettered
+		own, state := m.subscriber(q.spool, s.Queue, nowMs)
+		if own == nil {
+			stats.Inactive++
+		}
+		if listed(s) {
+			stats.Subscriptions = append(stats.Subscriptions, SubscriptionInfo{s.SubscriptionRecord, state, own == nil && m.target(q, s, nowMs) != nil})
+		}
+	}
+	return stats
 }
 
 // describeTopic describes a topic with its metadata and subscriptions.
 func (m *Machine) describeTopic(t *queue, nowMs int64) TopicStats {
-	stats := t.topicStats(nowMs)
+	stats := m.topicStats(t, nowMs, func(*subscription) bool { return true })
 	stats.Metadata = t.metadata
-	for i := range t.topic.subscriptions {
-		s := &t.topic.subscriptions[i]
-		_, state := m.subscriber(t.spool, s.Queue, nowMs)
-		stats.Subscriptions = append(stats.Subscriptions, SubscriptionInfo{s.SubscriptionRecord, state})
-	}
 	return stats
 }
 

@@ -16,6 +16,7 @@ type TopicRecord struct {
 	NextPublish uint64 // the number of the next publish
 	Published   uint64
 	Unrouted    uint64
+	Evicted     uint64
 	Metadata    Metadata
 
 	LastRevision   uint64               // the latest revision that a subscription was given
@@ -48,7 +49,7 @@ func (s SavedTopic) Record() TopicRecord {
 	q, t := s.q, s.q.topic
 	r := TopicRecord{
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, Settings: q.topicInfo().Settings,
-		NextPublish: q.nextMessage, Published: q.totals.Added, Unrouted: t.unrouted, Metadata: q.metadata,
+		NextPublish: q.nextMessage, Published: q.totals.Added, Unrouted: t.unrouted, Evicted: t.evicted, Metadata: q.metadata,
 		LastRevision: t.lastRevision, FilterRevision: t.filterRevision,
 	}
 	for i := range t.subscriptions {
@@ -82,6 +83,7 @@ func (b *Builder) AddTopic(r TopicRecord) error {
 	q := b.m.addTopic(sp, r.Number, r.Name, r.CreatedAtMs, r.Settings)
 	q.nextMessage, q.totals.Added = r.NextPublish, r.Published
 	q.setMetadata(r.Metadata)
+	q.topic.evicted = r.Evicted
 	q.topic.unrouted, q.topic.lastRevision, q.topic.filterRevision = r.Unrouted, r.LastRevision, r.FilterRevision
 	for _, s := range r.Subscriptions {
 		q.topic.subscriptions = append(q.topic.subscriptions, newSubscription(s))
@@ -92,7 +94,7 @@ func (b *Builder) AddTopic(r TopicRecord) error {
 
 func (r *TopicRecord) validSubscriptions() bool {
 	for i, s := range r.Subscriptions {
-		if !ValidName(s.Queue) || i > 0 && s.Queue <= r.Subscriptions[i-1].Queue || !s.valid() || !validSubscriptionMetadata(s.Metadata) ||
+		if i > 0 && s.Queue <= r.Subscriptions[i-1].Queue || !s.validFor(s.Queue) || !validSubscriptionMetadata(s.Metadata) ||
 			s.Number == 0 || s.Number > s.Revision || s.Revision > r.LastRevision {
 			return false
 		}

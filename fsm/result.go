@@ -192,7 +192,7 @@ type Result struct {
 
 	// These fields are set from log version [Topics] on.
 	Topic       *TopicInfo   // OpCreateTopic, OpUpdateTopic; for CodeTopicReplaced, the current topic
-	Targets     []uint64     // for a publish: the numbers of the queues that got a copy, without duplicates
+	Targets     []uint64     // for a publish: the number of each copy's queue; only a dead-letter queue can appear twice
 	Publication *Publication // OpReceive: see [Delivery]
 
 	placed *Placed // the payload's location, if it is not loaded

@@ -130,7 +130,7 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 	if q.topic != nil {
 		targets = m.fanOut(q, c, number, text, payload)
 	} else {
-		m.store(q, number, c, text, payload, c.DelaySeconds)
+		m.store(q, number, c, text, payload, c.DelaySeconds, c.Envelope.Group())
 	}
 	if c.Keyed {
 		q.remember(c.Key, number, m.nowMs)
@@ -140,7 +140,7 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 }
 
 // store inserts the command's message into a queue.
-func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload stored, delaySeconds uint32) {
+func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload stored, delaySeconds uint32, group string) {
 	x := message{
 		payload:     payload,
 		createdAtMs: m.nowMs,
@@ -150,9 +150,8 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 	if m.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs
 	}
-	if name := c.Envelope.Group(); name != "" {
-		group := FingerprintOf(name)
-		x.group = &group
+	if group != "" {
+		x.group = new(FingerprintOf(group))
 	}
 	q.forgetExpiredTenants(m.nowMs)
 	q.insert(number, x, c.Envelope.Tenant(), text, nil, nil)

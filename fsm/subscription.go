@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -23,10 +24,43 @@ type Subscription struct {
 	Filter          string // empty if there is no filter; the machine does not interpret it (see [Route])
 	FilterOnPayload bool   // the filter applies to the payload instead of the attributes
 	SNSEnvelope     bool   // see [Publication]
+
+	// These fields require the log version [SubscriptionOptions].
+	DeadLetterQueue string `json:",omitempty"` // gets the copies while the subscribed queue is missing or draining
+	Unordered       bool   `json:",omitempty"` // the copies belong to no group
 }
 
-func (s *Subscription) valid() bool {
-	return s != nil && len(s.Filter) <= MaxFilterBytes && utf8.ValidString(s.Filter)
+func (s *Subscription) hasOptions() bool { return s != nil && (s.DeadLetterQueue != "" || s.Unordered) }
+
+func (s *Subscription) validFor(queue string) bool {
+	return s != nil && ValidName(queue) && len(s.Filter) <= MaxFilterBytes && utf8.ValidString(s.Filter) &&
+		(s.DeadLetterQueue == "" || ValidName(s.DeadLetterQueue) && s.DeadLetterQueue != queue)
+}
+
+// Subscriber is a queue, which need not exist, with its subscription.
+type Subscriber struct {
+	Queue string
+	Subscription
+}
+
+// Subscribers lists the first subscriptions of a new topic, sorted by queue.
+type Subscribers []Subscriber
+
+func (all Subscribers) valid() bool {
+	for i, s := range all {
+		if !s.validFor(s.Queue) || i > 0 && s.Queue <= all[i-1].Queue {
+			return false
+		}
+	}
+	return len(all) <= MaxSubscriptions
+}
+
+// FirstSubscribers returns the subscribers of an OpCreateTopic, and nil for any other command.
+func (c *Command) FirstSubscribers() Subscribers {
+	if c.Op != OpCreateTopic || c.Subscribers == nil {
+		return nil
+	}
+	return *c.Subscribers
 }
 
 func validSubscriptionMetadata(text string) bool {
@@ -44,7 +78,9 @@ type SubscriptionRecord struct {
 
 	Copied   uint64
 	Filtered uint64
-	Skipped  uint64 // publishes for which the filter matched, but the queue was missing or draining
+	Skipped  uint64 // publishes for which the filter matched, but no queue could take the copy
+
+	DeadLettered uint64 `json:",omitempty"` // copies that went to DeadLetterQueue
 }
 
 type subscription struct {
@@ -53,8 +89,12 @@ type subscription struct {
 }
 
 func newSubscription(r SubscriptionRecord) subscription {
-	return subscription{r, digest(41).text(r.Queue).word(r.Number).word(r.Revision).text(r.Metadata).
-		text(r.Filter).flag(r.FilterOnPayload).flag(r.SNSEnvelope)}
+	h := digest(41).text(r.Queue).word(r.Number).word(r.Revision).text(r.Metadata).
+		text(r.Filter).flag(r.FilterOnPayload).flag(r.SNSEnvelope)
+	if r.hasOptions() {
+		h = h.text(r.DeadLetterQueue).flag(r.Unordered)
+	}
+	return subscription{r, h}
 }
 
 // Created reports whether an OpSubscribe added a subscription instead of replacing one. A subscription's
@@ -90,23 +130,65 @@ func (q *queue) subscriptionResult(code Code, s *SubscriptionRecord) Result {
 
 func (m *Machine) subscribe(q *queue, c *Command) Result {
 	t := q.topic
-	was, i, found := t.find(c.Queue)
+	was, _, found := t.find(c.Queue)
 	_, state := m.subscriber(q.spool, c.Queue, m.nowMs)
+	needsQueue := !c.AnyQueue && (!found || m.rules < SubscriptionOptions)
+	deadLetters := c.Subscription.DeadLetterQueue
+	target, _ := m.subscriber(q.spool, deadLetters, m.nowMs)
 	switch {
 	case !c.expects(was.Revision):
 		return q.subscriptionResult(CodeVersionConflict, &was)
-	case state == SubscriptionQueueMissing:
+	case needsQueue && state == SubscriptionQueueMissing:
 		return Result{Code: CodeQueueNotFound}
-	case state == SubscriptionQueueDraining:
+	case needsQueue && state == SubscriptionQueueDraining:
 		return Result{Code: CodeQueueDeleting}
+	case !c.AnyQueue && deadLetters != "" && deadLetters != was.DeadLetterQueue && target == nil:
+		return Result{Code: CodeTargetNotFound}
 	case !found && len(t.subscriptions) >= MaxSubscriptions:
-		return Result{Code: CodeSubscriptionLimit, Max: MaxSubscriptions}
+		abandoned := m.abandoned(q)
+		if abandoned == nil || state != SubscriptionActive || m.rules < SubscriptionOptions {
+			return Result{Code: CodeSubscriptionLimit, Max: MaxSubscriptions}
+		}
+		q.unsubscribe(&Command{Queue: abandoned.Queue})
+		t.evicted++
 	}
+	next := t.put(Subscriber{c.Queue, *c.Subscription}, c.Metadata)
+	return q.subscriptionResult(CodeOK, &next)
+}
+
+// abandoned returns the subscription of a deleted queue that a topic can best spare, or nil. One that still
+// fills a dead-letter queue goes last. Among equals, the one that has missed the most publishes goes first,
+// because its queue is the least likely to be in the middle of being created again, and then the oldest.
+func (m *Machine) abandoned(q *queue) *subscription {
+	var skipping, saving []*subscription
+	for i := range q.topic.subscriptions {
+		s := &q.topic.subscriptions[i]
+		switch _, state := m.subscriber(q.spool, s.Queue, m.nowMs); {
+		case state == SubscriptionActive:
+		case m.target(q, s, m.nowMs) == nil:
+			skipping = append(skipping, s)
+		default:
+			saving = append(saving, s)
+		}
+	}
+	for _, candidates := range [][]*subscription{skipping, saving} {
+		if len(candidates) > 0 {
+			return slices.MinFunc(candidates, func(a, b *subscription) int {
+				return cmp.Or(cmp.Compare(b.Skipped+b.DeadLettered, a.Skipped+a.DeadLettered), cmp.Compare(a.Number, b.Number))
+			})
+		}
+	}
+	return nil
+}
+
+// put adds or replaces a subscription. If metadata is nil, the subscription keeps what it has.
+func (t *topic) put(s Subscriber, metadata *Metadata) SubscriptionRecord {
+	was, i, found := t.find(s.Queue)
 	t.lastRevision++
 	next := was
-	next.Subscription, next.Queue, next.Revision = *c.Subscription, c.Queue, t.lastRevision
-	if c.Metadata != nil {
-		next.Metadata = c.Metadata.Text
+	next.Subscription, next.Queue, next.Revision = s.Subscription, s.Queue, t.lastRevision
+	if metadata != nil {
+		next.Metadata = metadata.Text
 	}
 	if !found {
 		next.Number = next.Revision
@@ -116,7 +198,7 @@ func (m *Machine) subscribe(q *queue, c *Command) Result {
 	if next.Filter != was.Filter || next.Filter != "" && next.FilterOnPayload != was.FilterOnPayload {
 		t.reviseFilters()
 	}
-	return q.subscriptionResult(CodeOK, &next)
+	return next
 }
 
 func (q *queue) unsubscribe(c *Command) Result {

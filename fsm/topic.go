@@ -52,6 +52,7 @@ type topic struct {
 	name           *string // all messages that were published to the topic share this pointer
 	requireMatch   bool
 	unrouted       uint64
+	evicted        uint64
 	lastRevision   uint64         // incremented whenever a subscription is written or removed; a written subscription takes it as its Revision
 	filterRevision uint64         // changes whenever a filter is added, changed or removed; 0 while no subscription has a filter
 	subscriptions  []subscription // sorted by queue name
@@ -72,6 +73,12 @@ func (t *topic) digest() uint64 {
 	for i := range t.subscriptions {
 		s := &t.subscriptions[i]
 		h = h.word(uint64(s.identity)).word(s.Copied).word(s.Filtered).word(s.Skipped)
+		if s.DeadLettered > 0 {
+			h = h.word(s.DeadLettered)
+		}
+	}
+	if t.evicted > 0 {
+		h = h.word(t.evicted)
 	}
 	return uint64(h)
 }
@@ -122,6 +129,9 @@ func (m *Machine) createTopic(sp *spool, c *Command) Result {
 	t := m.addTopic(sp, m.nextQueue, c.Topic, m.nowMs, settings)
 	m.nextQueue++
 	t.writeMetadata(c)
+	for _, s := range c.FirstSubscribers() {
+		t.topic.put(s, nil)
+	}
 	m.done(sp, t)
 	return Result{Topic: t.topicInfo()}
 }

@@ -165,3 +165,31 @@ func BenchmarkPublish(b *testing.B) {
 		})
 	}
 }
+
+func TestAFullTopicEvictsSubscriptionsOfDeletedQueues(t *testing.T) {
+	r := newTopicRig(t, "saved", "recreated", "long-gone")
+	for i := range fsm.MaxSubscriptions + 1 {
+		if r.create(strconv.Itoa(i), nil); i > 3 {
+			r.ok(subscribe(strconv.Itoa(i)))
+		}
+	}
+	for _, queue := range []string{"saved", "long-gone", "recreated"} {
+		r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: queue})
+		r.ok(publish("p"))
+	}
+	r.want(fsm.CodeSubscriptionLimit, subscribe("0"))
+	r.ok(fsm.AdoptRules(fsm.SubscriptionOptions, false))
+	saved, unborn := subscribe("saved"), subscribe("unborn")
+	saved.Subscription.DeadLetterQueue, unborn.AnyQueue = "0", true
+	r.ok(saved)
+	r.want(fsm.CodeSubscriptionLimit, unborn)
+	for i, evicted := range []string{"long-gone", "recreated", "saved"} {
+		r.ok(subscribe(strconv.Itoa(i)))
+		r.want(fsm.CodeSubscriptionNotFound, fsm.Command{Op: fsm.OpUnsubscribe, Topic: "events", Queue: evicted})
+	}
+	r.want(fsm.CodeSubscriptionLimit, subscribe("3"))
+	r.restore()
+	if got := r.m.Read(r.nowMs, fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: "events"}).Topics[0]; got.Evicted != 3 || got.Inactive != 0 {
+		t.Errorf("%d subscriptions were evicted, and %d are inactive", got.Evicted, got.Inactive)
+	}
+}

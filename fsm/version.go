@@ -51,6 +51,11 @@ const (
 	// SharedPayloads stores the payload of a publish once, however many queues get a copy.
 	SharedPayloads Version = 29
 
+	// SubscriptionOptions adds [Subscription.DeadLetterQueue], [Subscription.Unordered], [Command.AnyQueue],
+	// [Command.Subscribers], [Publication.Subscription] and the listing of a queue's topics. A subscription whose
+	// queue is missing can be changed, and gives way to a new one if the topic is full.
+	SubscriptionOptions Version = 29
+
 	// ExpiryOptions adds [Settings.DeadLetterExpired]. It also changes what happens when a failed message in a
 	// group is recovered (made visible again). If that restarts the message's retention, it also restarts the
 	// retention of the group's later messages.
@@ -168,6 +173,9 @@ func (c *Command) Needs() Version {
 	if options&optRange != 0 {
 		v = max(v, JobRanges)
 	}
+	if options&(optSubscription|optAnyQueue|optSubscribers) != 0 {
+		v = max(v, SubscriptionOptions)
+	}
 	if c.publishes() {
 		v = max(v, Topics)
 	}
@@ -179,7 +187,7 @@ func (c *Command) Needs() Version {
 		for i := range c.Sends() {
 			v = max(v, c.Ordered.Sends[i].Needs())
 		}
-	case OpPutDocument:
+	case OpPutDocument, OpSubscribe:
 		v = max(v, c.Since)
 	case OpAdoptRules:
 		v = max(v, c.Rules)

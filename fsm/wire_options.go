@@ -30,6 +30,9 @@ const (
 	optTopic  // Topic, Route
 	optTenant // JobOrder.Tenant
 	optRange
+	optSubscription // Subscription.DeadLetterQueue, Subscription.Unordered
+	optAnyQueue
+	optSubscribers
 
 	allOptions = 1<<iota - 1
 )
@@ -49,8 +52,12 @@ func (c *Command) options() optionSet {
 		return optEnvelope.when(c.Envelope.Len() > 0) | optAttempt.when(c.isAttempt()) | optTopic.when(c.Topic != "")
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
-	case OpCreateQueue, OpUpdateThisQueue, OpCreateTopic, OpUpdateTopic, OpSubscribe:
+	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:
 		return optMetadata.when(c.Metadata != nil)
+	case OpCreateTopic:
+		return optMetadata.when(c.Metadata != nil) | optSubscribers.when(len(c.FirstSubscribers()) > 0)
+	case OpSubscribe:
+		return optMetadata.when(c.Metadata != nil) | optSubscription.when(c.Subscription.hasOptions()) | optAnyQueue.when(c.AnyQueue)
 	case OpClaimAndSend, OpMarkAndSend:
 		return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "")
 	case OpAckAndSend:
@@ -121,7 +128,7 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optRange != 0 {
 		dst = binary.AppendUvarint(appendID(dst, MessageID{c.Range.Queue, c.Range.First}), c.Range.Last)
 	}
-	return dst
+	return appendSubscriptionOptions(dst, c, set)
 }
 
 func (d *decoder) options(c *Command) {
@@ -175,6 +182,7 @@ func (d *decoder) options(c *Command) {
 	if set&optRange != 0 && c.JobOrder != nil {
 		c.Range = IDRange{d.Uvarint(), d.Uvarint(), d.Uvarint()}
 	}
+	d.subscriptionOptions(c, set)
 	d.expect(set != 0 && set == c.options())
 }
 

@@ -47,6 +47,37 @@ func (d *decoder) topicFields(c *Command, has fieldSet) {
 	}
 }
 
+func appendSubscriptionOptions(dst []byte, c *Command, set optionSet) []byte {
+	if set&optSubscription != 0 {
+		dst = appendBool(appendString(dst, c.Subscription.DeadLetterQueue), c.Subscription.Unordered)
+	}
+	if set&optSubscribers != 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(*c.Subscribers)))
+		for _, s := range *c.Subscribers {
+			dst = appendBool(appendBool(appendString(appendString(dst, s.Queue), s.Filter), s.FilterOnPayload), s.SNSEnvelope)
+			dst = appendBool(appendString(dst, s.DeadLetterQueue), s.Unordered)
+		}
+	}
+	return dst
+}
+
+// subscriptionOptions decodes even texts and lists that are too long, which the state machine then rejects.
+func (d *decoder) subscriptionOptions(c *Command, set optionSet) {
+	if set&optSubscription != 0 && c.Subscription != nil {
+		c.Subscription.DeadLetterQueue, c.Subscription.Unordered = d.String(MaxPayloadBytes), d.Bool()
+	}
+	c.AnyQueue = set&optAnyQueue != 0
+	if set&optSubscribers != 0 {
+		c.Subscribers = new(Subscribers)
+		for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+			*c.Subscribers = append(*c.Subscribers, Subscriber{d.String(MaxPayloadBytes), Subscription{
+				Filter: d.String(MaxPayloadBytes), FilterOnPayload: d.Bool(), SNSEnvelope: d.Bool(),
+				DeadLetterQueue: d.String(MaxPayloadBytes), Unordered: d.Bool(),
+			}})
+		}
+	}
+}
+
 func appendTopicPatch(dst []byte, p *TopicPatch) []byte {
 	flags := len(dst)
 	dst = append(dst, 0)
@@ -160,7 +191,7 @@ func appendPublication(dst []byte, p *Publication) []byte {
 	if dst = appendBool(dst, p != nil); p == nil {
 		return dst
 	}
-	dst = appendBool(appendID(appendString(dst, p.Topic), p.ID), p.SNSEnvelope)
+	dst = binary.AppendUvarint(appendID(appendString(dst, p.Topic), p.ID), p.Form())
 	return appendID(binary.AppendUvarint(dst, uint64(p.AtMs)), MessageID(p.StableID))
 }
 
@@ -168,5 +199,7 @@ func (d *decoder) publication() *Publication {
 	if !d.Bool() {
 		return nil
 	}
-	return &Publication{Topic: d.String(MaxTopicNameBytes), ID: d.id(), SNSEnvelope: d.Bool(), AtMs: d.Int63(), StableID: StableID(d.id())}
+	p := PublicationOf(d.String(MaxTopicNameBytes), d.id(), d.Uvarint())
+	p.AtMs, p.StableID = d.Int63(), StableID(d.id())
+	return p
 }

@@ -110,7 +110,7 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 			room -= len(value)
 		}
 	}
-	set(headerGroup, e.Group())
+	set(headerGroup, publication.GroupOf(e))
 	set(headerTenant, e.Tenant())
 	set(headerReason, encodeReason(reason))
 	if origin != nil {

@@ -21,7 +21,10 @@ var (
 	// series, so a sum over them could be incomplete. The alertMetrics are merged despite having such a label,
 	// so that the alerts on them still fire.
 	partialLabels = []string{"queue", "topic"}
-	alertMetrics  = []string{"spoolraft_subscription_skipped_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio"}
+	alertMetrics  = []string{
+		"spoolraft_subscription_skipped_total", "spoolraft_subscription_dead_lettered_total", "spoolraft_topic_unrouted_total",
+		"spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio",
+	}
 )
 
 // nameless is a [prometheus.Gatherer] that hides the names that users have chosen. Series that

@@ -1323,6 +1323,10 @@ paths:
           description: The `next` value of the previous page.
           schema: { type: string, maxLength: 256, pattern: "^[A-Za-z0-9_:-]*$" }
         - $ref: "#/components/parameters/consistency"
+        - name: queue
+          in: query
+          description: Lists only the topics with a subscription whose queue or dead-letter queue this is, each with those subscriptions.
+          schema: { $ref: "#/components/schemas/Name" }
       responses:
         "200":
           description: A page of topics.
@@ -1463,13 +1467,46 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/topics/{topic}/match:
+    post:
+      operationId: matchTopic
+      tags: [topics]
+      summary: Ask which subscriptions a message would reach, and why.
+      description: Requires the scope `read`. Nothing is published or counted.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/topicName"
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/TopicMatchRequest" }
+            example: { attributes: { type: paid } }
+      responses:
+        "200":
+          description: The outcome for each subscription.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TopicMatch" }
+              example: { copies: 1, subscriptions: [{ queue: billing, outcome: copied, reason: The filter matches. }] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/topics/{topic}/subscriptions/{queue}:
     put:
       operationId: subscribe
       tags: [topics]
       summary: Subscribe a queue to a topic, or replace its subscription.
       description: |
-        Requires the scope `admin`. The queue must exist and not be draining. Omitted fields get their defaults. The change applies to
+        Requires the scope `admin`. The queue of a new subscription must be active. Omitted fields get their defaults. The change applies to
         every publish that starts after the response.
       parameters:
         - $ref: "#/components/parameters/spoolName"
@@ -2865,6 +2902,11 @@ components:
       properties:
         publishedTotal: { $ref: "#/components/schemas/Count" }
         unroutedTotal: { type: integer, format: int64, minimum: 0, description: Publishes that stored no copy. }
+        copiedTotal: { type: integer, format: int64, minimum: 0, description: "The sum over the current subscriptions." }
+        skippedTotal: { type: integer, format: int64, minimum: 0, description: "The sum over the current subscriptions." }
+        deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "The sum over the current subscriptions." }
+        inactiveSubscriptions: { type: integer, format: int64, minimum: 0, description: "Subscriptions whose queues are missing or draining." }
+        evictedTotal: { type: integer, format: int64, minimum: 0, description: "Subscriptions of deleted queues that were removed to make room for new ones." }
         dedupKeys: { $ref: "#/components/schemas/Count" }
     Topic:
       type: object
@@ -2877,7 +2919,7 @@ components:
         settings: { $ref: "#/components/schemas/TopicSettings" }
         stats: { $ref: "#/components/schemas/TopicStats" }
         subscriptionCount: { $ref: "#/components/schemas/Count" }
-        subscriptions: { type: array, items: { $ref: "#/components/schemas/Subscription" }, description: Sorted by queue. Absent in a listing. }
+        subscriptions: { type: array, items: { $ref: "#/components/schemas/Subscription" }, description: Sorted by queue. Absent in a listing of all topics. }
     TopicPage:
       type: object
       additionalProperties: true
@@ -2892,6 +2934,8 @@ components:
         filter: { type: [object, "null"], additionalProperties: {}, description: "A filter in the syntax of Amazon SNS filter policies. Without one, the queue gets every message." }
         filterOn: { type: string, enum: [attributes, payload], description: "What the filter examines. The default is `attributes`." }
         snsEnvelope: { type: boolean, description: "If true, SQS consumers get the SNS notification format. Native consumers are unaffected." }
+        deadLetterQueue: { type: [string, "null"], pattern: "^[A-Za-z0-9_:-]{1,128}$", description: Another queue that gets the copies while the subscribed one is missing or draining. }
+        unordered: { type: boolean, description: "If true, the copies belong to no group." }
     Subscription:
       type: object
       additionalProperties: true
@@ -2905,6 +2949,45 @@ components:
         copiedTotal: { $ref: "#/components/schemas/Count" }
         filteredTotal: { type: integer, format: int64, minimum: 0, description: Publishes that did not match the filter. }
         skippedTotal: { type: integer, format: int64, minimum: 0, description: Matching publishes that were not copied because the queue was missing or draining. }
+        deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "Copies that went to the dead-letter queue instead of being skipped." }
+        deadLetterQueue: { $ref: "#/components/schemas/Name" }
+        unordered: { type: boolean }
+        filterText: { type: string, description: "The filter as text, for clients whose JSON parsers round large numbers." }
+        warnings: { type: array, items: { type: string }, description: The parts of the filter that can never match or look like mistakes. }
+    TopicMatchRequest:
+      type: object
+      additionalProperties: false
+      properties:
+        payload: { type: string }
+        attributes: { $ref: "#/components/schemas/Attributes" }
+        tenant: { $ref: "#/components/schemas/TenantName" }
+        filter: { type: [object, "null"], additionalProperties: {}, description: A further filter to try on the message. It is not stored. }
+        filterOn: { type: string, enum: [attributes, payload] }
+    TopicMatch:
+      type: object
+      additionalProperties: true
+      required: [copies, subscriptions]
+      properties:
+        copies: { $ref: "#/components/schemas/Count" }
+        subscriptions: { type: array, items: { $ref: "#/components/schemas/SubscriptionMatch" } }
+        filter: { $ref: "#/components/schemas/FilterMatch" }
+    SubscriptionMatch:
+      type: object
+      additionalProperties: true
+      required: [queue, outcome, reason]
+      properties:
+        queue: { $ref: "#/components/schemas/Name" }
+        outcome: { type: string, description: "`copied`, `filtered`, `dead_lettered` or `skipped`." }
+        reason: { type: string }
+    FilterMatch:
+      description: The result of the filter in the request.
+      type: object
+      additionalProperties: true
+      required: [matches, reason]
+      properties:
+        matches: { type: boolean }
+        reason: { type: string }
+        warnings: { type: array, items: { type: string } }
     SpoolPatch:
       type: object
       additionalProperties: false

@@ -303,8 +303,11 @@ func (c *request) problemOf(r *fsm.Result) *problem {
 }
 
 // targetOf returns the queue to which the command directs messages: the destination of a bulk job, or else
-// the dead-letter queue in the command's settings.
+// the dead-letter queue in the command's subscription or settings.
 func targetOf(command *fsm.Command) string {
+	if command.Subscription != nil {
+		return command.Subscription.DeadLetterQueue
+	}
 	if command.JobOrder != nil {
 		return command.To
 	}

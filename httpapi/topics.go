@@ -7,6 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 type topicJSON struct {
@@ -16,7 +17,7 @@ type topicJSON struct {
 	Settings          topicSettingsJSON  `json:"settings"`
 	Stats             topicStatsJSON     `json:"stats"`
 	SubscriptionCount int                `json:"subscriptionCount"`
-	Subscriptions     []subscriptionJSON `json:"subscriptions,omitzero"` // nil in a listing
+	Subscriptions     []subscriptionJSON `json:"subscriptions,omitzero"` // nil in a listing of all topics
 }
 
 type topicSettingsJSON struct {
@@ -28,6 +29,12 @@ type topicStatsJSON struct {
 	PublishedTotal uint64 `json:"publishedTotal"`
 	UnroutedTotal  uint64 `json:"unroutedTotal"`
 	DedupKeys      uint64 `json:"dedupKeys"`
+
+	CopiedTotal           uint64 `json:"copiedTotal"`
+	SkippedTotal          uint64 `json:"skippedTotal"`
+	DeadLetteredTotal     uint64 `json:"deadLetteredTotal"`
+	InactiveSubscriptions int    `json:"inactiveSubscriptions"`
+	EvictedTotal          uint64 `json:"evictedTotal"`
 }
 
 type subscriptionJSON struct {
@@ -39,6 +46,12 @@ type subscriptionJSON struct {
 	CopiedTotal   uint64          `json:"copiedTotal"`
 	FilteredTotal uint64          `json:"filteredTotal"`
 	SkippedTotal  uint64          `json:"skippedTotal"`
+
+	DeadLetteredTotal uint64   `json:"deadLetteredTotal"`
+	DeadLetterQueue   string   `json:"deadLetterQueue,omitempty"`
+	Unordered         bool     `json:"unordered"`
+	FilterText        string   `json:"filterText,omitempty"` // for clients whose JSON parsers round numbers
+	Warnings          []string `json:"warnings,omitempty"`
 }
 
 var subscriptionStateNames = [...]string{
@@ -50,11 +63,14 @@ var subscriptionStateNames = [...]string{
 // listedTopicOf converts a topic without its subscriptions.
 func listedTopicOf(t *fsm.TopicStats) topicJSON {
 	return topicJSON{
-		Name:              t.Name,
-		UID:               t.UID,
-		CreatedAt:         format.Time(t.CreatedAtMs),
-		Settings:          topicSettingsJSON{DedupWindowSeconds: t.Settings.DedupWindowSeconds, RequireMatch: t.Settings.RequireMatch},
-		Stats:             topicStatsJSON{PublishedTotal: t.Published, UnroutedTotal: t.Unrouted, DedupKeys: t.DedupKeys},
+		Name:      t.Name,
+		UID:       t.UID,
+		CreatedAt: format.Time(t.CreatedAtMs),
+		Settings:  topicSettingsJSON{DedupWindowSeconds: t.Settings.DedupWindowSeconds, RequireMatch: t.Settings.RequireMatch},
+		Stats: topicStatsJSON{
+			PublishedTotal: t.Published, UnroutedTotal: t.Unrouted, DedupKeys: t.DedupKeys, CopiedTotal: t.Copied, SkippedTotal: t.Skipped,
+			DeadLetteredTotal: t.DeadLettered, InactiveSubscriptions: t.Inactive, EvictedTotal: t.Evicted,
+		},
 		SubscriptionCount: t.SubscriptionCount,
 	}
 }
@@ -72,6 +88,10 @@ func subscriptionOf(s *fsm.SubscriptionInfo) subscriptionJSON {
 	out := subscriptionJSON{
 		Queue: s.Queue, Filter: json.RawMessage(s.Filter), FilterOn: filterOnAttributes, SNSEnvelope: s.SNSEnvelope,
 		State: subscriptionStateNames[s.State], CopiedTotal: s.Copied, FilteredTotal: s.Filtered, SkippedTotal: s.Skipped,
+		DeadLetteredTotal: s.DeadLettered, DeadLetterQueue: s.DeadLetterQueue, Unordered: s.Unordered, FilterText: s.Filter,
+	}
+	if f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil {
+		out.Warnings = f.Warnings()
 	}
 	if s.FilterOnPayload {
 		out.FilterOn = filterOnPayload
@@ -155,11 +175,18 @@ func getTopic(c *request) *problem {
 }
 
 func listTopics(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTopics, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
+	query, convert := fsm.Query{Kind: fsm.QueryTopics, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName}, listedTopicOf
+	if len(c.query.queues) > 1 {
+		return badRequest("The query parameter queue is given more than once")
+	}
+	if len(c.query.queues) == 1 {
+		query.Queue, convert = c.query.queues[0], topicOf
+	}
+	answer, p := c.read(query)
 	if p != nil {
 		return p
 	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Topics, answer.More, listedTopicOf, func(t *fsm.TopicStats) string { return t.Name }))
+	c.respondJSON(http.StatusOK, pageOf(answer.Topics, answer.More, convert, func(t *fsm.TopicStats) string { return t.Name }))
 	return nil
 }
 
@@ -167,6 +194,9 @@ func subscribe(c *request) *problem {
 	fields, err := ParseSubscription(c.payload)
 	if err != nil {
 		return problemOfInput(err)
+	}
+	if fields.DeadLetterQueue == c.queue {
+		return badRequest("The field deadLetterQueue must name another queue than the subscribed one")
 	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpSubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue, Subscription: &fields})
 	if p != nil {

@@ -48,7 +48,7 @@ func TestTopicLifecycle(t *testing.T) {
 	s := newTopicServer(t)
 	wantStatus(t, do(s, "POST", testTopic+"/publish", "x", headerDedupString, "k"), 201)
 	topic := decode[topicJSON](t, do(s, "GET", testTopic, ""))
-	if topic.Settings != (topicSettingsJSON{DedupWindowSeconds: 300}) || topic.Stats != (topicStatsJSON{PublishedTotal: 1, DedupKeys: 1}) ||
+	if topic.Settings != (topicSettingsJSON{DedupWindowSeconds: 300}) || topic.Stats != (topicStatsJSON{PublishedTotal: 1, DedupKeys: 1, CopiedTotal: 2}) ||
 		topic.SubscriptionCount != 2 || topic.Subscriptions[0].Queue != "dead" || topic.Subscriptions[0].CopiedTotal != 1 {
 		t.Errorf("the topic is %+v", topic)
 	}
@@ -102,12 +102,12 @@ func TestSubscriptions(t *testing.T) {
 	s := newTopicServer(t)
 	const dead = testTopic + "/subscriptions/dead"
 	wantStatus(t, do(s, "POST", testTopic+"/publish", ""), 201)
-	for _, step := range []struct{ body, want string }{
-		{`{"filter": {"order": {"type": ["paid"]}}, "filterOn": "payload", "snsEnvelope": true}`, `"filter":{"order":{"type":["paid"]}},"filterOn":"payload","snsEnvelope":true`},
-		{`{"filter": { }}`, `"filterOn":"attributes","snsEnvelope":false`},
-		{`{"filter": null}`, `"filterOn":"attributes","snsEnvelope":false`},
+	for _, step := range []struct{ body, want, text string }{
+		{`{"filter": {"order": {"type": ["paid"]}}, "filterOn": "payload", "snsEnvelope": true}`, `"filter":{"order":{"type":["paid"]}},"filterOn":"payload","snsEnvelope":true`, `,"filterText":"{\"order\":{\"type\":[\"paid\"]}}"`},
+		{`{"filter": { }}`, `"filterOn":"attributes","snsEnvelope":false`, ""},
+		{`{"filter": null}`, `"filterOn":"attributes","snsEnvelope":false`, ""},
 	} {
-		want := `{"queue":"dead",` + step.want + `,"state":"active","copiedTotal":1,"filteredTotal":0,"skippedTotal":0}`
+		want := `{"queue":"dead",` + step.want + `,"state":"active","copiedTotal":1,"filteredTotal":0,"skippedTotal":0,"deadLetteredTotal":0,"unordered":false` + step.text + "}"
 		if w := do(s, "PUT", dead, step.body); w.Code != 200 || w.Body.String() != want+"\n" || !strings.Contains(do(s, "GET", testTopic, "").Body.String(), want) {
 			t.Errorf("%s: got %d %s, want %s", step.body, w.Code, w.Body, want)
 		}
@@ -115,7 +115,7 @@ func TestSubscriptions(t *testing.T) {
 
 	wantStatus(t, do(s, "DELETE", deadQueue+"?mode=drain", ""), 202)
 	wantStatus(t, do(s, "DELETE", testQueue+"?mode=force", ""), 202)
-	wantProblem(t, do(s, "PUT", dead, ""), 409, "queue_deleting")
+	wantStatus(t, do(s, "PUT", dead, ""), 200)
 	wantProblem(t, do(s, "PUT", testTopic+"/subscriptions/nope", ""), 404, "queue_not_found")
 	wantHeaders(t, do(s, "POST", testTopic+"/publish", ""), 201, headerCopies, "0")
 	topic := decode[topicJSON](t, do(s, "GET", testTopic, ""))
@@ -126,6 +126,45 @@ func TestSubscriptions(t *testing.T) {
 	wantProblem(t, do(s, "POST", testTopic+"/publish", ""), 409, "no_subscription")
 	wantStatus(t, do(s, "DELETE", dead, ""), 204)
 	wantProblem(t, do(s, "DELETE", dead, ""), 404, "subscription_not_found")
+	wantProblem(t, do(s, "PUT", dead, ""), 409, "queue_deleting")
+}
+
+func TestACopyForAMissingQueueIsDeadLettered(t *testing.T) {
+	s := newTopicServer(t)
+	wantStatus(t, do(s, "DELETE", testTopic+"/subscriptions/dead", ""), 204)
+	wantStatus(t, do(s, "DELETE", testQueue+"?mode=force", ""), 202)
+	wantProblem(t, do(s, "PUT", testTopic+"/subscriptions/orders", `{"deadLetterQueue":"nope"}`), 404, "queue_not_found")
+	wantStatus(t, do(s, "PUT", testTopic+"/subscriptions/orders", `{"deadLetterQueue":"dead","unordered":true}`), 200)
+	for range 2 { // The first lease would block the second copy if that were in the group.
+		wantHeaders(t, do(s, "POST", testTopic+"/publish", "x", headerGroup, "g"), 201, headerCopies, "1")
+		w := do(s, "POST", deadQueue+"/recv?waitSeconds=0", "")
+		if wantHeaders(t, w, 200, headerGroup, ""); !strings.Contains(w.Header().Get(headerMovedFrom), `"queue":"orders"`) {
+			t.Errorf("the copy has the headers %v", w.Header())
+		}
+	}
+	got := decode[page[topicJSON]](t, do(s, "GET", spoolURL+"/topics?queue=dead", "")).Items
+	if len(got) != 1 || len(got[0].Subscriptions) != 1 || got[0].Stats != (topicStatsJSON{PublishedTotal: 2, DeadLetteredTotal: 2, InactiveSubscriptions: 1}) {
+		t.Errorf("the dead-letter queue's topics are %+v", got)
+	}
+}
+
+func TestMatchingPublishesNothing(t *testing.T) {
+	s := newTopicServer(t)
+	wantStatus(t, do(s, "PUT", testTopic+"/subscriptions/dead", `{"filter":{"$tenant":["acme"],"vip":[true]}}`), 200)
+	wantStatus(t, do(s, "DELETE", testQueue+"?mode=force", ""), 202)
+	for _, step := range []struct{ orders, message, want string }{
+		{`{}`, `"tenant":"acme","attributes":{"vip":"true"}`, "1 copied skipped"},
+		{`{"deadLetterQueue":"dead"}`, `"tenant":"acme"`, "1 filtered dead_lettered"},
+	} {
+		wantStatus(t, do(s, "PUT", testTopic+"/subscriptions/orders", step.orders), 200)
+		m := decode[topicMatchJSON](t, do(s, "POST", testTopic+"/match", `{"filter":{"tenant":["acme"]},`+step.message+`}`))
+		if got := fmt.Sprint(m.Copies, " ", m.Subscriptions[0].Outcome, " ", m.Subscriptions[1].Outcome); got != step.want || m.Filter.Matches || len(m.Filter.Warnings) != 1 {
+			t.Errorf("%s: got %+v and %+v", step.message, m, m.Filter)
+		}
+	}
+	if stats := decode[topicJSON](t, do(s, "GET", testTopic, "")).Stats; stats.PublishedTotal != 0 {
+		t.Errorf("the topic has %+v", stats)
+	}
 }
 
 func TestBadTopicRequestsNameTheirField(t *testing.T) {
@@ -143,6 +182,12 @@ func TestBadTopicRequestsNameTheirField(t *testing.T) {
 		{"PUT " + testTopic, `{"maxRetries":1}`, nil, "maxRetries"},
 		{"PATCH " + testTopic, `{}`, nil, "at least one setting"},
 		{"GET " + spoolURL + "/topics?after=a.b", "", nil, "after"},
+		{"GET " + spoolURL + "/topics?queue=a&queue=b", "", nil, "queue"},
+		{"POST " + testTopic + "/match", `{"payload":{}}`, nil, "payload"},
+		{"POST " + testTopic + "/match", `{"tenant":7}`, nil, "tenant"},
+		{"POST " + testTopic + "/match", `{"filter":{"a":1}}`, nil, "field filter"},
+		{subscription, `{"deadLetterQueue":"q"}`, nil, "deadLetterQueue"},
+		{subscription, `{"deadLetterQueue":7}`, nil, "deadLetterQueue"},
 		{subscription + ".x", "", nil, "queue name"},
 		{subscription, `{"filter":"{}"}`, nil, "field filter"},
 		{subscription, `{"filter":{"amount":[{"numerc":[">",1]}]}}`, nil, "numerc"},

@@ -33,7 +33,7 @@ const (
 	filterOnPayload    = "payload"
 )
 
-var subscriptionFields = []string{"filter", "filterOn", "snsEnvelope"}
+var subscriptionFields = []string{"filter", "filterOn", "snsEnvelope", "deadLetterQueue", "unordered"}
 
 // ParseSubscription parses the body of a request that subscribes a queue to a topic. The error states only
 // what is wrong, without advice such as "send it again", so it also suits settings that come from a file.
@@ -45,13 +45,15 @@ func ParseSubscription(body string) (fsm.Subscription, error) {
 		case "filter":
 			policy = value
 		case "filterOn":
-			on, _ := jsonscan.Text(value)
-			if on != filterOnAttributes && on != filterOnPayload {
-				return input.Errorf("The field filterOn must be %s or %s", filterOnAttributes, filterOnPayload)
-			}
-			s.FilterOnPayload = on == filterOnPayload
+			return readFilterOn(value, &s.FilterOnPayload)
 		case "snsEnvelope":
 			return input.Bool("field snsEnvelope", value, &s.SNSEnvelope)
+		case "unordered":
+			return input.Bool("field unordered", value, &s.Unordered)
+		case "deadLetterQueue":
+			if s.DeadLetterQueue, _ = jsonscan.Text(value); value != "null" && !fsm.ValidName(s.DeadLetterQueue) {
+				return input.Errorf("The field deadLetterQueue must be the name of a queue, as a string, or null")
+			}
 		}
 		return nil
 	})
@@ -59,6 +61,15 @@ func ParseSubscription(body string) (fsm.Subscription, error) {
 		s.Filter, err = checkFilter(policy, s.FilterOnPayload)
 	}
 	return s, err
+}
+
+func readFilterOn(value string, onPayload *bool) error {
+	on, _ := jsonscan.Text(value)
+	if on != filterOnAttributes && on != filterOnPayload {
+		return input.Errorf("The field filterOn must be %s or %s", filterOnAttributes, filterOnPayload)
+	}
+	*onPayload = on == filterOnPayload
+	return nil
 }
 
 // checkFilter validates a subscription's filter policy. The caller must already have checked that it is
@@ -70,11 +81,7 @@ func checkFilter(policy string, onPayload bool) (string, error) {
 	}
 	var compact bytes.Buffer
 	_ = json.Compact(&compact, []byte(policy)) // It fails only for invalid JSON.
-	scope := filter.OnAttributes
-	if onPayload {
-		scope = filter.OnPayload
-	}
-	parsed, err := filter.Parse(compact.String(), scope)
+	parsed, err := filter.Parse(compact.String(), filter.ScopeOf(onPayload))
 	if err != nil {
 		return "", input.Errorf("The field filter is invalid: %v", err)
 	}

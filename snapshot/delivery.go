@@ -58,7 +58,7 @@ func partsOf(m *fsm.MessageRecord) byte {
 	}
 	return when(m.Enveloped, partEnvelope) | when(m.Change != 0, partChange) | when(m.Reason != "", partReason) |
 		when(m.Group != fsm.Fingerprint{}, partGroup) | when(m.ReceiveKey != fsm.Fingerprint{}, partReceiveKey) |
-		when(m.Origin != nil && m.Origin.ID != fsm.MessageID{}, partOrigin) | when(m.FirstReceivedAtMs != 0, partFirstReceive) |
+		when(m.Origin != nil && (m.Origin.ID != fsm.MessageID{} || m.Origin.Reason != ""), partOrigin) | when(m.FirstReceivedAtMs != 0, partFirstReceive) |
 		when(m.Origin != nil && m.Origin.DeadLettered, partDeadLetter)
 }
 

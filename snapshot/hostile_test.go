@@ -401,7 +401,7 @@ func recode(records []byte) (again []byte, ok bool) {
 		case recordQueue:
 			again = appendQueue(again, d.queue(), Version)
 		case recordTopic:
-			again = appendTopic(again, new(d.topic()))
+			again = appendTopic(again, new(d.topic()), Version)
 		case recordMessage:
 			again = appendMessage(again, d.message(), nil, Version)
 		case recordClaim:

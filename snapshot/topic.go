@@ -3,7 +3,7 @@ package snapshot
 import "github.com/spoolraft/spoolraft/fsm"
 
 // maxSubscriptionBytes is the longest encoding of a subscription without its filter and metadata.
-const maxSubscriptionBytes = fsm.MaxNameBytes + 64
+const maxSubscriptionBytes = 2*fsm.MaxNameBytes + 80
 
 func writeTopic(out *blockWriter, t fsm.SavedTopic, version uint32, n *counts) {
 	record := t.Record()
@@ -12,12 +12,12 @@ func writeTopic(out *blockWriter, t fsm.SavedTopic, version uint32, n *counts) {
 		size += maxSubscriptionBytes + len(s.Filter) + len(s.Metadata)
 	}
 	out.room(size)
-	out.buf = appendTopic(out.buf, &record)
+	out.buf = appendTopic(out.buf, &record, version)
 	n.documents++
 	writeClaims(out, t.Claims(), version, n)
 }
 
-func appendTopic(dst []byte, t *fsm.TopicRecord) []byte {
+func appendTopic(dst []byte, t *fsm.TopicRecord, version uint32) []byte {
 	dst = appendString(appendString(appendUvarints(append(dst, recordTopic), t.Number), t.Spool), t.Name)
 	dst = appendBool(appendUvarints(dst, uint64(t.CreatedAtMs), uint64(t.Settings.DedupWindowSeconds)), t.Settings.RequireMatch)
 	dst = appendString(appendUvarints(dst, t.NextPublish, t.Published, t.Unrouted, t.Metadata.Revision), t.Metadata.Text)
@@ -26,6 +26,12 @@ func appendTopic(dst []byte, t *fsm.TopicRecord) []byte {
 		dst = appendBool(appendBool(appendString(dst, s.Filter), s.FilterOnPayload), s.SNSEnvelope)
 		dst = appendString(appendUvarints(appendString(dst, s.Queue), s.Number, s.Revision), s.Metadata)
 		dst = appendUvarints(dst, s.Copied, s.Filtered, s.Skipped)
+		if version >= 6 {
+			dst = appendUvarints(appendBool(appendString(dst, s.DeadLetterQueue), s.Unordered), s.DeadLettered)
+		}
+	}
+	if version >= 6 {
+		dst = appendUvarints(dst, t.Evicted)
 	}
 	return dst
 }
@@ -43,11 +49,18 @@ func (d *decoder) topic() fsm.TopicRecord {
 		d.Fail()
 	}
 	for ; n > 0 && d.Err == nil; n-- {
-		t.Subscriptions = append(t.Subscriptions, fsm.SubscriptionRecord{
+		s := fsm.SubscriptionRecord{
 			Subscription: fsm.Subscription{Filter: d.String(fsm.MaxFilterBytes), FilterOnPayload: d.Bool(), SNSEnvelope: d.Bool()},
 			Queue:        d.String(fsm.MaxNameBytes), Number: d.Uvarint(), Revision: d.Uvarint(), Metadata: d.String(fsm.MaxSubscriptionMetadataBytes),
 			Copied: d.Uvarint(), Filtered: d.Uvarint(), Skipped: d.Uvarint(),
-		})
+		}
+		if d.version >= 6 {
+			s.DeadLetterQueue, s.Unordered, s.DeadLettered = d.String(fsm.MaxNameBytes), d.Bool(), d.Uvarint()
+		}
+		t.Subscriptions = append(t.Subscriptions, s)
+	}
+	if d.version >= 6 {
+		t.Evicted = d.Uvarint()
 	}
 	return t
 }
@@ -58,7 +71,7 @@ func appendPublication(dst []byte, p *fsm.Publication) []byte {
 	if p == nil {
 		return appendString(dst, "")
 	}
-	return appendBool(appendUvarints(appendString(dst, p.Topic), p.ID.Queue, p.ID.Message), p.SNSEnvelope)
+	return appendUvarints(appendString(dst, p.Topic), p.ID.Queue, p.ID.Message, p.Form())
 }
 
 func (d *decoder) publication() *fsm.Publication {
@@ -66,5 +79,5 @@ func (d *decoder) publication() *fsm.Publication {
 	if topic == "" {
 		return nil
 	}
-	return &fsm.Publication{Topic: topic, ID: d.messageID(), SNSEnvelope: d.Bool()}
+	return fsm.PublicationOf(topic, d.messageID(), d.Uvarint())
 }

@@ -366,11 +366,7 @@ var featuresOf28 = features{
 		_, err := c.Publish(t.Context(), "events", api.Message{})
 		return err
 	},
-	"subscription": func(t *testing.T, c *api.Client) error {
-		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
-		_, err := c.Subscribe(t.Context(), "events", "features", api.SubscribeOptions{})
-		return err
-	},
+	"subscription": subscribes(api.SubscribeOptions{}),
 	"channel that publishes": func(t *testing.T, c *api.Client) error {
 		_, err := c.PutChannel(t.Context(), "publishing", []byte(`{"steps": [{"publish": {"topic": "events"}}]}`))
 		return err
@@ -388,6 +384,8 @@ var featuresOf29 = features{
 		_, err := c.PutSchedule(t.Context(), "yearly", api.ScheduleSettings{Cron: "@yearly", Queue: "missing"})
 		return err
 	},
+	"unordered subscription": subscribes(api.SubscribeOptions{Unordered: true}),
+	"filter on the tenant":   subscribes(api.SubscribeOptions{Filter: []byte(`{"$tenant": ["acme"]}`)}),
 	tenantListing: func(t *testing.T, c *api.Client) error {
 		_, err := c.Messages(t.Context(), "features", api.MessageList{Tenant: "acme"})
 		return err
@@ -582,4 +580,12 @@ func (r *rollout) nothingLost() {
 		r.ack("at the end")
 	}
 	r.t.Logf("%d keyed sends", len(r.ids))
+}
+
+func subscribes(o api.SubscribeOptions) func(*testing.T, *api.Client) error {
+	return func(t *testing.T, c *api.Client) error {
+		_, _ = c.CreateTopic(t.Context(), "events", api.TopicSettings{})
+		_, err := c.Subscribe(t.Context(), "events", "features", o)
+		return err
+	}
 }

@@ -243,6 +243,30 @@ groups:
           summary: "Queue {{ $labels.queue }} missed {{ $value | humanize }} publishes to topic {{ $labels.topic }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining, and it will not get these messages. Create it again, or remove its subscription."
 
+      - alert: SpoolraftSubscriptionDeadLettered
+        expr: |
+          max by (job, spool, topic, queue) (spoolraft_subscription_dead_lettered_total) - max by (job, spool, topic, queue) (min_over_time(spoolraft_subscription_dead_lettered_total[1h])) > 0
+          or max by (job, spool, topic, queue) (spoolraft_subscription_dead_lettered_total) - (
+            max by (job, spool, topic, queue) (last_over_time(spoolraft_subscription_dead_lettered_total[14d] offset 1h))
+            or 0 * max by (job, spool, topic, queue) (spoolraft_subscription_dead_lettered_total)
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Topic {{ $labels.topic }} dead-lettered {{ $value | humanize }} copies for queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
+          description: "The queue was missing or draining. Create it again, and redrive the subscription's dead-letter queue."
+
+      - alert: SpoolraftPublishesUnrouted
+        expr: |
+          max by (job, spool, topic) (spoolraft_topic_unrouted_total) - max by (job, spool, topic) (min_over_time(spoolraft_topic_unrouted_total[1h])) > 0
+          or max by (job, spool, topic) (spoolraft_topic_unrouted_total) - (
+            max by (job, spool, topic) (last_over_time(spoolraft_topic_unrouted_total[14d] offset 1h))
+            or 0 * max by (job, spool, topic) (spoolraft_topic_unrouted_total)
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} publishes to topic {{ $labels.topic }} reached no queue in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
+          description: "These messages were dropped. Run `spoolraft topic match` to see why, or silence this alert for a topic that is meant to drop messages."
+
       - alert: SpoolraftChannelQuarantined
         expr: max by (job, channel) (spoolraft_channel_quarantined) == 1
         for: 1m

@@ -1,8 +1,6 @@
 package model
 
 import (
-	"slices"
-
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -374,8 +372,12 @@ func (m *Model) sendInOrder(c *fsm.Command) fsm.Result {
 			return r
 		}
 		sent = append(sent, fsm.Sent{ID: r.ID, Duplicate: r.Code == fsm.CodeDuplicate})
+		spare := make(map[uint64]int)
+		for _, number := range targets {
+			spare[number]++
+		}
 		for _, number := range r.Targets {
-			if !slices.Contains(targets, number) {
+			if spare[number]--; spare[number] < 0 {
 				targets = append(targets, number)
 			}
 		}

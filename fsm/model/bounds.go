@@ -26,6 +26,9 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 28 && (c.NoFailedState || c.Topic != "" || c.Envelope.Tenant() != "" || c.JobOrder != nil && (c.Tenant != "" || c.Range != fsm.IDRange{})) {
 		return false
 	}
+	if s := c.Subscription; m.rules < 29 && (c.AnyQueue || len(c.FirstSubscribers()) > 0 || s != nil && (s.DeadLetterQueue != "" || s.Unordered)) {
+		return false
+	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {
 		return false
 	}

@@ -57,14 +57,14 @@ func (m *Model) destination(c *fsm.Command) (*queue, fsm.Code) {
 	return nil, fsm.CodeTopicNotFound
 }
 
-// copies returns how many messages the send c would store: one for a queue, or one for each active
-// subscription of a topic that the send does not exclude. The queue or topic must exist.
+// copies returns how many messages the send c would store: one for a queue, or one for each
+// subscription with a receiver that the send does not exclude. The queue or topic must exist.
 func (m *Model) copies(c *fsm.Command) (n uint64) {
 	if c.Topic == "" {
 		return 1
 	}
 	for _, s := range m.topicNamed(c.Topic).subscriptions {
-		if !slices.Contains(routeOf(c).Excluded, s.Number) && m.stateOf(s.Queue) == fsm.SubscriptionActive {
+		if !slices.Contains(routeOf(c).Excluded, s.Number) && m.receiver(s) != "" {
 			n++
 		}
 	}
@@ -94,8 +94,11 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 		switch s := &t.subscriptions[i]; {
 		case slices.Contains(routeOf(c).Excluded, s.Number):
 			s.Filtered++
-		case m.stateOf(s.Queue) != fsm.SubscriptionActive:
+		case m.receiver(*s) == "":
 			s.Skipped++
+		case m.receiver(*s) != s.Queue:
+			s.DeadLettered++
+			r.Targets = append(r.Targets, m.addCopy(c, s, r.ID))
 		default:
 			s.Copied++
 			r.Targets = append(r.Targets, m.addCopy(c, s, r.ID))
@@ -113,7 +116,7 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 // addCopy stores a copy of a published message in a subscription's queue, and returns the number of that
 // queue.
 func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.MessageID) uint64 {
-	send, q, offset := *c, m.queueNamed(s.Queue), m.secret.IDOffset()
+	send, q, offset := *c, m.queueNamed(m.receiver(*s)), m.secret.IDOffset()
 	send.Topic, send.Keyed = "", false
 	for _, d := range routeOf(c).Delays {
 		if d.Queue == s.Queue {
@@ -121,9 +124,19 @@ func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.Messag
 		}
 	}
 	m.add(q, &send)
-	q.messages[len(q.messages)-1].publication = &fsm.Publication{
+	msg := q.messages[len(q.messages)-1]
+	msg.publication = &fsm.Publication{
 		Topic: c.Topic, ID: id, SNSEnvelope: s.SNSEnvelope, AtMs: m.nowMs,
 		StableID: fsm.StableID{Queue: offset.Queue + id.Queue, Message: offset.Message + id.Message},
+	}
+	if s.SNSEnvelope && m.rules >= 29 {
+		msg.publication.Subscription = s.Number
+	}
+	if s.Unordered && msg.group != "" {
+		msg.group, msg.publication.Ungrouped = "", true
+	}
+	if q.name != s.Queue {
+		msg.origin = &fsm.Origin{Queue: s.Queue, FailedAtMs: m.nowMs, Reason: fsm.ReasonUndelivered}
 	}
 	return q.number
 }

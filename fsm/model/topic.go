@@ -16,6 +16,7 @@ type topic struct {
 
 	requireMatch   bool
 	unrouted       uint64
+	evicted        uint64
 	revisions      uint64 // counts the changes of subscriptions
 	filterRevision uint64 // the revision at which a filter last changed
 	subscriptions  []fsm.SubscriptionRecord
@@ -89,13 +90,25 @@ func wellFormedForTopic(c *fsm.Command) bool {
 	}
 	switch c.Op {
 	case fsm.OpSubscribe:
-		s := c.Subscription
-		return name.MatchString(c.Queue) && s != nil && len(s.Filter) <= 16_384 && utf8.ValidString(s.Filter) &&
-			(c.Metadata == nil || len(c.Metadata.Text) <= 16_384)
+		return c.Subscription != nil && wellFormedSubscription(c.Queue, *c.Subscription) && (c.Metadata == nil || len(c.Metadata.Text) <= 16_384)
+	case fsm.OpCreateTopic:
+		previous := ""
+		for _, s := range c.FirstSubscribers() {
+			if s.Queue <= previous || !wellFormedSubscription(s.Queue, s.Subscription) {
+				return false
+			}
+			previous = s.Queue
+		}
+		return len(c.FirstSubscribers()) <= 100
 	case fsm.OpUnsubscribe:
 		return name.MatchString(c.Queue)
 	}
 	return true
+}
+
+func wellFormedSubscription(queue string, s fsm.Subscription) bool {
+	return name.MatchString(queue) && len(s.Filter) <= 16_384 && utf8.ValidString(s.Filter) &&
+		s.DeadLetterQueue != queue && (s.DeadLetterQueue == "" || name.MatchString(s.DeadLetterQueue))
 }
 
 func (m *Model) createTopic(c *fsm.Command) fsm.Result {
@@ -118,6 +131,9 @@ func (m *Model) createTopic(c *fsm.Command) fsm.Result {
 	}
 	m.queuesMade++
 	m.topics = append(m.topics, t)
+	for _, s := range c.FirstSubscribers() {
+		m.changeSubscription(t, &fsm.Command{Op: fsm.OpSubscribe, Queue: s.Queue, Subscription: &s.Subscription, AnyQueue: true})
+	}
 	return fsm.Result{Topic: t.info()}
 }
 
@@ -152,6 +168,8 @@ func (m *Model) changeSubscription(t *topic, c *fsm.Command) fsm.Result {
 		}
 	}
 	exists, subscribes := old.Queue != "", c.Op == fsm.OpSubscribe
+	checked := subscribes && !c.AnyQueue
+	changes := exists && m.rules >= 29
 	switch state := m.stateOf(c.Queue); {
 	case !subscribes && !exists:
 		return refuse(fsm.CodeSubscriptionNotFound)
@@ -159,11 +177,16 @@ func (m *Model) changeSubscription(t *topic, c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeVersionConflict, ID: fsm.MessageID{Queue: t.number, Message: old.Number}, Version: old.Revision}
 	case !exists && c.Version != 0 && c.Version != fsm.IfAbsent:
 		return refuse(fsm.CodeVersionConflict)
-	case subscribes && state == fsm.SubscriptionQueueMissing:
+	case checked && !changes && state == fsm.SubscriptionQueueMissing:
 		return refuse(fsm.CodeQueueNotFound)
-	case subscribes && state == fsm.SubscriptionQueueDraining:
+	case checked && !changes && state == fsm.SubscriptionQueueDraining:
 		return refuse(fsm.CodeQueueDeleting)
+	case checked && !slices.Contains([]string{"", old.DeadLetterQueue}, c.Subscription.DeadLetterQueue) && m.stateOf(c.Subscription.DeadLetterQueue) != fsm.SubscriptionActive:
+		return refuse(fsm.CodeTargetNotFound)
 	case len(others) >= 100:
+		if m.rules >= 29 && state == fsm.SubscriptionActive && m.evict(t) {
+			return m.changeSubscription(t, c)
+		}
 		return fsm.Result{Code: fsm.CodeSubscriptionLimit, Max: 100}
 	}
 	t.revisions++
@@ -185,6 +208,35 @@ func (m *Model) changeSubscription(t *topic, c *fsm.Command) fsm.Result {
 	return r
 }
 
+// evict removes one subscription of a deleted queue, and reports whether there was one.
+func (m *Model) evict(t *topic) bool {
+	dead := slices.DeleteFunc(slices.Clone(t.subscriptions), func(s fsm.SubscriptionRecord) bool { return m.receiver(s) == s.Queue })
+	if len(dead) == 0 {
+		return false
+	}
+	slices.SortFunc(dead, func(a, b fsm.SubscriptionRecord) int {
+		return cmp.Or(cmp.Compare(b.Skipped+b.DeadLettered, a.Skipped+a.DeadLettered), cmp.Compare(a.Number, b.Number))
+	})
+	first := max(0, slices.IndexFunc(dead, func(s fsm.SubscriptionRecord) bool { return m.receiver(s) == "" }))
+	m.changeSubscription(t, &fsm.Command{Op: fsm.OpUnsubscribe, Queue: dead[first].Queue})
+	t.evicted++
+	return true
+}
+
+// receiver returns the name of the queue that gets a subscription's copies, or "".
+func (m *Model) receiver(s fsm.SubscriptionRecord) string {
+	for _, queue := range []string{s.Queue, s.DeadLetterQueue} {
+		if m.stateOf(queue) == fsm.SubscriptionActive {
+			return queue
+		}
+	}
+	return ""
+}
+
+func (m *Model) describeSubscription(s fsm.SubscriptionRecord) fsm.SubscriptionInfo {
+	return fsm.SubscriptionInfo{SubscriptionRecord: s, State: m.stateOf(s.Queue), DeadLettering: s.DeadLetterQueue != "" && m.receiver(s) == s.DeadLetterQueue}
+}
+
 func (m *Model) stateOf(subscriber string) fsm.SubscriptionState {
 	switch q := m.queueNamed(subscriber); {
 	case q == nil, q.draining && len(q.messages) == 0:
@@ -201,10 +253,10 @@ func (m *Model) readTopic(query fsm.Query) fsm.Answer {
 	if t == nil {
 		return fsm.Answer{Code: fsm.CodeTopicNotFound}
 	}
-	stats := t.stats()
+	stats := m.topicStats(t)
 	stats.Metadata = t.metadata
 	for _, s := range t.subscriptions {
-		stats.Subscriptions = append(stats.Subscriptions, fsm.SubscriptionInfo{SubscriptionRecord: s, State: m.stateOf(s.Queue)})
+		stats.Subscriptions = append(stats.Subscriptions, m.describeSubscription(s))
 	}
 	return fsm.Answer{Topics: []fsm.TopicStats{stats}}
 }
@@ -212,8 +264,14 @@ func (m *Model) readTopic(query fsm.Query) fsm.Answer {
 // readTopics serves QueryTopics.
 func (m *Model) readTopics(query fsm.Query) (a fsm.Answer) {
 	for _, t := range m.topics {
-		if t.name > query.After && regexp.MustCompile(query.Match).MatchString(t.name) {
-			a.Topics = append(a.Topics, t.stats())
+		stats := m.topicStats(t)
+		for _, s := range t.subscriptions {
+			if query.Queue != "" && (s.Queue == query.Queue || s.DeadLetterQueue == query.Queue) {
+				stats.Subscriptions = append(stats.Subscriptions, m.describeSubscription(s))
+			}
+		}
+		if t.name > query.After && regexp.MustCompile(query.Match).MatchString(t.name) && (query.Queue == "" || stats.Subscriptions != nil) {
+			a.Topics = append(a.Topics, stats)
 		}
 	}
 	slices.SortFunc(a.Topics, func(a, b fsm.TopicStats) int { return cmp.Compare(a.Name, b.Name) })
@@ -221,9 +279,16 @@ func (m *Model) readTopics(query fsm.Query) (a fsm.Answer) {
 	return a
 }
 
-func (t *topic) stats() fsm.TopicStats {
-	return fsm.TopicStats{
+func (m *Model) topicStats(t *topic) fsm.TopicStats {
+	stats := fsm.TopicStats{
 		TopicInfo: *t.info(), Published: t.messagesMade, Unrouted: t.unrouted, DedupKeys: uint64(len(t.claims)),
-		SubscriptionCount: len(t.subscriptions), FilterRevision: t.filters().Revision, IDs: t.ids,
+		SubscriptionCount: len(t.subscriptions), FilterRevision: t.filters().Revision, IDs: t.ids, Evicted: t.evicted,
 	}
+	for _, s := range t.subscriptions {
+		stats.Copied, stats.Skipped, stats.DeadLettered = stats.Copied+s.Copied, stats.Skipped+s.Skipped, stats.DeadLettered+s.DeadLettered
+		if m.receiver(s) != s.Queue {
+			stats.Inactive++
+		}
+	}
+	return stats
 }

@@ -1,10 +1,9 @@
 package filter
 
 import (
+	"encoding/json"
 	"errors"
-	"math"
 	"net/netip"
-	"strconv"
 	"strings"
 )
 
@@ -34,8 +33,8 @@ func parseCondition(written any) (condition, error) {
 		return parseOperator(name, operand)
 	case string:
 		return equalTo(written), nil
-	case float64:
-		return between(written, written), nil
+	case json.Number:
+		return exactly(decimalOf(string(written))).contains, nil
 	}
 	literal := show(written)
 	return func(v value) bool { return v.is(aLiteral) && v.text == literal }, nil
@@ -64,7 +63,8 @@ func parseOperator(name string, operand any) (condition, error) {
 			return !(v.is(aLiteral) && v.text == "null" || v.is(aString) && v.text == "")
 		}, nil
 	case "numeric":
-		return parseNumeric(operand)
+		numbers, err := parseNumeric(operand)
+		return numbers.contains, err
 	case "anything-but":
 		return parseAnythingBut(operand)
 	}
@@ -144,49 +144,35 @@ func parseWildcard(pattern string) (condition, error) {
 	}), nil
 }
 
-// between matches the numbers from low to high, inclusive.
-func between(low, high float64) condition {
-	return func(v value) bool {
-		if !v.is(aNumber) {
-			return false
-		}
-		number, _ := strconv.ParseFloat(v.text, 64) // This cannot fail, because v was checked to be a number.
-		return low <= number && number <= high
-	}
-}
-
-func parseNumeric(operand any) (condition, error) {
+func parseNumeric(operand any) (numbers interval, _ error) {
 	errForm := errors.New(`numeric needs one of =, <, <=, > and >= with a number, such as [">", 0], ` +
 		`or a lower and then an upper bound, such as [">", 0, "<=", 5]`)
 	terms, _ := operand.([]any)
 	if len(terms) != 2 && len(terms) != 4 {
-		return nil, errForm
+		return numbers, errForm
 	}
-	low, high := math.Inf(-1), math.Inf(1)
 	for i := 0; i < len(terms); i += 2 {
-		number, ok := terms[i+1].(float64)
-		first, last := i == 0, i == len(terms)-2
+		text, ok := terms[i+1].(json.Number)
+		number, first, last := decimalOf(string(text)), i == 0, i == len(terms)-2
 		switch comparison, _ := terms[i].(string); {
 		case !ok:
-			return nil, errForm
+			return numbers, errForm
 		case comparison == "=" && first && last:
-			low, high = number, number
-		case comparison == ">=" && first:
-			low = number
-		case comparison == ">" && first:
-			low = math.Nextafter(number, math.Inf(1))
-		case comparison == "<=" && last:
-			high = number
-		case comparison == "<" && last:
-			high = math.Nextafter(number, math.Inf(-1))
+			numbers = exactly(number)
+		case (comparison == ">" || comparison == ">=") && first:
+			numbers.low = bound{number, true, comparison == ">="}
+		case (comparison == "<" || comparison == "<=") && last:
+			numbers.high = bound{number, true, comparison == "<="}
 		default:
-			return nil, errForm
+			return numbers, errForm
 		}
 	}
-	if low > high {
-		return nil, errors.New("no number lies between its bounds")
+	// Longer bounds get only a warning. A release that rounded them may have stored the filter, and a stored
+	// filter that does not parse stops its topic.
+	if numbers.empty() && numbers.low.fitsFloat() && numbers.high.fitsFloat() {
+		return numbers, errors.New("no number lies between its bounds")
 	}
-	return between(low, high), nil
+	return numbers, nil
 }
 
 // parseAnythingBut parses the operand of "anything-but". The operand is a value, a list of values, or a

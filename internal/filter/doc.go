@@ -11,6 +11,8 @@
 //   - A [Message] never decodes a whole array or object, so its memory does not grow with the
 //     number of values in it. Outside arrays, it searches for each name only once, however many
 //     filters use that name.
+//   - Numbers are compared exactly, however many digits they have.
+//   - A filter that a release has accepted still parses.
 //   - A [Filter] never changes, so goroutines may share it.
 //
 // The state machine stores filters as text and does not import this package. The node that accepts a

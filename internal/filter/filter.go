@@ -1,6 +1,9 @@
 package filter
 
-import "slices"
+import (
+	"encoding/json"
+	"slices"
+)
 
 // Scope is the part of a message that a filter examines.
 type Scope uint8
@@ -10,6 +13,18 @@ const (
 	OnAttributes Scope = iota
 	OnPayload
 )
+
+// ScopeOf returns OnPayload if onPayload is set, and otherwise OnAttributes.
+func ScopeOf(onPayload bool) Scope {
+	if onPayload {
+		return OnPayload
+	}
+	return OnAttributes
+}
+
+// TenantName is the name by which the top level of a filter selects the message's tenant, in both scopes.
+// No attribute or field can stand in for the tenant.
+const TenantName = "$tenant"
 
 // Filter is a parsed filter. The nil filter matches every message.
 type Filter struct {
@@ -24,7 +39,8 @@ type object []member
 type member struct {
 	name         string
 	conditions   []condition
-	ifAbsent     bool // whether the conditions include {"exists": false}
+	written      []any // the conditions as decoded JSON
+	ifAbsent     bool  // whether the conditions include {"exists": false}
 	nested       object
 	alternatives []object // the objects in an "$or" list
 }
@@ -37,8 +53,53 @@ func (f *Filter) Match(m *Message) bool {
 	if f.Empty() {
 		return true
 	}
-	v := m.object(f.on)
-	return v.is(anObject) && f.root.match(v)
+	return f.root.mismatch(m, f.on) == nil
+}
+
+// mismatch returns the first member of a top-level object that rejects the message, or nil.
+func (o object) mismatch(message *Message, on Scope) *member {
+	for i := range o {
+		m, matches := &o[i], false
+		switch {
+		case m.alternatives != nil:
+			matches = slices.ContainsFunc(m.alternatives, func(o object) bool { return o.mismatch(message, on) == nil })
+		case m.name == TenantName && message.Tenant == "":
+			matches = m.ifAbsent
+		case m.name == TenantName:
+			matches = matchAny(m.conditions, untyped(message.Tenant))
+		default:
+			v := message.object(on)
+			matches = v.is(anObject) && m.match(v)
+		}
+		if !matches {
+			return m
+		}
+	}
+	return nil
+}
+
+// Recent reports whether the filter selects the tenant, or has a number that a float64 would round. The
+// releases before log version 29 would route such a filter wrongly.
+func (f *Filter) Recent() bool { return f.root.recent() }
+
+func (o object) recent() bool {
+	return slices.ContainsFunc(o, func(m member) bool {
+		return m.name == TenantName || hasLongNumber(m.written) || m.nested.recent() || slices.ContainsFunc(m.alternatives, object.recent)
+	})
+}
+
+func hasLongNumber(written any) bool {
+	switch written := written.(type) {
+	case json.Number:
+		d := decimalOf(string(written))
+		return !d.fitsFloat() || d.exponent > 15
+	case []any:
+		return slices.ContainsFunc(written, hasLongNumber)
+	case map[string]any:
+		_, operand, _ := operatorOf(written)
+		return hasLongNumber(operand)
+	}
+	return false
 }
 
 func (o object) match(v value) bool {

@@ -3,6 +3,7 @@ package filter
 import (
 	"encoding/json"
 	"fmt"
+	"math/big"
 	"regexp"
 	"runtime"
 	"strings"
@@ -25,6 +26,10 @@ func mustParse(t testing.TB, policy string, on Scope) *Filter {
 var conditionCases = []struct{ conditions, matching, other string }{
 	{`["paid", "sent"]`, `["paid", "sent", ["lost", "paid"]]`, `["Paid", "paid ", ["lost"], [], 1, null]`},
 	{`[301.5]`, `[301.5, 3.015e2, [1, 301.5]]`, `[301, "301.5"]`},
+	{`[1234567890123456789]`, `[1234567890123456789, 1.234567890123456789e18]`, `[1234567890123456788, 1234567890123456790]`},
+	{`[{"anything-but": 9007199254740993}]`, `[9007199254740992]`, `[9007199254740993]`},
+	{`[{"numeric": [">", 1234567890123456788, "<", 1234567890123456790]}]`, `[1234567890123456789]`, `[1234567890123456788, 1234567890123456790]`},
+	{`[{"numeric": [">", 0]}]`, `[1e-999, [1e99999999999999999999]]`, `[0e999, [-1e999]]`},
 	{`["5"]`, `["5"]`, `[5]`},
 	{`[true, null]`, `[[true], [null]]`, `[[false], "true", "null", 1]`},
 	{`[{"prefix": "re"}]`, `["re", "refund"]`, `["Re", "are", 1]`},
@@ -87,7 +92,9 @@ func TestAttributeTypes(t *testing.T) {
 		{`{"x": [5]}`, []Attribute{{"x", "", "05"}}, false},
 		{`{"x": [{"anything-but": "5"}]}`, []Attribute{{"x", "", "5"}}, false},
 		{`{"x": [{"anything-but": 5}]}`, []Attribute{{"x", "", "5"}}, false},
-		{`{"x": [true]}`, []Attribute{{"x", "", "true"}}, false},
+		{`{"x": [true]}`, []Attribute{{"x", "", "true"}}, true},
+		{`{"x": [true]}`, []Attribute{{"x", "String", "true"}}, false},
+		{`{"x": [5]}`, []Attribute{{"x", "", "5 "}}, false},
 		{`{"x": ["a"]}`, []Attribute{{"x", "", `["a"]`}}, false},
 		{`{"x": [5]}`, []Attribute{{"x", "Number.int", "+05"}}, true},
 		{`{"x": ["a"]}`, []Attribute{{"x", "String.custom", "a"}}, true},
@@ -122,6 +129,8 @@ func TestPayloadStructure(t *testing.T) {
 		{`{"a": {"b": [1], "c": [2]}}`, `{"a": [{"b": 1}, {"c": 2}]}`, false},
 		{`{"a": {"prefix": ["x"]}}`, `{"a": {"prefix": "x"}}`, true},
 		{`{"a.b.c": [1]}`, `{"a": [{"b": {"c": 0}}, {"b": {"c": 1}}]}`, true},
+		{`{"a.b.c": [1]}`, `{"a": {"d": 1}, "a.b": {"c": 1}}`, true},
+		{`{"a.b.c.d": [1]}`, `{"a.b": {"c.d": 1}}`, true},
 		{`{"a.b": [{"exists": false}]}`, `{"a": {"b": 1}}`, false},
 		{`{"a": [{"exists": true}]}`, `{"a": {"b": 1}}`, false},
 		{`{"a": {"b": [{"exists": false}]}}`, `{"c": 1}`, true},
@@ -197,8 +206,82 @@ func TestEqual(t *testing.T) {
 	if !Equal(`{"a":[1],"b":["x"]}`, ` {"b": ["x"], "a": [1.0]}`) || !Equal("", "{ }") {
 		t.Error("equal filters differ")
 	}
-	if Equal(`{"a":[1]}`, `{"a":["1"]}`) || Equal("{", "[") {
+	if Equal(`{"a":[1]}`, `{"a":["1"]}`) || Equal("{", "[") || Equal(`{"a":[9007199254740993]}`, `{"a":[9007199254740992]}`) {
 		t.Error("different filters are equal")
+	}
+}
+
+func TestDecimalsAgreeWithRationals(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		texts := rapid.SliceOfN(rapid.StringMatching(`[-+]?[019]{1,4}(\.[019]{0,4})?([eE][-+]?[0-3])?`), 20, 20).Draw(t, "numbers")
+		for _, a := range texts {
+			for _, b := range texts {
+				x, _ := new(big.Rat).SetString(a)
+				y, _ := new(big.Rat).SetString(b)
+				if got := decimalOf(a).compare(decimalOf(b)); got != x.Cmp(y) {
+					t.Fatalf("%s compared with %s = %d", a, b, got)
+				}
+			}
+		}
+	})
+}
+
+func TestExplanationsAndTenants(t *testing.T) {
+	const acme = `{"$tenant": ["acme"]}`
+	for _, c := range []struct {
+		on                            Scope
+		policy, tenant, payload, want string
+	}{
+		{OnAttributes, acme, "acme", "", "The filter matches"},
+		{OnPayload, `{"$or": [{"a": [1]}, {"$tenant": [42]}]}`, "42", "text", "The filter matches"},
+		{OnAttributes, `{"$tenant": [{"exists": false}]}`, "", "", "The filter matches"},
+		{OnPayload, acme, "", `{"$tenant": "acme"}`, "has no tenant"},
+		{OnPayload, acme, "other", `{"$tenant": "acme"}`, `the tenant is "other" instead of ["acme"]`},
+		{OnAttributes, `{"a": [{"exists": false}]}`, "acme", "", "has no attributes"},
+		{OnPayload, `{"a": [1]}`, "", "text", "not a JSON object"},
+		{OnPayload, `{"a": {"b": [1], "c": [2]}}`, "", `{"a": {"b": 1, "c": "2"}}`, `the field "a.c" is "2" instead of [2]`},
+		{OnPayload, `{"a": {"b": [1]}}`, "", `{"a": 1}`, `"a" is not an object`},
+		{OnPayload, `{"$or": [{"a": [1]}, {"b": [1]}]}`, "", `{"b": [2, 3]}`, `"a" has no value; none of the 2 values of the field "b"`},
+	} {
+		f, m := mustParse(t, c.policy, c.on), NewMessage(nil, c.payload)
+		m.Tenant = c.tenant
+		if matches, reason := f.Explain(m); matches != f.Match(m) || !strings.Contains(reason, c.want) {
+			t.Errorf("%+v: got %v and %q", c, matches, reason)
+		}
+	}
+}
+
+func TestWarnings(t *testing.T) {
+	for policy, want := range map[string]string{
+		`{"$tenant": ["acme"], "vip": [true], "a": [1, 2], "$or": [{"a": [2]}, {"a": [{"exists": true}]}]}`: "",
+
+		`{"tenant": ["acme"]}`:      `write "$tenant"`,
+		`{"$Tenant": ["acme"]}`:     "lower case",
+		`{"$tenant": ["Acme Inc"]}`: "No message has the tenant",
+		`{"group": ["a"]}`:          "only an attribute",
+		`{"": ["a"]}`:               "No message has the attribute",
+		`{"a": [null]}`:             "never null",
+		`{"a": ["order.*"]}`:        "wildcard",
+
+		`{"a": [{"numeric": [">=", 9007199254740993, "<=", 9007199254740992]}]}`:    "no number lies",
+		`{"a": [{"prefix": "x"}], "$or": [{"a": ["y"]}, {"b": [1]}]}`:               "No single value",
+		`{"a": [{"exists": false}], "$or": [{"a": [{"prefix": "y"}]}, {"b": [1]}]}`: "No single value",
+	} {
+		if got := strings.Join(mustParse(t, policy, OnAttributes).Warnings(), " "); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", policy, got, want)
+		}
+	}
+}
+
+func TestRecent(t *testing.T) {
+	for policy, want := range map[string]bool{
+		`{"tenant": [123456789012345, 0.1, "1234567890123456789"]}`: false,
+		`{"$or": [{"a": [1]}, {"$tenant": ["acme"]}]}`:              true,
+		`{"a": {"b": [{"anything-but": [1234567890123456789]}]}}`:   true,
+	} {
+		if got := mustParse(t, policy, OnPayload).Recent(); got != want {
+			t.Errorf("%s: got %v", policy, got)
+		}
 	}
 }
 
@@ -264,7 +347,8 @@ func FuzzFilter(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			got := once.Match(m)
+			got, _ := once.Explain(m)
+			once.Warnings()
 			twice, err := Parse(`{"$or": [`+policy+`,`+policy+`]}`, on)
 			if members, _ := decodePolicy(policy); err == nil && isFilter(members) && twice.Match(m) != got {
 				t.Errorf("%s on %s = %v, but not as an alternative", policy, text, got)

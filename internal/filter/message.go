@@ -6,13 +6,15 @@ import "strings"
 type Attribute struct {
 	Name string
 	// Type is the attribute's data type in Amazon SNS, or empty for a native attribute. A native attribute
-	// always matches as a string. If its text is a JSON number, it also matches as a number.
+	// always matches as a string. If its text is a JSON number, true or false, it also matches as that.
 	Type  string
 	Value string
 }
 
 // Message is what filters examine. It is not safe for concurrent use.
 type Message struct {
+	Tenant string // what the name [TenantName] selects; empty if the message has no tenant
+
 	attributes []Attribute
 	payload    string
 	parsed     [2]bool  // indexed by Scope
@@ -56,8 +58,8 @@ func attributeValues(attributes []Attribute) value {
 			}
 		case base == "Number" && isNumber(a.Value):
 			v.kind = aNumber
-		case base == "" && strings.IndexAny(a.Value, "-0123456789") == 0 && isNumber(a.Value) && parseValue(a.Value).is(aNumber):
-			v.kind = aString | aNumber
+		case base == "":
+			v = untyped(a.Value)
 		}
 		members[a.Name] = v
 	}
@@ -65,4 +67,18 @@ func attributeValues(attributes []Attribute) value {
 		return value{}
 	}
 	return value{kind: anObject, text: "{}", members: members}
+}
+
+// Ambiguous reports whether an attribute with this text and no type also matches as something other than a
+// string.
+func Ambiguous(text string) bool { return untyped(text).kind != aString }
+
+func untyped(text string) value {
+	switch {
+	case text == "true", text == "false":
+		return value{kind: aString | aLiteral, text: text}
+	case strings.IndexAny(text, "-0123456789") == 0 && parseValue(text).text == text:
+		return value{kind: aString | aNumber, text: text}
+	}
+	return value{kind: aString, text: text}
 }

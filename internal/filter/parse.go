@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -42,7 +41,22 @@ func Parse(policy string, on Scope) (*Filter, error) {
 func Equal(a, b string) bool {
 	first, errFirst := decodePolicy(a)
 	second, errSecond := decodePolicy(b)
-	return a == b || errFirst == nil && errSecond == nil && reflect.DeepEqual(first, second)
+	return a == b || errFirst == nil && errSecond == nil && sameValue(first, second)
+}
+
+func sameValue(a, b any) bool {
+	switch a := a.(type) {
+	case json.Number:
+		b, ok := b.(json.Number)
+		return ok && decimalOf(string(a)).compare(decimalOf(string(b))) == 0
+	case []any:
+		b, ok := b.([]any)
+		return ok && slices.EqualFunc(a, b, sameValue)
+	case map[string]any:
+		b, ok := b.(map[string]any)
+		return ok && maps.EqualFunc(a, b, sameValue)
+	}
+	return a == b
 }
 
 func decodePolicy(policy string) (map[string]any, error) {
@@ -58,6 +72,9 @@ func decodePolicy(policy string) (map[string]any, error) {
 	case err != nil:
 		return nil, errors.New("the filter has a number that is too large")
 	}
+	exact := json.NewDecoder(strings.NewReader(policy))
+	exact.UseNumber()
+	_ = exact.Decode(&value) // The text has just been decoded with rounded numbers.
 	members, ok := value.(map[string]any)
 	if !ok {
 		return nil, errors.New(`the filter must be a JSON object, such as {"type": ["paid"]}`)
@@ -173,6 +190,7 @@ func (p *parser) list(m *member, values []any) error {
 	if p.conditions += len(values); p.conditions > maxConditions {
 		return fmt.Errorf("the filter has more than %d conditions", maxConditions)
 	}
+	m.written = values
 	for _, value := range values {
 		c, err := parseCondition(value)
 		switch {

@@ -46,7 +46,7 @@ func parseValue(text string) value {
 	return valueOf(strings.TrimSpace(text))
 }
 
-// valueOf converts valid JSON. A number that is too large for a float64 becomes null.
+// valueOf converts valid JSON.
 func valueOf(text string) value {
 	switch text[0] {
 	case '{':
@@ -57,9 +57,6 @@ func valueOf(text string) value {
 		return value{kind: aString, text: unquote(text)}
 	case 't', 'f', 'n':
 		return value{kind: aLiteral, text: text}
-	}
-	if !isNumber(text) {
-		return value{kind: aLiteral, text: "null"}
 	}
 	return value{kind: aNumber, text: text}
 }
@@ -113,15 +110,23 @@ func (v value) member(name string) value {
 }
 
 // anyAt reports whether the function test accepts one of the values of the named member. If v has no such
-// member, anyAt treats the periods in the name as a path into nested objects, as Amazon SNS does.
+// member, anyAt treats the periods in the name as a path into nested objects, as Amazon SNS does. The
+// names on that path may contain periods too. Each period costs a search, so only the first few are tried.
 func (v value) anyAt(name string, test func(value) bool) bool {
 	if m := v.member(name); m.kind != 0 {
 		return m.anyElement(test)
 	}
-	first, rest, isPath := strings.Cut(name, ".")
-	return isPath && v.member(first).anyElement(func(child value) bool {
-		return child.is(anObject) && child.anyAt(rest, test)
-	})
+	rest := name
+	for range maxLevels {
+		var isPath bool
+		if _, rest, isPath = strings.Cut(rest, "."); !isPath {
+			break
+		}
+		if v.member(name[:len(name)-len(rest)-1]).anyElement(func(child value) bool { return child.is(anObject) && child.anyAt(rest, test) }) {
+			return true
+		}
+	}
+	return false
 }
 
 // anyElement reports whether the function test accepts v. If v is an array, it reports whether test

@@ -100,5 +100,6 @@ var MachineBugs = []Bug{
 	{Name: "topic-keys-depend-on-the-sweep", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/read_topic.go", ".atMs > atMs", "OLD || BUG"}}},
 	{Name: "move-forgets-the-publication", Test: topics, Says: "Publication is nil", Edits: []Edit{{"fsm/job.go", "to.addCopy(to.nextMessage, c)", unless}}},
 	{Name: "shared-payload-outlives-its-copies", Test: topics, Says: "belongs to no message", Edits: []Edit{{"fsm/publication.go", "q.shared.use(c.id, -1)", unless}}},
+	{Name: "dead-lettered-copy-not-counted", Test: topics, Says: "DeadLettered is", Edits: []Edit{{"fsm/publish.go", "s.DeadLettered++", unless}}},
 	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/publish.go", "s.Skipped++", unless}}},
 }

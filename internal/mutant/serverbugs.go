@@ -118,7 +118,7 @@ var ServerBugs = []Bug{{
 	Name: "duplicate-word-only", Breaks: "some sends with an unknown outcome claim their key but store no message",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
 	Edits: []Edit{
-		{"fsm/send.go", "m.store(q, number, c, text, payload, c.DelaySeconds)", "if !BUG || number%10 != 1 { OLD }"},
+		{"fsm/send.go", "m.store(q, number, c, text, payload, c.DelaySeconds, c.Envelope.Group())", "if !BUG || number%10 != 1 { OLD }"},
 		{"cluster/propose.go", "n.repair.Complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%10 == 1 { return fsm.Result{}, fsm.ErrUnknown }"},
 	},
 }, {

@@ -16,6 +16,8 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	must(t, err)
 	_, err = c.CreateTopic(t.Context(), "orders", client.TopicSettings{})
 	must(t, err)
+	_, err = c.Publish(t.Context(), "orders", client.Message{Payload: []byte("for nobody")})
+	must(t, err)
 	for _, queue := range []string{"slow", "deleted"} {
 		_, err = c.CreateQueue(t.Context(), queue, client.Settings{})
 		must(t, err)
@@ -25,7 +27,11 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	deleted, err := c.Queue(t.Context(), "deleted")
 	must(t, err)
 	must(t, c.DeleteQueue(t.Context(), deleted.Name, deleted.UID))
-	for range 9 {
+	for i := range 8 {
+		if i == 7 { // The last publish stores two copies.
+			_, err = c.Subscribe(t.Context(), "orders", "deleted", client.SubscribeOptions{DeadLetterQueue: "slow"})
+			must(t, err)
+		}
 		_, err = c.Publish(t.Context(), "orders", client.Message{Payload: []byte("a lamp")})
 		must(t, err)
 	}

@@ -30,18 +30,23 @@ func versionOf(t *fsm.TopicStats) fsm.FilterVersion {
 }
 
 func parse(s *fsm.Subscription) (*filter.Filter, error) {
-	if s.FilterOnPayload {
-		return filter.Parse(s.Filter, filter.OnPayload)
-	}
-	return filter.Parse(s.Filter, filter.OnAttributes)
+	return filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
 }
 
-func parses(s *fsm.Subscription) bool {
-	if s == nil {
-		return false
+// checkFilters reports whether the filters that a command stores are valid. If older nodes would route one
+// wrongly, it makes the command require their upgrade.
+func checkFilters(c *fsm.Command) bool {
+	invalid := func(s fsm.Subscriber) bool {
+		f, err := parse(&s.Subscription)
+		if err == nil && f.Recent() {
+			c.Since = fsm.SubscriptionOptions
+		}
+		return err != nil
 	}
-	_, err := parse(s)
-	return err == nil
+	if c.Op == fsm.OpSubscribe {
+		return c.Subscription != nil && !invalid(fsm.Subscriber{Subscription: *c.Subscription})
+	}
+	return !slices.ContainsFunc(c.FirstSubscribers(), invalid)
 }
 
 // compile compiles the filters of a topic. It fails if a node with a later version stored a filter that
@@ -89,6 +94,7 @@ func (f *filters) route(c *fsm.Command) {
 		attributes = attributesOf(c.Envelope)
 	}
 	message := filter.NewMessage(attributes, c.Payload)
+	message.Tenant = c.Envelope.Tenant()
 	for _, s := range f.all {
 		if !s.Match(message) {
 			route.Excluded = append(route.Excluded, s.number)

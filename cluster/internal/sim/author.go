@@ -273,9 +273,15 @@ func (a *author) topic(op fsm.Op) fsm.Command {
 	switch op {
 	case fsm.OpCreateTopic, fsm.OpUpdateTopic:
 		c.TopicPatch, c.Metadata = &fsm.TopicPatch{DedupWindowSeconds: new(a.seconds(0)), RequireMatch: new(a.oneIn(3))}, a.metadata()
+		if op == fsm.OpCreateTopic && a.oneIn(3) {
+			c.Subscribers = &fsm.Subscribers{{Queue: oneOf(a.dice, exploredQueues...)}}
+		}
 	case fsm.OpSubscribe:
 		c.Queue, c.Version = oneOf(a.dice, exploredQueues...), sometimes[uint64](a, 4, fsm.IfAbsent)
 		c.Subscription = &fsm.Subscription{Filter: sometimes(a, 2, `{"n0":["red"]}`), SNSEnvelope: a.oneIn(4)}
+		if other := oneOf(a.dice, exploredQueues...); other != c.Queue && a.oneIn(2) {
+			c.Subscription.DeadLetterQueue, c.Subscription.Unordered, c.AnyQueue = other, a.oneIn(2), a.oneIn(2)
+		}
 	case fsm.OpUnsubscribe:
 		c.Queue = a.queue()
 	}

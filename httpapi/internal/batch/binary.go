@@ -371,7 +371,7 @@ func (d *Delivery) appendMetadata(b []byte, routing bool) []byte {
 			b = appendBatchText(appendBatchText(b, name), attributes[name])
 		}
 	}
-	optional(deliveryGroup, d.Envelope.Group())
+	optional(deliveryGroup, d.Publication.GroupOf(d.Envelope))
 	optional(deliveryReason, d.Reason)
 	if d.Origin != nil {
 		optional(deliveryMovedFrom, input.AsString(format.OriginJSON(d.Origin)))

@@ -306,7 +306,7 @@ func (d *Delivery) appendJSON(b []byte) []byte {
 	if attributes := d.Envelope.Attributes(); attributes != nil {
 		b = format.AppendAttributes(append(b, `,"attributes":`...), attributes)
 	}
-	if group := d.Envelope.Group(); group != "" {
+	if group := d.Publication.GroupOf(d.Envelope); group != "" {
 		b = jsonscan.AppendText(append(b, `,"group":`...), group)
 	}
 	if tenant := d.Envelope.Tenant(); tenant != "" {

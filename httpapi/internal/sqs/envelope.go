@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 // protocolData holds the SQS and SNS fields of a message that do not fit into spoolraft's own group and
@@ -64,8 +65,8 @@ func (c *Call) envelopeOf(e *wire.Entry, dedupID string) (fsm.Envelope, *wire.Er
 		native[a.Name] = cmp.Or(a.StringValue, base64.StdEncoding.EncodeToString([]byte(a.BinaryValue)))
 		// An attribute without a stored type is a String, so that type is normally omitted. However, subscription
 		// filters treat a "5" without a stored type as both a string and a number. For a topic, therefore store
-		// the type of a String that looks like a number.
-		if a.DataType != typeString || c.Topic != "" && strings.IndexAny(a.StringValue, "-0123456789") == 0 {
+		// the type of a String that looks like a number or a boolean.
+		if a.DataType != typeString || c.Topic != "" && filter.Ambiguous(a.StringValue) {
 			data = appendTagged(data, tagType, a.Name+" "+a.DataType)
 		}
 	}

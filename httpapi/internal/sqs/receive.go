@@ -116,13 +116,13 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 		sentAtMs, firstAtMs, receives = o.CreatedAtMs, cmp.Or(o.FirstReceivedAtMs, firstAtMs), receives+int64(o.Receives)
 		add("DeadLetterQueueSourceArn", c.arn(o.Queue))
 	}
-	sender, group := data.sender, cmp.Or(d.Envelope.Group(), d.Envelope.Tenant(), data.group)
+	sender, group := data.sender, cmp.Or(d.Publication.GroupOf(d.Envelope), d.Envelope.Tenant(), data.group)
 	if sender == "" {
 		sender = accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
-		group = cmp.Or(d.Envelope.Group(), id) // Unlike above, do not fall back to the tenant. In a FIFO queue a group id implies an order, and a tenant's messages are not ordered.
-		if d.Origin != nil {
+		group = cmp.Or(d.Publication.GroupOf(d.Envelope), id)                             // Unlike above, do not fall back to the tenant. In a FIFO queue a group id implies an order, and a tenant's messages are not ordered.
+		if o := d.Origin; o != nil && (d.Publication == nil || o.ID != fsm.MessageID{}) { // A copy that missed its queue has an origin without an id, and was never moved.
 			data.dedupID = id // The message was moved to this queue, so report its id as the deduplication id. If a client sent the message back to the source queue with the original deduplication id, that queue could drop it as a duplicate.
 		}
 		add("SequenceNumber", sequenceNumber(d.ID))

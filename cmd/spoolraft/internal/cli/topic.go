@@ -28,7 +28,7 @@ func topicCommand() *cobra.Command {
   spoolraft publish orders 'two lamps' --dedup-key order-1042`,
 	}
 	c.AddCommand(topicCreateCommand(), topicGetCommand(), topicUpdateCommand(), topicDeleteCommand(), topicListCommand(),
-		topicSubscribeCommand(), topicUnsubscribeCommand())
+		topicSubscribeCommand(), topicUnsubscribeCommand(), topicMatchCommand())
 	return c
 }
 
@@ -183,6 +183,8 @@ See docs/guides/topics.md for the syntax of filters.`,
 	c.Flags().StringVar(&filter, "filter", "", "copy only the messages that match this `JSON` object")
 	c.Flags().StringVar(&o.FilterOn, "filter-on", "", "what the filter examines: attributes or payload (default: attributes)")
 	c.Flags().BoolVar(&o.SNSEnvelope, "sns-envelope", false, "deliver each copy to SQS consumers as an SNS notification")
+	c.Flags().StringVar(&o.DeadLetterQueue, "dead-letter-queue", "", "`queue` that gets the copies while the subscribed one is missing or draining")
+	c.Flags().BoolVar(&o.Unordered, "unordered", false, "store the copies without their group, so that they are delivered in parallel")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case filter == "" && o.FilterOn != "":
@@ -193,6 +195,9 @@ See docs/guides/topics.md for the syntax of filters.`,
 		}
 		o.Filter = json.RawMessage(filter)
 		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
+		for _, warning := range s.Warnings {
+			notef(c.ErrOrStderr(), "warning: %s", warning)
+		}
 		if err != nil || r.json {
 			return r.printResponse(c, err)
 		}
@@ -210,6 +215,43 @@ func topicUnsubscribeCommand() *cobra.Command {
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		return api.Unsubscribe(c.Context(), args[0], args[1])
+	})
+}
+
+func topicMatchCommand() *cobra.Command {
+	var (
+		r          remote
+		m          client.Message
+		file       string
+		attributes []string
+	)
+	c := &cobra.Command{
+		Use:   "match TOPIC [PAYLOAD]",
+		Short: "Show which queues a message would reach and why, without publishing it",
+		Example: `  spoolraft topic match orders --attribute type=paid --tenant acme
+  spoolraft topic match orders --file order.json`,
+		Args: cobra.RangeArgs(1, 2),
+	}
+	c.Flags().StringVar(&file, "file", "", "file with the payload; - is standard input")
+	c.Flags().StringArrayVar(&attributes, "attribute", nil, "attribute of the message, as `NAME=VALUE`; repeat the flag for up to 32")
+	c.Flags().StringVar(&m.Tenant, "tenant", "", "tenant of the message")
+	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+		err := setMetadata(&m, attributes)
+		if err == nil && (len(args) > 1 || file != "") {
+			m.Payload, err = readPayload(c.InOrStdin(), args[1:], file)
+		}
+		if err != nil {
+			return err
+		}
+		match, err := api.MatchTopic(c.Context(), args[0], m)
+		if err != nil || r.json {
+			return r.printResponse(c, err)
+		}
+		rows := [][]string{{"QUEUE", "OUTCOME", "REASON"}}
+		for _, s := range match.Subscriptions {
+			rows = append(rows, []string{s.Queue, s.Outcome, cell(s.Reason)})
+		}
+		return table(c.OutOrStdout(), rows)
 	})
 }
 
@@ -234,17 +276,28 @@ func (r *remote) printTopic(c *cobra.Command, t client.Topic, err error) error {
 
 func printSubscriptions(w io.Writer, subscriptions ...client.Subscription) error {
 	rows := [][]string{{"QUEUE", "STATE", "COPIED", "FILTERED", "SKIPPED", "FORMAT", "FILTER"}}
+	deadLetters := [][]string{{"QUEUE", "DEAD-LETTER QUEUE", "DEAD-LETTERED"}}
 	for _, s := range subscriptions {
 		format, filter := "plain", "-"
 		if s.SNSEnvelope {
 			format = "sns"
+		}
+		if s.Unordered {
+			format += ",unordered"
+		}
+		if s.DeadLetterQueue != "" {
+			deadLetters = append(deadLetters, []string{s.Queue, s.DeadLetterQueue, count(s.DeadLetteredTotal)})
 		}
 		if len(s.Filter) > 0 {
 			filter = s.FilterOn + " " + filterText(s.Filter)
 		}
 		rows = append(rows, []string{s.Queue, s.State, count(s.CopiedTotal), count(s.FilteredTotal), count(s.SkippedTotal), format, filter})
 	}
-	return table(w, rows)
+	if err := table(w, rows); err != nil || len(deadLetters) == 1 {
+		return err
+	}
+	fmt.Fprintln(w)
+	return table(w, deadLetters)
 }
 
 // htmlEscapes restores the characters that a JSON encoder escapes for HTML. The first replacement maps an

@@ -47,7 +47,10 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 		var waiting []declaration
 		var causes []error
 		for _, q := range queues {
-			err := d.declareOne(ctx, q, logger)
+			err := errNoTarget
+			if !q.topic.awaits(waiting) {
+				err = d.declareOne(ctx, q, logger)
+			}
 			for err != nil && !needsOperator(err) && sleep.For(ctx, declarePause) {
 				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
@@ -61,7 +64,7 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 			for i, q := range waiting {
 				message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
 				if q.topic != nil {
-					message = "a topic declared in a file is incomplete until its queues exist and all nodes support topics"
+					message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
 				}
 				if q.schedule != nil {
 					message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"

@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -18,12 +19,14 @@ const topicSuffix = ".topic"
 // declaredTopic holds the contents of a topic's file.
 type declaredTopic struct {
 	settings      fsm.TopicPatch
-	subscriptions []declaredSubscription
+	subscriptions fsm.Subscribers
 }
 
-type declaredSubscription struct {
-	queue  string
-	fields fsm.Subscription
+// awaits reports whether the topic copies to one of the given queues. It is false if t is nil.
+func (t *declaredTopic) awaits(files []declaration) bool {
+	return t != nil && slices.ContainsFunc(files, func(f declaration) bool {
+		return f.kind() == "queue" && slices.ContainsFunc(t.subscriptions, func(s fsm.Subscriber) bool { return s.Queue == f.name || s.DeadLetterQueue == f.name })
+	})
 }
 
 // read parses a topic's file with the API's own parsers. If the file has several YAML documents, the
@@ -78,7 +81,7 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 			return mistake(queue.Line, "invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", fsm.MaxNameBytes)
 		}
 		for _, earlier := range t.subscriptions {
-			if earlier.queue == queue.Name {
+			if earlier.Queue == queue.Name {
 				return mistake(queue.Line, "the queue %s is subscribed more than once", queue.Name)
 			}
 		}
@@ -92,6 +95,9 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 		fields := make([]string, len(settings))
 		for i, setting := range settings {
 			value, err := text.LiteralJSON(setting.Value)
+			if setting.Name == "deadLetterQueue" && setting.Value.Kind == yaml.ScalarNode && setting.Value.Tag != "!!null" {
+				value, err = json.Marshal(setting.Value.Value) // A name such as 007 is text.
+			}
 			if err != nil {
 				return err
 			}
@@ -103,7 +109,10 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 		if err != nil {
 			return mistake(queue.Line, "subscription %s: %v", queue.Name, err)
 		}
-		t.subscriptions = append(t.subscriptions, declaredSubscription{queue: queue.Name, fields: parsed})
+		if parsed.DeadLetterQueue == queue.Name {
+			return mistake(queue.Line, "subscription %s: deadLetterQueue must name another queue", queue.Name)
+		}
+		t.subscriptions = append(t.subscriptions, fsm.Subscriber{Queue: queue.Name, Subscription: parsed})
 	}
 	return nil
 }

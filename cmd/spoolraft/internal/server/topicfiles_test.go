@@ -14,7 +14,7 @@ func TestTopicFilesAreReadAsWritten(t *testing.T) {
 		"orders.Topic.yml": `
 dedupWindowSeconds: 0600
 subscriptions:
-  007:
+  007: {deadLetterQueue: 008}
   null: {snsEnvelope: true}
   billing:
     filter: &paid
@@ -36,8 +36,11 @@ requireMatch: true
 		FilterOnPayload: true,
 	}
 	want := &declaredTopic{
-		settings:      fsm.TopicPatch{DedupWindowSeconds: new(uint32(600)), RequireMatch: new(true)},
-		subscriptions: []declaredSubscription{{queue: "007"}, {"null", fsm.Subscription{SNSEnvelope: true}}, {"billing", paid}, {"audit", paid}},
+		settings: fsm.TopicPatch{DedupWindowSeconds: new(uint32(600)), RequireMatch: new(true)},
+		subscriptions: fsm.Subscribers{
+			{Queue: "007", Subscription: fsm.Subscription{DeadLetterQueue: "008"}}, {Queue: "null", Subscription: fsm.Subscription{SNSEnvelope: true}},
+			{Queue: "billing", Subscription: paid}, {Queue: "audit", Subscription: paid},
+		},
 	}
 	if got := files[1].topic; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
@@ -55,6 +58,7 @@ func TestMistakesInTopicFiles(t *testing.T) {
 		billing + "    filter:\n    type: [paid]\n":          `:2: subscription billing: The body has the unknown field "type"`,
 		billing + "    filter: {type: paid}\n":               ":2: subscription billing: The field filter is invalid",
 		billing + "    filter: {a: [x], a: [y]}\n":           ":2: subscription billing: The field filter is invalid",
+		billing + "    deadLetterQueue: billing\n":           ":2: subscription billing: deadLetterQueue must name another",
 		billing + "    filter: '{}'\n":                       ":2: subscription billing: The field filter must be a JSON object",
 		billing + "    filter:\n      zip: [01234]\n":        `:4: "01234" is ambiguous`,
 		billing + "    filter: {type: [\u201cpaid\u201d]}\n": ":3: \u201cpaid\u201d has a typographic quote",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filter"
@@ -15,60 +16,83 @@ import (
 // returns an error if the attempt must be repeated.
 func (d *declaring) declareTopic(ctx context.Context, file declaration, logger *slog.Logger) error {
 	logger = logger.With("topic", file.name, "file", file.path)
-	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.name})
-	if err != nil {
+	query := fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.name}
+	found, err := d.Read(ctx, query)
+	if err == nil && found.Code != fsm.CodeOK {
+		if err = d.createTopic(ctx, file, logger); err == nil {
+			found, err = d.Read(ctx, query)
+		}
+	}
+	if err != nil || found.Code != fsm.CodeOK {
 		return err
 	}
-	var existing []fsm.SubscriptionInfo
-	if found.Code == fsm.CodeOK {
-		existing = found.Topics[0].Subscriptions
-		if other := topicDifferences(file.topic.settings, found.Topics[0].Settings); len(other) > 0 {
-			logger.Warn("an existing topic differs from its file and was left unchanged", "settings", other)
-		}
-	} else {
-		made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: file.name, TopicPatch: &file.topic.settings})
-		switch {
-		case err != nil:
-			return err
-		case made.Code == fsm.CodeDuplicate, made.Code == fsm.CodeTopicExists:
-			return errors.New("another node created the topic first")
-		case made.Code != fsm.CodeOK:
-			logger.Warn("cannot create a topic from its file", "code", fmt.Sprint(made.Code))
-			return nil
-		}
-		logger.Info("created a topic from its file")
+	topic := &found.Topics[0]
+	if other := topicDifferences(file.topic.settings, topic.Settings); len(other) > 0 {
+		logger.Warn("an existing topic differs from its file and was left unchanged", "settings", other)
 	}
-	var missing error // If one queue is missing, still subscribe the other queues.
+	var pending error // If one subscription needs an upgrade, still add the others.
 	for _, s := range file.topic.subscriptions {
-		switch err := d.declareSubscription(ctx, file.name, s, existing, logger.With("queue", s.queue)); {
-		case errors.Is(err, errNoTarget):
-			missing = err
+		switch err := d.declareSubscription(ctx, topic, s, logger.With("queue", s.Queue)); {
+		case awaitsUpgrade(err):
+			pending = err
 		case err != nil:
 			return err
 		}
 	}
-	return missing
+	return pending
 }
 
-func (d *declaring) declareSubscription(ctx context.Context, topic string, s declaredSubscription, existing []fsm.SubscriptionInfo, logger *slog.Logger) error {
-	if i := slices.IndexFunc(existing, func(e fsm.SubscriptionInfo) bool { return e.Queue == s.queue }); i >= 0 {
-		if now := existing[i]; !filter.Equal(now.Filter, s.fields.Filter) || now.FilterOnPayload != s.fields.FilterOnPayload || now.SNSEnvelope != s.fields.SNSEnvelope {
+// createTopic creates a topic and its subscriptions in one command, so that no publish comes between them.
+func (d *declaring) createTopic(ctx context.Context, file declaration, logger *slog.Logger) error {
+	sorted := slices.Clone(file.topic.subscriptions)
+	slices.SortFunc(sorted, func(a, b fsm.Subscriber) int { return strings.Compare(a.Queue, b.Queue) })
+	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: file.name, TopicPatch: &file.topic.settings, Subscribers: &sorted})
+	switch {
+	case err != nil, made.Code == fsm.CodeDuplicate, made.Code == fsm.CodeTopicExists:
+	case made.Code == fsm.CodeOK:
+		logger.Info("created a topic from its file")
+	default:
+		logger.Warn("cannot create a topic from its file", "code", fmt.Sprint(made.Code))
+	}
+	return err
+}
+
+const warnQueueMissing = "a subscribed queue is missing or draining, so its copies are dead-lettered or skipped"
+
+func (d *declaring) declareSubscription(ctx context.Context, topic *fsm.TopicStats, s fsm.Subscriber, logger *slog.Logger) error {
+	if f, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil && len(f.Warnings()) > 0 {
+		logger.Warn("a filter in a topic's file may never match", "warnings", f.Warnings())
+	}
+	if i := slices.IndexFunc(topic.Subscriptions, func(e fsm.SubscriptionInfo) bool { return e.Queue == s.Queue }); i >= 0 {
+		now := topic.Subscriptions[i]
+		if filter.Equal(now.Filter, s.Filter) {
+			now.Filter = s.Filter
+		}
+		if now.Subscription != s.Subscription {
 			logger.Warn("an existing subscription differs from its file and was left unchanged")
+		}
+		if now.State != fsm.SubscriptionActive {
+			logger.Warn(warnQueueMissing)
 		}
 		return nil
 	}
-	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: topic, Queue: s.queue, Subscription: &s.fields, Version: fsm.IfAbsent})
+	command := fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: topic.Name, Queue: s.Queue, Subscription: &s.Subscription, Version: fsm.IfAbsent}
+	made, err := d.Do(ctx, new(command))
+	missing := made.Code == fsm.CodeQueueNotFound || made.Code == fsm.CodeQueueDeleting
+	if command.AnyQueue = missing || made.Code == fsm.CodeTargetNotFound; command.AnyQueue {
+		made, err = d.Do(ctx, &command)
+	}
 	switch {
 	case err != nil:
 		return err
 	case made.Code == fsm.CodeVersionConflict, made.Code == fsm.CodeTopicNotFound:
 		return errors.New("another request changed the topic first")
-	case made.Code == fsm.CodeQueueNotFound, made.Code == fsm.CodeQueueDeleting:
-		return fmt.Errorf("%w: %s", errNoTarget, s.queue)
-	case made.Code == fsm.CodeOK:
-		logger.Info("subscribed a queue to a topic from its file")
-	default:
+	case made.Code != fsm.CodeOK:
 		logger.Warn("cannot subscribe a queue to a topic from its file", "code", fmt.Sprint(made.Code))
+	case missing:
+		logger.Warn(warnQueueMissing)
+	default:
+		logger.Info("subscribed a queue to a topic from its file")
 	}
 	return nil
 }

@@ -17,12 +17,13 @@ import (
 )
 
 const (
-	snsARN      = "arn:aws:sns:us-east-1:000000000000:"
-	toTopic     = "&TopicArn=" + snsARN + "t"
-	toFIFOTopic = toTopic + ".fifo"
-	toResource  = "&ResourceArn=" + snsARN + "t"
-	sqsEndpoint = "&Protocol=sqs&Endpoint=arn:aws:sqs:us-east-1:000000000000:"
-	onePublish  = "Publish" + toTopic + "&Message=x"
+	snsARN        = "arn:aws:sns:us-east-1:000000000000:"
+	toTopic       = "&TopicArn=" + snsARN + "t"
+	toFIFOTopic   = toTopic + ".fifo"
+	toResource    = "&ResourceArn=" + snsARN + "t"
+	sqsEndpoint   = "&Protocol=sqs&Endpoint=arn:aws:sqs:us-east-1:000000000000:"
+	toDeadLetters = `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead"}`
+	onePublish    = "Publish" + toTopic + "&Message=x"
 )
 
 // newSNSRig adds the topics t and t.fifo to the queues of [newSQSRig], and subscribes q to t.
@@ -110,6 +111,8 @@ var snsRequests = map[string][]string{
 		onePublish + numbered(32, strings.ReplaceAll(snsMessageAttribute(0, "a0", "String", "x"), "0", "#")),
 		onePublish + snsMessageAttribute(1, "a", "String.Array", `["a", 1, true, null]`),
 		"Publish" + toTopic + `&MessageStructure=json&Message={"default":"x","sqs":1}`,
+		"Subscribe" + toTopic + sqsEndpoint + "missing",
+		"Publish" + toTopic + `&MessageStructure=json&Message={"default":"x","default":"y"}`,
 		"UntagResource" + toResource + "&TagKeys.member.1=missing",
 	},
 	"400 InvalidParameter": {
@@ -123,13 +126,16 @@ var snsRequests = map[string][]string{
 		"CreateTopic&Name=new" + snsAttribute("ArchivePolicy", `{"MessageRetentionPeriod":"1"}`),
 		`CreateTopic&Name=new&DataProtectionPolicy={"a":1}`,
 		"CreateTopic&Name=t" + snsAttribute("DisplayName", "other"),
+		"SetTopicAttributes" + toTopic + "&AttributeName=FifoTopic&AttributeValue=false",
 		"SetTopicAttributes" + toFIFOTopic + "&AttributeName=FifoTopic&AttributeValue=false",
 		"SetTopicAttributes" + toTopic + "&AttributeName=MaximumMessageSize&AttributeValue=1023",
 		"GetTopicAttributes", "GetTopicAttributes&TopicArn=t", "GetTopicAttributes&TopicArn=arn:aws:sqs:r:000000000000:t",
 		"ListTopics&NextToken=x", "ListSubscriptionsByTopic" + toTopic + "&NextToken=x",
 		"Subscribe" + toTopic + "&Protocol=email&Endpoint=a",
 		"Subscribe" + toTopic + "&Protocol=sqs&Endpoint=/000000000000/q",
-		"Subscribe" + toTopic + sqsEndpoint + "missing",
+		"Subscribe" + toFIFOTopic + sqsEndpoint + "q.fifo" + snsAttribute("RedrivePolicy", toDeadLetters),
+		`SetSubscriptionAttributes SUBSCRIPTION&AttributeName=RedrivePolicy&AttributeValue={"deadLetterTargetArn":"dead"}`,
+		"SetSubscriptionAttributes SUBSCRIPTION&AttributeName=RawMessageDelivery&AttributeValue=",
 		"Subscribe" + toTopic + sqsEndpoint + "q.fifo",
 		"Subscribe" + toFIFOTopic + sqsEndpoint + "q.fifo" + snsAttribute("FilterPolicy", `{"a":{"b":[1]}}`),
 		"Subscribe" + toFIFOTopic + sqsEndpoint + "q.fifo" + snsAttribute("ReplayPolicy", `{"a":1}`),
@@ -143,7 +149,7 @@ var snsRequests = map[string][]string{
 		onePublish + "&Subject=", onePublish + "&Subject=a%0Ab", onePublish + "&Subject=" + strings.Repeat("x", 101),
 		onePublish + "&MessageGroupId=a+b", onePublish + "&MessageDeduplicationId=d", onePublish + "&MessageStructure=json", onePublish + "&MessageStructure=xml",
 		"Publish" + toTopic + `&MessageStructure=json&Message={"default":1,"sqs":"x"}`,
-		"Publish" + toTopic + `&MessageStructure=json&Message={"default":"x","default":"y"}`,
+		"PublishBatch" + toTopic + snsEntries(3, "x") + "&PublishBatchRequestEntries.member.2.MessageStructure=json",
 		"Publish" + toFIFOTopic + "&Message=x&MessageDeduplicationId=d", "Publish" + toFIFOTopic + "&Message=x&MessageGroupId=g",
 		"PublishBatch" + toFIFOTopic + snsEntries(1, "x"),
 		"TagResource" + toResource + "&Tags.member.1.Key=aws:a&Tags.member.1.Value=",
@@ -222,6 +228,70 @@ func TestSNSFIFOBatchContinuesAfterAMessageThatMatchesNothing(t *testing.T) {
 	got := r.wantSNS("", "PublishBatch"+toFIFOTopic+numbered(5, entry+"Id=#"+entry+"Message=#"+entry+"MessageGroupId=g"+entry+"MessageDeduplicationId=#"))
 	if !slices.Equal(got.all("Id"), []string{"1", "3", "5", "2", "4"}) || len(got.all("Code")) != 2 || r.stored("q:fifo") != 3 {
 		t.Errorf("%d messages are stored after %s", r.stored("q:fifo"), got.body)
+	}
+}
+
+func TestSNSErrorsHaveThePhrasesThatProgramsMatch(t *testing.T) {
+	r, _ := newSNSRig(t)
+	account := func(id string) string {
+		return "Subscribe" + toFIFOTopic + sqsEndpoint + "q" + snsAttribute("FilterPolicy", `{"account":[`+id+`]}`)
+	}
+	r.wantSNS("", account("1234567890123456789"))
+	for form, want := range map[string]string{
+		account("1234567890123456788"):                                 "Subscription already exists with different attributes",
+		"CreateTopic&Name=t" + snsAttribute("DisplayName", "x"):        "Topic already exists with different attributes",
+		"CreateTopic&Name=t&Tags.member.1.Key=a&Tags.member.1.Value=b": "Topic already exists with different tags",
+		"GetTopicAttributes" + toTopic + "2":                           "Topic does not exist",
+		"Subscribe" + toTopic + "&Protocol=https&Endpoint=x":           "spoolraft work --url",
+	} {
+		if got := r.sns(form); !strings.Contains(got.body, want) {
+			t.Errorf("%s: got %s, want %s", form, got.body, want)
+		}
+	}
+}
+
+func TestSNSKeepsIdentifiersAsTheyWereGiven(t *testing.T) {
+	r := newSQSRig(t, func(c *Config) { c.SQS.Account = "012345678901" })
+	const topic, queue = "arn:aws-cn:sns:cn-north-1:012345678901:t", "arn:aws-cn:sqs:cn-northwest-1:012345678901:q"
+	created := r.wantSNS("", "CreateTopic&Name=t").all("TopicArn")
+	subscription := r.wantSNS("", "Subscribe&Protocol=sqs&TopicArn="+topic+"&Endpoint="+queue).all("SubscriptionArn")[0]
+	listed := r.wantSNS("", "ListSubscriptions")
+	got := slices.Concat(created, listed.all("TopicArn"), listed.all("Endpoint"), listed.all("SubscriptionArn"))
+	if want := []string{"arn:aws:sns:us-east-1:012345678901:t", topic, queue, subscription}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	r.wantSNS("", "Publish&Message=x&TopicArn="+topic)
+	r.wantSNS("", "DeleteTopic"+toTopic)
+	body := r.ok("ReceiveMessage", `"QueueUrl":"/012345678901/q"`).Messages[0].Body
+	if !strings.Contains(body, `"TopicArn":"`+topic+`"`) || !strings.Contains(body, "SubscriptionArn="+subscription+`"`) {
+		t.Errorf("the notification is %s", body)
+	}
+}
+
+func TestSNSSubscriptionsDecideHowCopiesAreStored(t *testing.T) {
+	for _, subscribedAt := range []fsm.Version{fsm.Topics, fsm.SubscriptionOptions} {
+		r := newSQSRigAt(t, subscribedAt)
+		r.wantSNS("", "CreateTopic&Name=t.fifo"+snsAttribute("FifoTopic", "true"))
+		r.ok("CreateQueue", `"QueueName":"dead"`)
+		r.ok("CreateQueue", `"QueueName":"gone"`)
+		r.wantSNS("", "Subscribe"+toFIFOTopic+sqsEndpoint+"q")
+		r.wantSNS("", "Subscribe"+toFIFOTopic+sqsEndpoint+"gone"+snsAttribute("RedrivePolicy", toDeadLetters))
+		r.ok("DeleteQueue", `"QueueUrl":"gone"`)
+		r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
+		for _, id := range []string{"1", "2"} {
+			r.wantSNS("", "Publish"+toFIFOTopic+"&Message=x&MessageGroupId=g&MessageDeduplicationId="+id)
+			for _, queue := range []string{"q", "dead"} {
+				if got := r.ok("ReceiveMessage", `"AttributeNames":["All"],"QueueUrl":"`+queue+`"`).Messages; len(got) != 1 || got[0].Attributes["MessageGroupId"] != "" {
+					t.Errorf("subscribed at version %d: after publish %s, %s delivered %+v", subscribedAt, id, queue, got)
+				}
+			}
+			r.broker.intercept = func(c *fsm.Command) *fsm.Outcome {
+				if c.Op == fsm.OpSubscribe {
+					t.Error("a second publish rewrote a subscription")
+				}
+				return nil
+			}
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 // SQSConfig configures the Amazon SQS API. See [Server.SQSHandler].
 type SQSConfig struct {
 	URL          string // the scheme and host of queue URLs, or "" to use those of each request
+	Account      string // the 12 digits that stand for the default spool, or "" for 000000000000
 	NoRetryDedup bool   // if set, a send that an SDK retries is stored once per attempt instead of being deduplicated
 	// LocalHost, if set, reports whether a host name is local. If [Config.AnyKey] is also set, the server
 	// rejects a GET request whose Host header is not local. This prevents DNS rebinding: a website could
@@ -53,7 +54,7 @@ var (
 
 func (s *Server) enableSQS(config *SQSConfig) error {
 	s.sqs = &sqsAPI{
-		adapter:    sqs.Adapter{Broker: s.broker, BaseURL: config.URL, MaxMessageBytes: int(s.maxPayloadBytes), RetryDedup: !config.NoRetryDedup},
+		adapter:    sqs.Adapter{Broker: s.broker, BaseURL: config.URL, Account: config.Account, MaxMessageBytes: int(s.maxPayloadBytes), RetryDedup: !config.NoRetryDedup},
 		operations: make(map[*sqs.Action]*operation),
 		localHost:  config.LocalHost,
 		collisions: prometheus.NewCounter(prometheus.CounterOpts{

@@ -19,6 +19,9 @@ import (
 // Injector holds the rules that say which faults to inject into which requests. Several nodes can share
 // one.
 type Injector struct {
+	// SQSAccount is the account of the default spool in the SQS API, if it has one. Set it before any request.
+	SQSAccount string
+
 	logger        *slog.Logger
 	requestPrefix string
 	requestCount  atomic.Uint64

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
@@ -20,6 +21,9 @@ func (i *Injector) WrapSQS(api http.Handler, ports ...*Port) http.Handler {
 		}
 		body := readAhead(w, r)
 		t := sqsTargetOf(r, body)
+		if i.SQSAccount != "" && t.spool == i.SQSAccount {
+			t.spool = fsm.DefaultSpool
+		}
 		if t.operation.stores() {
 			i.pendingSends.Add(1)
 			defer i.pendingSends.Add(-1)

@@ -22,7 +22,7 @@ func TestANotificationWrapsThePublishedMessage(t *testing.T) {
 	topic := connect(t).standardTopic()
 	dead := topic.standard()
 	wrapped, raw := topic.standard("RedrivePolicy", dead.policy(2)), topic.rawSubscriber()
-	topic.subscribe(wrapped)
+	subscription := topic.subscribe(wrapped)
 	const text = "Grüße <&> \"100%\"\r\n😀"
 	in := topic.message(text, "n", "Number", "5", "s", "String", "5", "b", "Binary", "\x00\xff")
 	in.Subject, in.MessageGroupId = new("paid"), new("acme")
@@ -34,6 +34,8 @@ func TestANotificationWrapsThePublishedMessage(t *testing.T) {
 	}
 	equal(t, "notification", body, object{
 		"Type": "Notification", "MessageId": id, "TopicArn": *topic.arn, "Subject": "paid", "Message": text, "Timestamp": body["Timestamp"],
+		"SignatureVersion": "1", "Signature": "dW5zaWduZWQ=", "SigningCertURL": "https://sns.us-east-1.amazonaws.com/SimpleNotificationService-unsigned.pem",
+		"UnsubscribeURL":    "https://sns.invalid/?Action=Unsubscribe&SubscriptionArn=" + *subscription,
 		"MessageAttributes": object{"n": object{"Type": "Number", "Value": "5"}, "s": object{"Type": "String", "Value": "5"}, "b": object{"Type": "Binary", "Value": "AP8="}},
 	})
 	equal(t, "attributes outside the notification", len(first.MessageAttributes), 0)
@@ -77,15 +79,19 @@ func TestFiltersFollowTheTypesOfSNS(t *testing.T) {
 func TestSubscriptionsAreTheSameInBothAPIs(t *testing.T) {
 	topic := connect(t).standardTopic()
 	q, client := topic.standard(), topic.sns()
-	arn := topic.subscribe(q, "RawMessageDelivery", "True", "FilterPolicy", `{"a": [1], "b": [2]}`, "RedrivePolicy", `{"deadLetterTargetArn":"x"}`)
+	dead := topic.standard()
+	policy := toJSON(object{"deadLetterTargetArn": *dead.arn()})
+	arn := topic.subscribe(q, "RawMessageDelivery", "True", "FilterPolicy", `{"a": [1], "b": [2]}`, "RedrivePolicy", policy)
 	equal(t, "ARN of a repeat", topic.subscribe(q, "FilterPolicy", `{"b":[2],"a":[1]}`), arn)
 	refused(t, invalidParameter, client.Subscribe, topic.subscribeInput(q, "RawMessageDelivery", "false"))
 
-	topic.node.v1(t, "PUT", topic.nativePath()+"/subscriptions/"+q.name, `{"filter":{"a":{"b":[1]}},"filterOn":"payload","snsEnvelope":true}`)
+	topic.node.v1(t, "PUT", topic.nativePath()+"/subscriptions/"+q.name, `{"filter":{"a":{"b":[1]}},"filterOn":"payload","snsEnvelope":true,"deadLetterQueue":"`+dead.name+`"}`)
 	get := &sns.GetSubscriptionAttributesInput{SubscriptionArn: arn}
+	caller := do(t, sts.New(sts.Options{BaseEndpoint: &topic.node.sqs, Region: region, HTTPClient: direct, Credentials: topic.Options().Credentials}).GetCallerIdentity, &sts.GetCallerIdentityInput{})
 	equal(t, "attributes", do(t, client.GetSubscriptionAttributes, get).Attributes, pairs(
+		"SubscriptionPrincipal", *caller.Arn,
 		"SubscriptionArn", *arn, "TopicArn", *topic.arn, "Owner", "000000000000", "Protocol", "sqs", "Endpoint", *q.arn(),
-		"PendingConfirmation", "false", "ConfirmationWasAuthenticated", "true", "RedrivePolicy", `{"deadLetterTargetArn":"x"}`,
+		"PendingConfirmation", "false", "ConfirmationWasAuthenticated", "true", "RedrivePolicy", policy,
 		"RawMessageDelivery", "false", "FilterPolicy", `{"a":{"b":[1]}}`, "FilterPolicyScope", "MessageBody"))
 	set := func(name, value string) *sns.SetSubscriptionAttributesInput {
 		return &sns.SetSubscriptionAttributesInput{SubscriptionArn: arn, AttributeName: &name, AttributeValue: &value}
@@ -124,14 +130,17 @@ func TestAFIFOTopicOrdersAndDeduplicates(t *testing.T) {
 	for i := range batch.PublishBatchRequestEntries {
 		batch.PublishBatchRequestEntries[i].MessageGroupId = new("g")
 	}
+	refused(t, invalidParameter, topic.sns().PublishBatch, batch)
+	equal(t, "copies after an invalid batch", raw.stats().Total, 1)
+	batch.PublishBatchRequestEntries[1].Message = new("two")
 	got := do(t, topic.sns().PublishBatch, batch)
-	equal(t, "outcomes", list{len(got.Successful), *got.Failed[0].Id, *got.Failed[0].Code}, list{3, "e1", "InvalidParameter"})
+	equal(t, "outcomes", list{len(got.Successful), len(got.Failed)}, list{4, 0})
 	do(t, topic.sns().SetTopicAttributes, &sns.SetTopicAttributesInput{TopicArn: topic.arn, AttributeName: new("FifoThroughputScope"), AttributeValue: new("MessageGroup")})
 	publish("g", "four")
 	publish("other", "four")
 	equal(t, "copies", raw.stats().Total, 5)
 	raw.receive(3, "one", "two", "three")
-	equal(t, "group in a standard queue", standard.receive(1, "one")[0].Attributes["MessageGroupId"], "g")
+	equal(t, "group in a standard queue", standard.receive(3, "one", "two", "three")[0].Attributes["MessageGroupId"], "")
 }
 
 func TestEachQueueDelaysItsOwnCopy(t *testing.T) {

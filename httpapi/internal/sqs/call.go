@@ -24,6 +24,7 @@ type Broker interface {
 type Adapter struct {
 	Broker          Broker
 	BaseURL         string // the prefix of queue URLs, or "" to use the scheme and host of each request
+	Account         string // the account of the default spool, or "" for 000000000000, which is accepted in any case
 	MaxMessageBytes int    // the node's limit on message size, which applies in addition to each queue's limit
 	RetryDedup      bool   // whether a send that an SDK retries is stored only once
 
@@ -55,8 +56,10 @@ type Call struct {
 	Receive  *PlannedReceive // set by ReceiveMessage, which only validates the request; the caller of [Adapter.Run] performs the receive
 	Report
 
-	adapter *Adapter
-	ctx     context.Context
+	adapter  *Adapter
+	account  string // see [Adapter.Account]
+	givenARN string // the ARN by which the request names its topic, if any
+	ctx      context.Context
 }
 
 // Report is what logs and metrics record about a call. It uses the names of the native API.
@@ -82,7 +85,7 @@ const (
 
 // Run performs the call's action and writes its result into c.Response.
 func (a *Adapter) Run(ctx context.Context, c *Call) *wire.Error {
-	c.adapter, c.ctx = a, ctx
+	c.adapter, c.account, c.ctx = a, a.Account, ctx
 	err := c.locate()
 	// These names are substrings of the request body, so they keep the body in memory. Trace spans and
 	// long-poll registrations can hold the names after the request ends. Cloning the names lets the garbage

@@ -18,6 +18,7 @@ type protocolData struct {
 	traceHeader string
 	dedupID     string
 	subject     string
+	arnPrefix   string            // the ARN that the publisher gave, without the name of the topic
 	group       string            // the MessageGroupId of a standard-queue message, if it could not be stored as the tenant; see [Call.envelopeOf]
 	types       map[string]string // data types by attribute name; an attribute that is not listed is a String
 }
@@ -29,6 +30,7 @@ const (
 	tagDedupID     = 'd'
 	tagGroup       = 'g'
 	tagSubject     = 'j'
+	tagARNPrefix   = 'r'
 	tagType        = 'a' // The value is "NAME TYPE" for one attribute. Subscription filters also read this field.
 )
 
@@ -101,6 +103,8 @@ func parseProtocolData(text string) (d protocolData) {
 			d.dedupID = value
 		case tagSubject:
 			d.subject = value
+		case tagARNPrefix:
+			d.arnPrefix = value
 		case tagGroup:
 			d.group = value
 		case tagType:

@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
@@ -15,9 +16,9 @@ var (
 	errConflict     = wire.ServiceUnavailable.Errorf("Other requests keep changing this queue. The request was not applied. Retry it.")
 	errBadToken     = invalid("The NextToken is not one that a previous response returned")
 
-	errNoTopic        = wire.NotFound.Errorf("The topic does not exist. Nothing was changed. Create it first, or check its name and its spool or account.")
+	errNoTopic        = wire.NotFound.Errorf("Topic does not exist. Nothing was changed. Create it first, or check its name and its spool or account.")
 	errNoSpool        = wire.NotFound.Errorf("The spool does not exist. Nothing was changed. Create it first, or check the account in the ARN.")
-	errNoSubscription = wire.SubscriptionNotFound.Errorf("The subscription does not exist. Nothing was changed. List the topic's subscriptions to find their ARNs.")
+	errNoSubscription = wire.SubscriptionNotFound.Errorf("Subscription does not exist. Nothing was changed. List the topic's subscriptions to find their ARNs.")
 	errTopicConflict  = wire.ServiceUnavailable.Errorf("Other requests keep changing this topic. The request was not applied. Retry it.")
 )
 
@@ -29,6 +30,12 @@ func errNeedsAdmin(missing string) *wire.Error {
 // mistake in one sentence, without the final period.
 func invalid(fact string, args ...any) *wire.Error {
 	return wire.InvalidParameterValue.Errorf(fact+". Nothing was changed.", args...)
+}
+
+// errExists reports a conflict with an existing topic or subscription. SNS has one code for most errors, so
+// frameworks recognize this one by Amazon's words, and then update the object.
+func errExists(object, part, name, remedy string) *wire.Error {
+	return invalid("Invalid parameter: %s Reason: %s already exists with different %s. To change %s, use %s", part, object, strings.ToLower(part), wire.Quote(name), remedy)
 }
 
 func missing(parameter string) *wire.Error {

@@ -119,9 +119,9 @@ func (c *Call) locateARN(arn string) (err *wire.Error) {
 // if the queue exists there.
 func (c *Call) ownerOf(account, queue string) (spool string, err *wire.Error) {
 	switch {
-	case IsAccountOf(c.Spool, account):
+	case c.isAccountOf(c.Spool, account):
 		return c.Spool, nil
-	case account == defaultAccount:
+	case account == defaultAccount, account == c.accountOf(fsm.DefaultSpool):
 		spool = fsm.DefaultSpool
 		_, err = c.readIn(spool, fsm.Query{Kind: fsm.QueryQueue, Queue: queue})
 	default:
@@ -159,7 +159,7 @@ func (c *Call) enterAccount(account string) (err *wire.Error) {
 		c.Spool, err = c.findSpool(account)
 		return err
 	}
-	i := slices.IndexFunc(c.Caller.Spools, func(spool string) bool { return IsAccountOf(spool, account) })
+	i := slices.IndexFunc(c.Caller.Spools, func(spool string) bool { return c.isAccountOf(spool, account) })
 	if i < 0 {
 		return errForeignSpool
 	}
@@ -179,7 +179,7 @@ func (c *Call) findSpool(account string) (string, *wire.Error) {
 			return "", err
 		}
 		for i := range answer.Spools {
-			if query.After = answer.Spools[i].Name; IsAccountOf(query.After, account) {
+			if query.After = answer.Spools[i].Name; c.isAccountOf(query.After, account) {
 				c.adapter.spools.Store(strings.Clone(account), query.After)
 				return query.After, nil
 			}

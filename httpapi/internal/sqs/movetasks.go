@@ -131,7 +131,7 @@ func (c *Call) moveDestination() (string, *wire.Error) {
 		return "", err
 	}
 	if to == "" || to == c.Queue {
-		return "", invalid("The DestinationArn %s is not the ARN of another queue in the source's account, %s", wire.Quote(c.Request.DestinationArn), accountOf(c.Spool))
+		return "", invalid("The DestinationArn %s is not the ARN of another queue in the source's account, %s", wire.Quote(c.Request.DestinationArn), c.accountOf(c.Spool))
 	}
 	if _, err := c.readQueue(to); err != nil {
 		return "", asResource("DestinationArn", err)

@@ -59,6 +59,19 @@ func accountOf(spool string) string {
 	return fmt.Sprintf("%012d", 1+binary.BigEndian.Uint64(sum[:])%999_999_999_999)
 }
 
+// accountOf is like the function of that name, but knows [Adapter.Account].
+func (c *Call) accountOf(spool string) string {
+	if spool == fsm.DefaultSpool && c.account != "" {
+		return c.account
+	}
+	return accountOf(spool)
+}
+
+// isAccountOf is like [IsAccountOf], but also accepts [Adapter.Account].
+func (c *Call) isAccountOf(spool, account string) bool {
+	return IsAccountOf(spool, account) || spool == fsm.DefaultSpool && account == c.accountOf(spool)
+}
+
 // queueURL returns the URL of a queue in the call's spool.
 func (c *Call) queueURL(native string) string {
 	base, spool := c.adapter.BaseURL, c.Spool
@@ -70,7 +83,7 @@ func (c *Call) queueURL(native string) string {
 		base = "http://" + c.HTTP.Host
 	}
 	if spool == fsm.DefaultSpool {
-		spool = defaultAccount
+		spool = c.accountOf(spool)
 	}
 	return base + "/" + spool + "/" + awsName(native)
 }
@@ -101,7 +114,16 @@ func (c *Call) arnIn(service wire.Service, native string) string {
 	if !validWord(region) {
 		region = defaultRegion
 	}
-	return "arn:aws:" + service.String() + ":" + region + ":" + accountOf(c.Spool) + ":" + awsName(native)
+	return "arn:aws:" + service.String() + ":" + region + ":" + c.accountOf(c.Spool) + ":" + awsName(native)
+}
+
+// plainARN returns an ARN that a client gave, or "" if its partition or region is not fit to be stored and
+// repeated.
+func plainARN(arn string) string {
+	if parts := strings.SplitN(arn, ":", 5); len(parts) < 5 || !validWord(parts[1]) || !validWord(parts[3]) {
+		return ""
+	}
+	return arn
 }
 
 // parseARN returns the account and the native name of a queue's ARN. The name is "" if the

@@ -39,13 +39,20 @@ func notificationLen(d *fsm.Delivery) (size, escapes int) {
 	if !utf8.ValidString(d.Payload) {
 		size, escapes = len(d.Payload)/3, 0
 	}
-	return 512 + len(d.Payload) + size + len(`\u0000`)*d.Envelope.Len(), 64 + escapes + 2*d.Envelope.Len()
+	return 768 + 2*len(d.Publication.Topic) + len(d.Payload) + size + len(`\u0000`)*d.Envelope.Len(), 80 + escapes + 2*d.Envelope.Len()
 }
+
+// Parsers require these fields. A real signature would not help, because clients trust only Amazon's
+// certificates, and some reject a certificate URL in another domain without fetching it. The UnsubscribeURL
+// names no node, so that a body is the same at every receive.
+const (
+	signatureFields = `,"SignatureVersion":"1","Signature":"dW5zaWduZWQ=","SigningCertURL":"https://sns.us-east-1.amazonaws.com/SimpleNotificationService-unsigned.pem"`
+	unsubscribeURL  = "https://sns.invalid/?Action=Unsubscribe&SubscriptionArn="
+)
 
 // notificationOf returns the SNS notification that an SQS consumer gets as the body of d. The notification
 // is built at receive time, so that the queue stores the payload only once and consumers of spoolraft's
-// own API get the payload unchanged. The notification is not signed, because clients would accept only a
-// signature that was made with Amazon's certificate.
+// own API get the payload unchanged.
 func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
 	p, message, attributes := d.Publication, d.Payload, make(map[string]string)
 	maps.Copy(attributes, d.Envelope.Attributes()) // Binary values are stored in base64.
@@ -59,12 +66,20 @@ func (c *Call) notificationOf(d *fsm.Delivery, data *protocolData) string {
 	if isFIFO(p.Topic) {
 		add(`,"SequenceNumber":`, sequenceNumber(p.ID))
 	}
-	add(`,"TopicArn":`, c.topicARN(p.Topic))
+	arn := data.arnPrefix + awsName(p.Topic)
+	if data.arnPrefix == "" {
+		arn = c.topicARN(p.Topic)
+	}
+	add(`,"TopicArn":`, arn)
 	if data.subject != "" {
 		add(`,"Subject":`, data.subject)
 	}
 	add(`,"Message":`, message)
 	add(`,"Timestamp":`, time.UnixMilli(p.AtMs).UTC().Format("2006-01-02T15:04:05.000Z"))
+	if !isFIFO(p.Topic) {
+		b = append(b, signatureFields...)
+	}
+	add(`,"UnsubscribeURL":`, unsubscribeURL+subscriptionARN(arn, fsm.MessageID{Queue: p.ID.Queue, Message: p.Subscription}))
 	before, end := `,"MessageAttributes":{`, "}"
 	for _, name := range slices.Sorted(maps.Keys(attributes)) {
 		add(before, name)

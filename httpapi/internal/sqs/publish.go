@@ -3,6 +3,7 @@ package sqs
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -52,7 +53,7 @@ func (c *Call) writePublished(it *item) {
 	}
 }
 
-// publish publishes the valid items and records the outcome of each. It reports whether the items have
+// publish publishes the items, if all are valid, and records their outcomes. It reports whether the items have
 // deduplication keys. Like [Call.plan], it first checks the items against this node's local state, which
 // may be stale. Before it rejects anything, it checks again after a linearizable read.
 func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
@@ -62,7 +63,7 @@ func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	if failed == nil && local.Code == fsm.CodeOK {
 		t = c.topicOf(&local)
 	}
-	if !t.exists() || c.planPublishes(t, items, commands) != nil || !allValid(items) {
+	if !t.exists() || c.planPublishes(t, items, commands) != nil {
 		if t, err = c.readTopic(c.Topic); err != nil {
 			return false, err
 		}
@@ -70,6 +71,7 @@ func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 			return false, err
 		}
 	}
+	c.upgradeSubscriptions(t)
 	keyed = c.store(items, commands)
 	for i := range items {
 		items[i].stableID = stableID(t.IDs, t.Number, items[i].id)
@@ -77,8 +79,8 @@ func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	return keyed, nil
 }
 
-// planPublishes checks the items and fills in their commands. If it returns an error, the whole request
-// fails.
+// planPublishes checks the items and fills in their commands. Unlike in SQS, one invalid entry fails a
+// whole batch.
 func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wire.Error {
 	route, err := c.routeOf(t)
 	if err != nil {
@@ -86,16 +88,19 @@ func (c *Call) planPublishes(t topic, items []item, commands []fsm.Command) *wir
 	}
 	total := 0
 	for i := range items {
-		it := &items[i]
-		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: c.Spool, Topic: c.Topic, Route: route, Trace: c.Trace}
-		it.err = c.planPublish(t, it.Entry, &commands[i])
-		if it.err == errNoTopicGroup || it.err == errNoTopicDedupID {
-			return it.err // For these errors, AWS rejects the whole batch and not only the entry.
-		}
-		total += messageSize(it.Entry)
+		total += messageSize(items[i].Entry)
 	}
 	if limit := t.maxMessageBytes(); c.Request.Entries != nil && total > limit {
 		return wire.BatchRequestTooLong.Errorf("The messages have %d bytes together, but the topic's %s is %d. Nothing was changed. Split the batch.", total, attrMaxSize, limit)
+	}
+	for i := range items {
+		commands[i] = fsm.Command{Op: fsm.OpSend, Spool: c.Spool, Topic: c.Topic, Route: route, Trace: c.Trace}
+		if err := c.planPublish(t, items[i].Entry, &commands[i]); err != nil {
+			if id := items[i].ID; id != "" {
+				return err.Kind.Errorf("%s The invalid entry is %s.", err.Message, wire.Quote(id))
+			}
+			return err
+		}
 	}
 	return nil
 }
@@ -158,6 +163,10 @@ func (c *Call) planPublish(t topic, e *wire.Entry, command *fsm.Command) (err *w
 		command.Keyed, command.Key = true, fifoKey(t.meta.Attributes[attrThroughputScope] == "MessageGroup", e.MessageGroupID.Value, dedupID)
 	}
 	command.Envelope, err = c.envelopeOf(e, dedupID)
+	if c.givenARN != "" && slices.ContainsFunc(t.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.SNSEnvelope }) {
+		prefix := strings.TrimSuffix(c.givenARN, awsName(c.Topic))
+		command.Envelope = command.Envelope.WithProtocolData(string(appendTagged([]byte(command.Envelope.ProtocolData()), tagARNPrefix, prefix)))
+	}
 	return err
 }
 
@@ -200,7 +209,7 @@ func isScalarArray(text string) bool {
 	return true
 }
 
-var errStructure = invalid(`With the MessageStructure json, the Message must be a JSON object that has a string under "default" and does not repeat "default" or "sqs"`)
+var errStructure = invalid(`With the MessageStructure json, the Message must be a JSON object that has a string under "default"`)
 
 // payloadOf returns the text that subscribed queues receive. If MessageStructure is "json", the message is
 // a JSON object with one text for each protocol. In that case payloadOf uses only the members "sqs" and
@@ -219,10 +228,7 @@ func payloadOf(e *wire.Entry) (string, *wire.Error) {
 	members := make(map[string]string)
 	for s.More() {
 		name, _ := jsonscan.Text(s.Value())
-		switch value := s.Value(); {
-		case members[name] != "":
-			return "", errStructure
-		case name == "default", name == "sqs":
+		if value := s.Value(); name == "default" || name == "sqs" {
 			members[name] = value
 		}
 	}

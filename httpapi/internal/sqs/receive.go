@@ -118,7 +118,7 @@ func (c *Call) systemAttributes(d *fsm.Delivery, data *protocolData, id string) 
 	}
 	sender, group := data.sender, cmp.Or(d.Publication.GroupOf(d.Envelope), d.Envelope.Tenant(), data.group)
 	if sender == "" {
-		sender = accountOf(c.Spool)
+		sender = c.accountOf(c.Spool)
 	}
 	if isFIFO(c.Queue) {
 		group = cmp.Or(d.Publication.GroupOf(d.Envelope), id)                             // Unlike above, do not fall back to the tenant. In a FIFO queue a group id implies an order, and a tenant's messages are not ordered.

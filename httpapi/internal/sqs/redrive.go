@@ -69,7 +69,7 @@ func (c *Call) setRedrive(text string, patch *fsm.Patch) *wire.Error {
 	case err != nil:
 		return err
 	case name == "":
-		return invalid("The RedrivePolicy is invalid: the dead-letter queue must be in this queue's account, %s", accountOf(c.Spool))
+		return invalid("The RedrivePolicy is invalid: the dead-letter queue must be in this queue's account, %s", c.accountOf(c.Spool))
 	}
 	target, err := c.readQueue(name)
 	switch {

@@ -20,14 +20,20 @@ func nativeTopicName(name string) string {
 	return name
 }
 
-// topicARN returns the ARN of a topic in the call's spool.
-func (c *Call) topicARN(native string) string { return c.arnIn(wire.SNS, native) }
+// topicARN returns the ARN of a topic in the call's spool. Programs compare ARNs as text, so the
+// request's own topic keeps the ARN that the request gave it.
+func (c *Call) topicARN(native string) string {
+	if native == c.Topic && c.givenARN != "" {
+		return c.givenARN
+	}
+	return c.arnIn(wire.SNS, native)
+}
 
 // subscriptionARN returns the ARN of a subscription. The ARN ends in a UUID that encodes the topic's
 // number and the subscription's number. These numbers are never reused, so the ARN of a removed
 // subscription never refers to a later subscription.
-func (c *Call) subscriptionARN(topic string, numbers fsm.MessageID) string {
-	return c.topicARN(topic) + ":" + MessageID(fsm.StableID(numbers))
+func subscriptionARN(topicARN string, numbers fsm.MessageID) string {
+	return topicARN + ":" + MessageID(fsm.StableID(numbers))
 }
 
 // parseTopicARN returns the account and the native name in a topic's ARN. The name is "" if the
@@ -67,6 +73,7 @@ func (c *Call) locateTopic() *wire.Error {
 	if native == "" {
 		return invalid("The topic's ARN %s is invalid: it must have the form arn:aws:sns:REGION:ACCOUNT:NAME", wire.Quote(arn))
 	}
+	c.givenARN = plainARN(arn)
 	return c.enterTopic(account, native)
 }
 
@@ -76,6 +83,7 @@ func (c *Call) locateSubscription() *wire.Error {
 	if native == "" {
 		return invalid("The SubscriptionArn %s is invalid: it must be one that Subscribe returned", wire.Quote(c.Request.SubscriptionArn))
 	}
+	c.givenARN = plainARN(arn)
 	return c.enterTopic(account, native)
 }
 
@@ -86,13 +94,13 @@ func (c *Call) locateSubscription() *wire.Error {
 func (c *Call) enterTopic(account, native string) *wire.Error {
 	own := c.Spool
 	c.Topic = native
-	if IsAccountOf(own, account) {
+	if c.isAccountOf(own, account) {
 		return nil
 	}
 	err := c.enterAccount(account)
 	if err == errNoQueue {
 		c.Spool = own
-		return wire.NotFound.Errorf("The topic does not exist, because no spool has the account %s. Nothing was changed. Your account is %s.", wire.Quote(account), accountOf(own))
+		return wire.NotFound.Errorf("Topic does not exist, because no spool has the account %s. Nothing was changed. Your account is %s.", wire.Quote(account), c.accountOf(own))
 	}
 	return err
 }

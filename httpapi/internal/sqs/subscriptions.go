@@ -2,99 +2,29 @@ package sqs
 
 import (
 	"cmp"
-	"encoding/json"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
-	"github.com/spoolraft/spoolraft/internal/filter"
 )
-
-const (
-	attrRaw         = "RawMessageDelivery"
-	attrFilter      = "FilterPolicy"
-	attrFilterScope = "FilterPolicyScope"
-
-	scopeAttributes = "MessageAttributes"
-	scopeBody       = "MessageBody"
-)
-
-// subscriptionSettings lists the writable attributes of a subscription. The attributes attrRaw, attrFilter
-// and attrFilterScope set fields of [fsm.Subscription]. The others have no effect on delivery.
-var subscriptionSettings = map[string]syntax{
-	attrRaw:               boolean,
-	attrFilter:            anyText, // subscribeCommand validates the filter together with its scope.
-	attrFilterScope:       oneOf(scopeAttributes, scopeBody),
-	attrRedrive:           policySyntax,
-	"DeliveryPolicy":      policySyntax,
-	"ReplayPolicy":        noPolicy,
-	"SubscriptionRoleArn": noPolicy,
-}
-
-func givenSubscriptionAttributes(attributes []wire.Pair) (map[string]string, *wire.Error) {
-	return normalizeAll(attributes, func(name string) (syntax, bool) {
-		s, known := subscriptionSettings[name]
-		return s, known
-	})
-}
-
-// settingsOf returns a subscription's writable attributes.
-func settingsOf(s *fsm.SubscriptionInfo) map[string]string {
-	all := make(map[string]string)
-	_ = json.Unmarshal([]byte(s.Metadata), &all) // A subscription from the native API has no metadata.
-	all[attrRaw], all[attrFilter], all[attrFilterScope] = strconv.FormatBool(!s.SNSEnvelope), "{}", scopeAttributes
-	if s.Filter != "" {
-		all[attrFilter] = escapeNoncharacters(s.Filter)
-	}
-	if s.FilterOnPayload {
-		all[attrFilterScope] = scopeBody
-	}
-	return all
-}
-
-// subscribeCommand returns a command that subscribes a queue to t, replacing all attributes of any
-// existing subscription. The queue is not set here; [Call.do] fills it in. The command succeeds only if
-// the subscription still has the given revision.
-func subscribeCommand(t topic, revision uint64, attributes map[string]string) (*fsm.Command, *wire.Error) {
-	s := &fsm.Subscription{Filter: attributes[attrFilter], FilterOnPayload: attributes[attrFilterScope] == scopeBody, SNSEnvelope: attributes[attrRaw] != "true"}
-	on := filter.OnAttributes
-	if s.FilterOnPayload {
-		on = filter.OnPayload
-	}
-	parsed, err := filter.Parse(s.Filter, on)
-	if err != nil {
-		return nil, invalid("The %s is invalid for the %s %s: %v", attrFilter, attrFilterScope, [...]string{scopeAttributes, scopeBody}[on], err)
-	}
-	if parsed.Empty() {
-		s.Filter = ""
-	}
-	others := maps.Clone(attributes)
-	maps.DeleteFunc(others, func(name, value string) bool {
-		return value == "" || name == attrRaw || name == attrFilter || name == attrFilterScope
-	})
-	text, _ := json.Marshal(others) // Encoding strings cannot fail.
-	if len(text) > fsm.MaxSubscriptionMetadataBytes {
-		return nil, invalid("The subscription's policies together exceed %d bytes", fsm.MaxSubscriptionMetadataBytes)
-	}
-	return &fsm.Command{Op: fsm.OpSubscribe, UID: t.UID, Version: revision, Subscription: s, Metadata: &fsm.Metadata{Text: string(text)}}, nil
-}
 
 // locateEndpoint sets c.Queue to the queue that a Subscribe request names as its endpoint.
 func (c *Call) locateEndpoint() *wire.Error {
 	r := &c.Request
 	account, queue := parseARN(r.Endpoint)
 	switch {
+	case strings.EqualFold(r.SubscriptionProtocol, "http"), strings.EqualFold(r.SubscriptionProtocol, "https"):
+		return invalid("Topics deliver only to queues. To call an HTTP endpoint, subscribe a queue with the protocol sqs, and run: spoolraft work --url URL QUEUE")
 	case !strings.EqualFold(r.SubscriptionProtocol, "sqs"):
 		return invalid("The Protocol %s is not supported: topics deliver only to queues, with the protocol sqs", wire.Quote(r.SubscriptionProtocol))
 	case queue == "":
 		return invalid("The Endpoint %s is not the ARN of a queue; use the queue's attribute QueueArn", wire.Quote(r.Endpoint))
-	case !IsAccountOf(c.Spool, account):
-		return invalid("The queue must be in the topic's account %s, because messages never move between spools", accountOf(c.Spool))
+	case !c.isAccountOf(c.Spool, account):
+		return invalid("The queue must be in the topic's account %s, because messages never move between spools", c.accountOf(c.Spool))
 	case isFIFO(queue) && !isFIFO(c.Topic):
-		return invalid("A FIFO queue can subscribe only to a FIFO topic")
+		return invalid("A FIFO queue cannot subscribe to a standard SNS topic; use a FIFO topic")
 	}
 	c.Queue = strings.Clone(queue)
 	return nil
@@ -116,20 +46,23 @@ func subscribe(c *Call) *wire.Error {
 		i := slices.IndexFunc(t.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.Queue == c.Queue })
 		switch {
 		case i >= 0:
-			if name := firstDifference(given, settingsOf(&t.Subscriptions[i])); name != "" {
-				// The message must contain the word "exists", because the MassTransit framework looks for that word to
-				// decide that it should update the subscription.
-				return nil, invalid("The subscription already exists with a different value for the attribute %s; use SetSubscriptionAttributes to change it", name)
+			if name := firstDifference(given, c.settingsOf(&t.Subscriptions[i])); name != "" {
+				return nil, errExists("Subscription", "Attributes", name, "SetSubscriptionAttributes")
 			}
 			id = fsm.MessageID{Queue: t.Number, Message: t.Subscriptions[i].Number}
 			return nil, nil
 		case !c.Caller.Admin:
 			return nil, errNeedsAdmin("subscription")
 		}
-		return subscribeCommand(t, fsm.IfAbsent, given)
+		if err := c.checkRedrive(given[attrRedrive]); err != nil {
+			return nil, err
+		}
+		attributes := map[string]string{attrEndpoint: plainARN(c.Request.Endpoint), attrTopicARN: c.givenARN, attrPrincipal: c.callerARN()}
+		maps.Copy(attributes, given)
+		return c.subscribeCommand(t, nil, attributes)
 	})
 	if err == nil {
-		c.Response.Text("SubscriptionArn", c.subscriptionARN(c.Topic, cmp.Or(id, result.ID)))
+		c.Response.Text("SubscriptionArn", subscriptionARN(c.topicARN(c.Topic), cmp.Or(id, result.ID)))
 	}
 	return c.asEndpointError(&result, err)
 }
@@ -167,6 +100,9 @@ func unsubscribe(c *Call) *wire.Error {
 }
 
 func setSubscriptionAttributes(c *Call) *wire.Error {
+	if c.Request.Attribute == (wire.Pair{Key: attrRaw}) {
+		return invalid("The attribute %s must be %s", attrRaw, boolean.expected)
+	}
 	given, err := givenSubscriptionAttributes([]wire.Pair{c.Request.Attribute})
 	if err != nil {
 		return err
@@ -176,15 +112,19 @@ func setSubscriptionAttributes(c *Call) *wire.Error {
 		if s == nil {
 			return nil, errNoSubscription
 		}
-		attributes := settingsOf(s)
+		if err := c.checkRedrive(given[attrRedrive]); err != nil {
+			return nil, err
+		}
+		attributes := c.settingsOf(s)
 		maps.Copy(attributes, given)
-		return subscribeCommand(t, s.Revision, attributes)
+		return c.subscribeCommand(t, s, attributes)
 	})
 	return c.asEndpointError(&result, err)
 }
 
 // asEndpointError reports a missing queue as an invalid parameter, because NotFound would mean
-// that the topic or the subscription is missing.
+// that the topic or the subscription is missing. Only a cluster before log version [fsm.SubscriptionOptions]
+// needs the queue.
 func (c *Call) asEndpointError(r *fsm.Result, err *wire.Error) *wire.Error {
 	if r.Code == fsm.CodeQueueNotFound || r.Code == fsm.CodeQueueDeleting {
 		return invalid("The queue %s does not exist or is being deleted; create it first", awsName(c.Queue))
@@ -195,9 +135,17 @@ func (c *Call) asEndpointError(r *fsm.Result, err *wire.Error) *wire.Error {
 // describe returns the response members that describe a subscription both in listings and in
 // GetSubscriptionAttributes.
 func (c *Call) describe(t topic, s *fsm.SubscriptionInfo) map[string]string {
+	stored := c.settingsOf(s)
+	given := func(service wire.Service, name string) string {
+		if account, _ := splitARN(service, stored[name]); !c.isAccountOf(c.Spool, account) {
+			return "" // There is none, or the server has had another account.
+		}
+		return stored[name]
+	}
+	arn := cmp.Or(c.givenARN, given(wire.SNS, attrTopicARN), c.topicARN(t.Name))
 	return map[string]string{
-		"SubscriptionArn": c.subscriptionARN(t.Name, fsm.MessageID{Queue: t.Number, Message: s.Number}), "TopicArn": c.topicARN(t.Name),
-		"Owner": accountOf(c.Spool), "Protocol": "sqs", "Endpoint": c.arn(s.Queue),
+		"SubscriptionArn": subscriptionARN(arn, fsm.MessageID{Queue: t.Number, Message: s.Number}), attrTopicARN: arn,
+		"Owner": c.accountOf(c.Spool), "Protocol": "sqs", attrEndpoint: cmp.Or(given(wire.SQS, attrEndpoint), c.arn(s.Queue)),
 	}
 }
 
@@ -210,12 +158,13 @@ func getSubscriptionAttributes(c *Call) *wire.Error {
 	if s == nil {
 		return errNoSubscription
 	}
-	all := settingsOf(s)
+	all := c.settingsOf(s)
 	if s.Filter == "" {
 		delete(all, attrFilter)
 		delete(all, attrFilterScope)
 	}
 	maps.Copy(all, c.describe(t, s))
+	all[attrPrincipal] = cmp.Or(all[attrPrincipal], "arn:aws:iam::"+c.accountOf(c.Spool)+":root")
 	all["PendingConfirmation"], all["ConfirmationWasAuthenticated"] = "false", "true"
 	c.Response.Pairs(nameAttributes, sortedPairs(all))
 	return nil

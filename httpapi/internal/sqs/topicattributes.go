@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
 const (
@@ -86,7 +88,11 @@ func (m *metadata) set(attributes map[string]string) {
 func firstDifference(given, current map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		now := cmp.Or(current[name], topicDefaults[name])
-		if given[name] != "" && given[name] != now && !(strings.HasSuffix(name, "Policy") && sameJSON(given[name], now)) {
+		same := sameJSON
+		if name == attrFilter {
+			same = filter.Equal // It does not round numbers.
+		}
+		if given[name] != "" && given[name] != now && !(strings.HasSuffix(name, "Policy") && same(given[name], now)) {
 			return name
 		}
 	}
@@ -118,14 +124,45 @@ func (t topic) maxMessageBytes() int {
 	return cmp.Or(n, defaultTopicMessageBytes)
 }
 
+// These are the policies that Amazon reports for a new topic. They have no effect here, but tools parse them.
+const (
+	defaultTopicPolicy = `{"Version":"2008-10-17","Id":"__default_policy_ID","Statement":[{"Sid":"__default_statement_ID","Effect":"Allow","Principal":{"AWS":"*"},` +
+		`"Action":["SNS:GetTopicAttributes","SNS:SetTopicAttributes","SNS:AddPermission","SNS:RemovePermission","SNS:DeleteTopic","SNS:Subscribe",` +
+		`"SNS:ListSubscriptionsByTopic","SNS:Publish"],"Resource":%q,"Condition":{"StringEquals":{"AWS:SourceOwner":%q}}}]}`
+	defaultDeliveryPolicy = `{"http":{"defaultHealthyRetryPolicy":{"minDelayTarget":20,"maxDelayTarget":20,"numRetries":3,"numMaxDelayRetries":0,` +
+		`"numNoDelayRetries":0,"numMinDelayRetries":0,"backoffFunction":"linear"},"disableSubscriptionOverrides":false,` +
+		`"defaultRequestPolicy":{"headerContentType":"text/plain; charset=UTF-8"}}}`
+)
+
+// effectiveDeliveryPolicy completes a topic's DeliveryPolicy with the defaults.
+func effectiveDeliveryPolicy(written string) string {
+	var effective, given map[string]any
+	if json.Unmarshal([]byte(written), &given) != nil || json.Unmarshal([]byte(defaultDeliveryPolicy), &effective) != nil {
+		return defaultDeliveryPolicy
+	}
+	overlay(effective, given)
+	text, _ := json.Marshal(effective) // The values were decoded from JSON.
+	return escapeNoncharacters(string(text))
+}
+
+func overlay(base, changes map[string]any) {
+	for name, value := range changes {
+		if object, ok := base[name].(map[string]any); ok {
+			inner, _ := value.(map[string]any)
+			overlay(object, inner)
+		} else if value != nil {
+			base[name] = value
+		}
+	}
+}
+
 // attributesOfTopic returns the attributes that GetTopicAttributes reports.
 func (c *Call) attributesOfTopic(t topic) map[string]string {
-	arn, owner := c.topicARN(t.Name), accountOf(c.Spool)
+	arn, owner := c.topicARN(t.Name), c.accountOf(c.Spool)
 	all := map[string]string{
 		"TopicArn": arn, "Owner": owner, "DisplayName": "",
 		"SubscriptionsConfirmed": strconv.Itoa(len(visibleSubscriptions(t))), "SubscriptionsPending": "0", "SubscriptionsDeleted": "0",
-		// A default policy is reported because Terraform waits until a topic has a policy with a valid principal.
-		"Policy": fmt.Sprintf(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":%q},"Action":"SNS:Publish","Resource":%q}]}`, owner, arn),
+		"Policy": fmt.Sprintf(defaultTopicPolicy, arn, owner), "EffectiveDeliveryPolicy": effectiveDeliveryPolicy(t.meta.Attributes["DeliveryPolicy"]),
 	}
 	maps.Copy(all, t.meta.Attributes)
 	delete(all, attrFIFOTopic)
@@ -144,6 +181,9 @@ func getTopicAttributes(c *Call) *wire.Error {
 }
 
 func setTopicAttributes(c *Call) *wire.Error {
+	if c.Request.Attribute.Key == attrFIFOTopic {
+		return errTopicType
+	}
 	given, err := c.givenTopicAttributes([]wire.Pair{c.Request.Attribute})
 	if err != nil {
 		return err

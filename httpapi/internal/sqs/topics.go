@@ -93,7 +93,13 @@ func createTopic(c *Call) *wire.Error {
 		switch {
 		case t.exists():
 			if name := firstDifference(given, c.attributesOfTopic(t)); name != "" {
-				return nil, invalid("The topic already exists with a different value for the attribute %s; use SetTopicAttributes to change it", name)
+				return nil, errExists("Topic", "Attributes", name, "SetTopicAttributes")
+			}
+			for _, tag := range c.Request.Tags {
+				// A topic from a file or the native API has no metadata, and could not have been given the tags.
+				if value, ok := t.meta.Tags[tag.Key]; (!ok || value != tag.Value) && t.Metadata.Revision > 0 {
+					return nil, errExists("Topic", "Tags", tag.Key, "TagResource")
+				}
 			}
 			return nil, nil
 		case isFIFO(c.Topic) && given[attrFIFOTopic] != "true":
@@ -216,10 +222,14 @@ func listTopicTags(c *Call) *wire.Error {
 
 // getCallerIdentity is the only action of STS. Clients call it to learn the account in their ARNs.
 func getCallerIdentity(c *Call) *wire.Error {
-	account := accountOf(c.Spool)
-	name := cmp.Or(c.Caller.Name, account)
-	c.Response.Text("Arn", "arn:aws:iam::"+account+":user/"+name)
-	c.Response.Text("UserId", name)
+	account := c.accountOf(c.Spool)
+	c.Response.Text("Arn", c.callerARN())
+	c.Response.Text("UserId", cmp.Or(c.Caller.Name, account))
 	c.Response.Text("Account", account)
 	return nil
+}
+
+func (c *Call) callerARN() string {
+	account := c.accountOf(c.Spool)
+	return "arn:aws:iam::" + account + ":user/" + cmp.Or(c.Caller.Name, account)
 }

@@ -123,6 +123,7 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	var injector *faults.Injector
 	if config.faults {
 		injector = faults.New(logger)
+		injector.SQSAccount = config.sqs.Account
 	}
 	nodes, err := config.start(ctx, listeners, data, queues, logger, injector)
 	if err == nil {

@@ -14,18 +14,23 @@ import (
 type SQS struct {
 	Listen     string // empty if the SQS API is off
 	URL        string
+	Account    string
 	RetryDedup bool
 }
 
 func (c *SQS) addFlags(f *pflag.FlagSet, listenUsage string) {
 	f.StringVar(&c.Listen, "sqs", "", listenUsage)
 	f.StringVar(&c.URL, "sqs-url", "", "scheme and host of SQS queue URLs, as a `URL` such as https://sqs.example.com (default: those of each request)")
+	f.StringVar(&c.Account, "sqs-account", "", "AWS account `number` of the default spool in ARNs and queue URLs, the same on every node (default: 000000000000)")
 	f.BoolVar(&c.RetryDedup, "sqs-retry-dedup", true, "store a send to a standard SQS queue once if an AWS SDK retries it")
 }
 
 func (c *SQS) check() error {
 	if c.Listen != "" && !validListen(c.Listen) {
 		return configErrorf("--sqs %q must be host:port or :port", c.Listen)
+	}
+	if c.Account != "" && (len(c.Account) != 12 || strings.Trim(c.Account, "0123456789") != "") {
+		return configErrorf("--sqs-account %q must be 12 digits, without hyphens", c.Account)
 	}
 	if c.URL == "" {
 		return nil
@@ -45,7 +50,7 @@ func (c *SQS) api() *httpapi.SQSConfig {
 	if c.Listen == "" {
 		return nil
 	}
-	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), NoRetryDedup: !c.RetryDedup}
+	return &httpapi.SQSConfig{URL: strings.TrimSuffix(c.URL, "/"), Account: c.Account, NoRetryDedup: !c.RetryDedup}
 }
 
 // sqsWelcome returns the SQS part of the dev command's startup message.

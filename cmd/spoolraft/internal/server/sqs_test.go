@@ -9,6 +9,7 @@ func TestSQSFlags(t *testing.T) {
 	const required = "--node-id n1 --data d --insecure-any-key "
 	for flags, problem := range map[string]string{
 		"--sqs 9324":                              "host:port",
+		"--sqs :1 --sqs-account 1234-5678-90":     "12 digits",
 		"--sqs-url http://h":                      "set --sqs",
 		"--sqs :1 --sqs-url h:1":                  "http:// or https://",
 		"--sqs :1 --sqs-url http://h/path":        "without a path",

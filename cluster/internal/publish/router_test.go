@@ -129,6 +129,21 @@ func TestALaggingFollowerRoutesByTheCurrentFilters(t *testing.T) {
 	}
 }
 
+func TestAFilterOnTheTenantNeedsUpgradedNodes(t *testing.T) {
+	r := newRig(t, "some")
+	r.publishes(1, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "events", Queue: "some", Subscription: &fsm.Subscription{Filter: `{"$tenant":["acme"]}`}})
+	if got := r.log[len(r.log)-1].Needs(); got != fsm.SubscriptionOptions {
+		t.Errorf("the subscription needs version %d", got)
+	}
+	r.catchUp()
+	for _, tenant := range []string{"", "acme", "other"} {
+		c := publish(tenant)
+		c.Envelope, _ = fsm.Envelope{}.WithTenant(tenant)
+		r.publishes(1, c)
+	}
+	r.holds("some", "acme")
+}
+
 func TestARecreatedTopicDoesNotInheritFilters(t *testing.T) {
 	r := newRig(t, "some")
 	r.subscribe("some", `{"n":[1]}`)

@@ -187,12 +187,20 @@ class Client:
         filter: Mapping[str, Any] | None = None,
         filter_on: Literal["attributes", "payload"] | None = None,
         sns_envelope: bool = False,
+        dead_letter_queue: str | None = None,
+        unordered: bool = False,
         timeout: float | None = None,
     ) -> dict[str, Any]:
         """Copies later publishes that match `filter` to a queue. It replaces that queue's earlier subscription."""
         if not isinstance(filter, Mapping | None):
             raise TypeError(f"filter must be a mapping, not {type(filter).__name__}")
-        fields = {"filter": dict(filter) if filter else None, "filterOn": filter_on, "snsEnvelope": sns_envelope}
+        fields = {
+            "filter": dict(filter) if filter else None,
+            "filterOn": filter_on,
+            "snsEnvelope": sns_envelope,
+            "deadLetterQueue": dead_letter_queue,
+            "unordered": unordered or None,  # Earlier servers reject the field.
+        }
         return self._call(self._requests.subscribe(topic, queue, without_none(fields)), _end(timeout))
 
     def unsubscribe(self, topic: str, queue: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:

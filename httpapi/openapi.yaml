@@ -565,6 +565,10 @@ paths:
           description: With `backlog`, the response has the `limit` tenants with the most waiting messages, largest first. It has no `next`, and `after` is rejected.
           schema: { type: string, enum: [name, backlog], default: name }
         - $ref: "#/components/parameters/consistency"
+        - name: tenant
+          in: query
+          description: Lists only this tenant, if it has messages. `after` and `order` then have no effect.
+          schema: { $ref: "#/components/schemas/TenantName" }
       responses:
         "200":
           description: A page of tenants.

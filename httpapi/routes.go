@@ -73,7 +73,7 @@ var operations = []operation{
 	{name: "stats", method: http.MethodGet, path: spoolPath + "/stats", scope: ScopeRead, query: listParams | paramQueue.bit() | paramConsistency.bit(), run: readStats},
 	{name: "history", method: http.MethodGet, path: spoolPath + "/history", scope: ScopeRead, query: paramQueue.bit() | paramPeriod.bit(), run: readHistory},
 	{name: "tenants_list", method: http.MethodGet, path: queuePath + "/tenants", scope: ScopeRead,
-		query: paramLimit.bit() | paramAfterTenant.bit() | paramOrder.bit() | paramConsistency.bit(), run: listTenants},
+		query: paramLimit.bit() | paramAfterTenant.bit() | paramOrder.bit() | paramTenant.bit() | paramConsistency.bit(), run: listTenants},
 	{name: "messages_list", method: http.MethodGet, path: queuePath + "/messages", scope: ScopeRead,
 		query: paramState.bit() | paramTenant.bit() | paramLimit.bit() | paramAfterID.bit() | paramHandle.bit() | paramConsistency.bit(), run: listMessages},
 

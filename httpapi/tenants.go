@@ -24,12 +24,12 @@ func tenantOf(t *fsm.TenantInfo) tenantJSON {
 }
 
 // listTenants responds with a page of tenants, ordered by name or by backlog. A listing by backlog has
-// only one page, because that order changes all the time.
+// only one page, because that order changes all the time. The parameter tenant selects a single one.
 func listTenants(c *request) *problem {
 	if c.query.byBacklog && c.query.afterName != "" {
 		return badRequest("The query parameter after cannot be used with order=backlog")
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Limit: c.query.limit, After: c.query.afterName, Largest: c.query.byBacklog})
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryTenants, Queue: c.queue, Name: c.query.tenant, Limit: c.query.limit, After: c.query.afterName, Largest: c.query.byBacklog})
 	if p != nil {
 		return p
 	}

@@ -31,6 +31,8 @@ func TestTenantsTakeTurnsWithinTheirLimit(t *testing.T) {
 		"":                                {Items: []tenantJSON{small, big}},
 		"limit=1":                         {Items: []tenantJSON{small}, Next: "a&b"},
 		"after=" + url.QueryEscape("a&b"): {Items: []tenantJSON{big}},
+		"tenant=" + big.Name:              {Items: []tenantJSON{big}},
+		"tenant=nobody":                   {},
 		"order=backlog&limit=1":           {Items: []tenantJSON{big}},
 	} {
 		if got := decode[page[tenantJSON]](t, do(s, "GET", testQueue+"/tenants?"+query, "")); !slices.Equal(got.Items, want.Items) || got.Next != want.Next {

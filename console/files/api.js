@@ -188,7 +188,6 @@ export async function find(what, signal) {
 
 const jobPath = (queue, id) => `${queuePath(queue)}/jobs/${id}`;
 export const jobs = (queue, signal) => read(`${queuePath(queue)}/jobs`, { signal });
-export const job = (queue, id, signal) => read(jobPath(queue, id), { signal });
 export const openJob = (queue, id, job) => call('PUT', jobPath(queue, id), { body: JSON.stringify(job) });
 export const stopJob = (queue, id) => call('DELETE', jobPath(queue, id));
 

@@ -1,10 +1,12 @@
-// Bulk jobs, which act on all of a queue's messages in one state. They run in the cluster, without this page.
+// Bulk jobs, which act on all of a queue's messages that have a state, a tenant or a failure reason.
 
 import { jobs, openJob, spool, stopJob } from './api.js';
-import { button, confirm, count, h, moment, plural, rows, set } from './ui.js';
+import { button, confirm, count, h, moment, plural, rows, set, waitFor } from './ui.js';
 import { field, naming } from './forms.js';
 import { retentionChoice } from './message.js';
-import { selectionPrefix } from './redrive.js';
+import { reveal } from './payload.js';
+import { hasReason } from './reasons.js';
+import { selectAll, selectionPrefix, whyNotMoved } from './selection.js';
 
 const actions = {
   recover: { verb: 'Recover', doing: 'Recovering', done: 'Recovered', means: 'They become visible again, with their retry counts reset.' },
@@ -17,32 +19,45 @@ const actions = {
 };
 
 /** The buttons that start jobs. latest returns the statistics that the page shows. The caller shows the redrive button if it applies. */
-export function jobButtons(queue, state, mayMove, latest, done) {
-  const make = (action, label = `${actions[action].verb} all…`) => button(label, () => ask(queue, action, state, latest()).then(done), action === 'discard');
+export function jobButtons(queue, filter, mayMove, latest, done) {
+  const { state, tenant, reason } = filter;
+  const make = (action, label = `${actions[action].verb} all${tenant || reason ? ' matches' : ''}…`) => button(label, () => ask(queue, action, filter, latest()).then(done), action === 'discard');
   const redrive = make('redrive');
-  const buttons = [state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state ? undefined : 'Purge queue…')];
+  const buttons = [state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state || tenant || reason ? undefined : 'Purge queue…')];
   return { redrive, buttons: state === 'pending' ? [] : buttons }; // jobs cannot select leased messages
 }
 
-/** Asks for confirmation, then starts a job for the messages that were counted. */
-function ask(queue, action, state, counts) {
+/** Asks for confirmation, then starts a job for the messages that were counted. A job cannot select by reason, so the page does that. */
+async function ask(queue, action, { state, tenant, reason }, counts) {
+  const selection = reason && await waitFor('Counting the messages with this reason…',
+    (signal, report) => selectAll(queue, { state, tenant }, hasReason(reason), signal, n => report(`Searched ${plural(n, 'message')}.`)));
+  if (reason && !selection) return;
   const id = `console-${crypto.getRandomValues(new BigUint64Array(1))[0].toString(36)}`; // the same for each attempt, so that one job starts
-  const { verb, means } = actions[action];
+  const { verb, means, done: past } = actions[action];
   const moves = action === 'move' || action === 'redrive';
-  const n = state ? counts[state] : moves ? counts.total - counts.pending : counts.total;
+  const n = selection ? selection.size : state ? counts[state] : moves ? counts.total - counts.pending : counts.total;
   const to = action === 'move' && field('Target queue', { name: 'to', ...naming });
   const pace = moves && field('Messages per second', { name: 'perSecond', type: 'number', min: 1, max: 1_000_000, placeholder: 'no limit' }, 'Limit the rate to avoid overloading consumers.');
   const retention = action === 'recover' && retentionChoice(counts.failedExpiresAt, n);
   const value = label => label && label.querySelector('input').value || undefined;
+  const job = () => ({
+    action: moves ? 'move' : action, state: state || undefined, tenant: tenant || undefined, to: value(to), toOrigin: action === 'redrive' || undefined,
+    asOf: state || !selection ? counts.asOf : undefined, // A selection's IDs already exclude later arrivals.
+    perSecond: Number(value(pace)) || undefined, restartRetention: retention.restart?.(),
+  });
+  const runSelection = async (signal, report) => {
+    const tally = done => `${past} ${count(done)} of ${plural(n, 'message')}.`;
+    const finished = await selection.run(job(), signal, done => report(`${tally(done)} Cancel starts no further jobs.`));
+    const why = !finished ? 'A job was stopped or lost its target queue.' : moves ? whyNotMoved : 'The others changed state in the meantime.';
+    return `${tally(selection.done)} ${selection.done < n ? why : ''}`;
+  };
+  const which = `${state && `${state} `}message`;
   return confirm({
-    title: `${verb} ${n === 1 ? '' : 'all '}${plural(n, `${state && `${state} `}message`)} of queue ${queue} in spool ${spool.get()}?`,
-    text: `${means} Messages that arrive from now on are not affected.`,
+    title: `${verb} ${n === 1 ? '' : 'all '}${n === undefined ? `${which}s` : plural(n, which)} of ${tenant && `tenant ${tenant} in `}queue ${queue} in spool ${spool.get()}?`,
+    text: `${reason && `Their failure reason contains “${reveal(reason)}”. `}${means} Messages that arrive from now on are not affected.${reason && ' Keep this page open until it is done.'}`,
     field: moves ? h('div', { class: 'form' }, to, pace) : retention.element,
     verb, danger: action === 'discard',
-    act: () => openJob(queue, id, {
-      action: moves ? 'move' : action, state: state || undefined, asOf: counts.asOf, to: value(to), toOrigin: action === 'redrive' || undefined,
-      perSecond: Number(value(pace)) || undefined, restartRetention: retention.restart?.(),
-    }),
+    act: selection ? runSelection : () => openJob(queue, id, job()),
   });
 }
 
@@ -75,7 +90,7 @@ export function jobList(queue, mayStop, done) {
   };
   const refresh = async () => {
     const { items } = await jobs(queue);
-    // The redrive of a selection may take several jobs, so its dialog reports the result.
+    // A selection may take several jobs, so its dialog reports the result.
     const last = items.filter(job => job.endedAt && !job.id.startsWith(selectionPrefix)).sort((a, b) => a.endedAt < b.endedAt ? 1 : -1)[0];
     rows(element, items.filter(job => !job.endedAt || job === last), job => job.id, row);
   };

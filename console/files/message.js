@@ -1,10 +1,10 @@
 // A message in a list, and what can be done to it.
 
-import { may, serverNow, settle, spool } from './api.js';
+import { may, pageOf, serverNow, settle, spool } from './api.js';
 import { button, confirm, count, h, moment, notice, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
 import { checkbox } from './forms.js';
 import { preview, reveal, showPayload } from './payload.js';
-import { redriveAll } from './redrive.js';
+import { redriveAll } from './selection.js';
 
 export const columns = [['Message', 'name'], ['State', 'two'], ['Failure reason', 'wide reason'], ['Payload', 'wide preview'], ['Retries', 'n'], ['Sent'], ['Expires'], ['', 'wide actions']];
 
@@ -44,6 +44,9 @@ export const permits = (verb, { state, movedFrom }, queue) => ({
 
 export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1);
 
+/** Names a message's group, or links to its tenant's messages. */
+const labelOf = ({ group, tenant }, queue) => group ? [`group ${group}`] : tenant ? ['tenant ', h('a', { href: `${pageOf(queue)}?${new URLSearchParams({ tenant })}` }, tenant)] : [];
+
 /** A table row for a message. The caller fills in the first cell. */
 export function messageRow(first, queue, refresh) {
   const { element, cells: [own, name, state, reason, payload, retries, sent, expires, buttons] } = tableRow([first, ...columns]);
@@ -75,7 +78,7 @@ export function messageRow(first, queue, refresh) {
     expires.title = moment(now.expiresAt);
     if (looked || !now.handle || !may('receive')) return;
     looked = true;
-    preview(payload, now.handle).then(label => set(group, label ?? ''), () => { looked = false; });
+    preview(payload, now.handle).then(found => group.replaceChildren(...labelOf(found ?? {}, queue)), () => { looked = false; });
   };
   return row;
 }

@@ -137,14 +137,14 @@ function formatJSON(text) {
 
 let looks = Promise.resolve(); // one at a time, so that a list does not take all of the browser's connections
 
-/** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to a label that names the message's group or tenant. */
+/** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to the message's group and tenant. */
 export function preview(cell, handle) {
   const look = looks.then(async () => {
     if (!cell.isConnected) return;
     const { start, size, group, tenant } = await glance(handle);
     const text = textOf(start.subarray(0, 200), true);
     cell.replaceChildren(h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', text === null ? Array.from(start.subarray(0, 32), hex).join(' ') : reveal(text.replace(/\s+/g, ' '))));
-    return group ? `group ${group}` : tenant && `tenant ${tenant}`;
+    return { group, tenant };
   });
   looks = look.catch(() => {});
   return look;

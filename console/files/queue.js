@@ -6,7 +6,7 @@ import { actOn, columns, messageRow, onlyLooks, permits, titleOf } from './messa
 import { reveal } from './payload.js';
 import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
-import { tenantPanel } from './tenants.js';
+import { tenantCounts, tenantPanel } from './tenants.js';
 import { lastReceive } from './queues.js';
 
 const states = Object.keys(stateNames);
@@ -14,21 +14,22 @@ const pick = ['', 'pick'];
 const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
-  const state = query.get('state') ?? '', after = query.get('after') ?? '', period = query.get('period') ?? '', reason = query.get('reason') ?? '';
-  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ state, period, reason, ...change }).filter(([, v]) => v))}`;
+  const [state, after, period, reason, tenant] = ['state', 'after', 'period', 'reason', 'tenant'].map(name => query.get(name) ?? '');
+  const filter = { state, tenant, reason };
+  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ ...filter, period, ...change }).filter(([, v]) => v))}`;
   const wrong = problems({ signal, refused, trouble });
   const settings = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), overview = h('dl', { class: 'overview' });
   const charts = trafficCharts();
   const recall = recalling(period, signal, past => past.queues.items.forEach(({ stats }) => charts.recall(past, stats)));
   const tabCounts = ['', ...states].map(() => h('b'));
   const tabs = ['', ...states].map((one, i) => h('a', { href: address({ state: one }), 'aria-current': one === state && 'true' }, `${stateNames[one] ?? 'All'} `, tabCounts[i]));
-  const reasons = reasonSummary(name, state, reason, change => address({ reason: '', ...change }), signal);
-  const tenants = tenantPanel(name, signal);
+  const reasons = reasonSummary(name, filter, address, signal);
+  const tenants = tenantPanel(name, tenant, tenant => address({ tenant }), signal);
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
   const next = h('a', { class: 'button', hidden: true }, 'Next page');
   const chosen = new Map(); // by id: the message as it was listed last
-  let queue; // as it is shown
+  let queue, counts; // as they are shown
 
   const all = h('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
     for (const box of listing.body.querySelectorAll('input')) if (box.checked !== all.checked) box.click();
@@ -46,10 +47,10 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     });
   };
   choose();
-  const bulk = jobButtons(name, state, may('send'), () => queue.stats, () => Promise.all([refresh(), lookAtJobs()]));
-  const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons,
-    !reason && h('span', { class: 'row' }, bulk.buttons)); // A job would ignore the filter.
-  const none = h('p', { class: 'panel empty', hidden: true }, state ? `No ${(stateNames[state] ?? state).toLowerCase()} messages.` : 'The queue is empty.');
+  const bulk = jobButtons(name, filter, may('send'), () => counts, () => Promise.all([refresh(), lookAtJobs()]));
+  const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons, h('span', { class: 'row' }, bulk.buttons));
+  const none = h('p', { class: 'panel empty', hidden: true },
+    state || tenant ? `No ${state && `${(stateNames[state] ?? state).toLowerCase()} `}messages${tenant && ` of tenant ${tenant}`}.` : 'The queue is empty.');
 
   const row = () => {
     const row = messageRow(pick, name, refresh);
@@ -77,37 +78,40 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const sqs = h('details', { class: 'sqs', hidden: true }, h('summary', {}, 'SQS attributes and tags'), h('dl'));
   const about = h('div', { class: 'foldable' }, h('div', { class: 'about' }, settings, periodChoice(period, period => address({ after, period }))), sqs, charts.element);
   const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next);
-  const asked = { state, after, limit: pageSize, handle: 'true' };
+  const asked = { state, tenant, after, limit: pageSize, handle: 'true' };
 
   const refresh = wrong.shown(async () => {
     const [page, all] = await Promise.all([reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal), stats({ queue: name }, signal)]);
     [queue] = all.queues.items;
     const now = queue.stats, { deadLetterQueue } = queue.settings;
     const target = deadLetterQueue && (await stats({ queue: deadLetterQueue }, signal)).queues.items[0];
-    const holdsDeadLetters = page.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
+    counts = tenant ? await tenantCounts(name, tenant, now, signal) : now;
+    // A filter that lists nothing does not tell what the queue holds.
+    const sample = page.items.length || !now.total ? page : await messages(name, { limit: 1 }, signal);
+    const holdsDeadLetters = sample.items.some(({ movedFrom }) => movedFrom && movedFrom.queue !== name); // a redriven message keeps its origin
+    await tenants.refresh(now, holdsDeadLetters);
     set(settings, describe(queue.settings));
     sqs.hidden = !queue.sqs;
     say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
     set(pause, queue.settings.paused ? 'Resume…' : 'Pause…');
-    say(warnings, ...warningsOf(queue, target, holdsDeadLetters, state !== 'failed' && address({ state: 'failed' })));
+    say(warnings, ...warningsOf(queue, target, holdsDeadLetters, state !== 'failed' && address({ state: 'failed', tenant: '', reason: '' })));
     rows(overview, overviewOf(queue, target, all.heldTo), ([term]) => term, factRow);
     actions.hidden = false;
     bulk.redrive.hidden = !holdsDeadLetters;
     recall([queue]);
     charts.push(now);
-    reasons.refresh(now);
-    tabCounts.forEach((element, i) => set(element, count(now[states[i - 1] ?? 'total'])));
+    reasons.refresh(counts);
+    ['total', ...states].forEach((one, i) => set(tabCounts[i], counts[one] === undefined ? '' : count(counts[one])));
     const here = new Set(page.items.map(message => message.id));
     for (const id of chosen.keys()) if (!here.has(id)) chosen.delete(id);
     rows(listing.body, page.items, message => message.id, row);
     listing.element.hidden = !page.items.length;
-    tools.hidden = !page.items.length || !may('receive');
+    tools.hidden = !page.items.length && !page.next || !may('receive');
     none.hidden = page.items.length > 0;
     if (reason) set(none, `${page.next ? `None of the ${after ? 'next' : 'first'} ${count(page.searched)} messages` : `No ${after ? 'further ' : ''}message`} has this reason.`);
     choose();
     next.hidden = !page.next;
     next.href = address({ after: page.next });
-    await tenants.refresh(now);
     return page;
   });
   poll(signal, reason ? 5000 : 2000, refresh);

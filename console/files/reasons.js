@@ -2,7 +2,7 @@
 
 import { messages } from './api.js';
 import { reasonOf } from './message.js';
-import { count, h, plural, say, set, stateNames } from './ui.js';
+import { count, filterForm, h, plural, say, set, stateNames } from './ui.js';
 
 const gap = '…'; // stands for the part of a reason that varies
 const sampleSize = 1000, reasonsShown = 5;
@@ -64,28 +64,21 @@ export async function searchMessages(queue, query, wanted, signal) {
  * The most common failure reasons among the first messages in a state, and the filter by reason. Without a state, it prefers the
  * failed messages. addressOf returns the link to a filtered list.
  */
-export function reasonSummary(queue, state, filter, addressOf, signal) {
+export function reasonSummary(queue, { state, tenant, reason: filter }, addressOf, signal) {
   const scope = h('span', { class: 'soft' }), list = h('ol');
-  const input = h('input', { name: 'reason', type: 'search', value: filter, maxlength: 1000, placeholder: 'Filter by reason', 'aria-label': 'Filter by reason', autocomplete: 'off', spellcheck: 'false' });
-  const onsubmit = event => {
-    event.preventDefault();
-    location.hash = addressOf({ reason: input.value.trim() });
-  };
   const element = h('section', { class: 'panel reasons', hidden: !filter },
-    h('div', { class: 'row' }, h('h2', {}, 'Top failure reasons ', scope),
-      h('form', { class: `row ${filter ? '' : 'foldable'}`, role: 'search', onsubmit }, input, h('button', {}, 'Filter'), filter !== '' && h('a', { class: 'button', href: addressOf({}) }, 'Show all'))),
-    list);
+    h('div', { class: 'row' }, h('h2', {}, 'Top failure reasons ', scope), filterForm('reason', filter, reason => addressOf({ reason }), { maxlength: 1000 })), list);
   let seen, seenAt;
   const refresh = async counts => {
     const sampled = state || (counts.failed ? 'failed' : '');
     const size = counts[sampled || 'total'];
     if (size === seen && performance.now() - seenAt < 10_000) return;
     [seen, seenAt] = [size, performance.now()];
-    const { items, next } = await messages(queue, { state: sampled, limit: sampleSize }, signal).catch(() => ({})); // The page reports errors.
+    const { items, next } = await messages(queue, { state: sampled, tenant, limit: sampleSize }, signal).catch(() => ({})); // The page reports errors.
     if (!items) return;
     const ranked = groupReasons(items.map(reasonOf).filter(Boolean));
     element.hidden = !ranked.length && !filter;
-    set(scope, `in ${next ? 'the first ' : ''}${plural(items.length, `${sampled && `${stateNames[sampled].toLowerCase()} `}message`)}`);
+    set(scope, `in ${next ? 'the first ' : ''}${plural(items.length, `${sampled && `${stateNames[sampled].toLowerCase()} `}message`)}${tenant && ` of tenant ${tenant}`}`);
     say(list, ...ranked.slice(0, reasonsShown).map(([reason, n]) =>
       h('li', {}, h('b', {}, count(n)), ' ', h('span', {}, h('a', { href: addressOf({ state: sampled, reason }), 'aria-current': reason === filter && 'true' }, reason)))));
   };

@@ -18,6 +18,17 @@ export const button = (label, onclick, danger) => h('button', { type: 'button', 
 /** The heading of a page, and what can be done there. */
 export const heading = (title, ...actions) => h('div', { class: 'heading' }, h('h1', {}, title), actions);
 
+/** A form that filters a list by one value. addressOf returns the link to the list for a value, which is empty for no filter. */
+export function filterForm(name, value, addressOf, attributes) {
+  const label = `Filter by ${name}`;
+  const input = h('input', { name, type: 'search', value, placeholder: label, 'aria-label': label, autocomplete: 'off', spellcheck: 'false', ...attributes });
+  const onsubmit = event => {
+    event.preventDefault();
+    location.hash = addressOf(input.value.trim());
+  };
+  return h('form', { class: `row filter ${value ? '' : 'foldable'}`, role: 'search', onsubmit }, input, h('button', {}, 'Filter'), value !== '' && h('a', { class: 'button', href: addressOf('') }, 'Show all'));
+}
+
 /** A button that copies text, also where the page came without TLS and has no navigator.clipboard. */
 export const copyButton = (label, text) => button(label, event => {
   const give = event => {
@@ -173,9 +184,21 @@ export function dialog(title, ...children) {
   return element;
 }
 
+/** Shows a dialog while work(signal, report) runs, and resolves to its result. That is undefined if the work fails or is canceled. */
+export function waitFor(title, work) {
+  const status = h('p', { role: 'status' }), gone = new AbortController();
+  const box = dialog(title, status, button('Cancel', () => box.close()));
+  let result;
+  work(gone.signal, text => set(status, text)).then(value => {
+    if (box.open) result = value;
+    box.close();
+  }, error => status.replaceChildren(notice('bad', null, error.message)));
+  return new Promise(resolve => box.addEventListener('close', () => { gone.abort(); resolve(result); }));
+}
+
 /**
  * Asks whether to act, and closes once that went well. What goes wrong is said, and can be tried again; so is what act
- * returns to be said. Its signal ends with the dialog. Resolves when that is gone.
+ * returns to be said. It gets a signal that ends with the dialog, and a function that reports its progress. Resolves when the dialog is gone.
  */
 export function confirm({ title, text, field, verb, danger, act }) {
   const result = h('div', { role: 'alert' });
@@ -187,7 +210,7 @@ export function confirm({ title, text, field, verb, danger, act }) {
     if (go.disabled) return;
     go.disabled = true;
     try {
-      const said = await act(gone.signal);
+      const said = await act(gone.signal, progress => say(result, notice('info', null, progress)));
       if (typeof said !== 'string' && !(said instanceof Node)) return box.close();
       result.replaceChildren(notice('info', null, said));
       question.hidden = go.hidden = true;
@@ -200,6 +223,6 @@ export function confirm({ title, text, field, verb, danger, act }) {
   };
   const question = h('div', {}, h('p', {}, text), field);
   const box = dialog(title, h('form', { onsubmit: submit }, question, result, h('div', { class: 'row buttons' }, go, close)));
-  (field && !danger ? field.querySelector('input, textarea') : close).focus();
+  (field && !danger && field.querySelector('input, textarea') || close).focus();
   return new Promise(resolve => box.addEventListener('close', () => { gone.abort(); resolve(); }));
 }

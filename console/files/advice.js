@@ -1,9 +1,10 @@
 // What is wrong, and what to do about it.
 
-import { documents, linkTo, spoolSums, spools } from './api.js';
+import { documents, linkTo, may, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
 import { deadLetterNotice } from './deadletters.js';
 import { caps } from './spools.js';
+import { undeliveredNotices } from './undelivered.js';
 
 /** A node's health as a label and a colour. */
 export function stateOf(node) {
@@ -53,19 +54,21 @@ export function aboutNodes(now) {
   ].flat().filter(Boolean);
 }
 
-/** What is to be done about channels, spools, failed messages and dead letters. */
-export async function aboutContents(countDeadLetters, signal) {
+/** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
+export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
+  const scans = may('read') ? await scanUndelivered(teams.map(({ name }) => name)) : [];
   const failed = [], dead = [];
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
-    if (stats) for (const entry of await countDeadLetters(name, stats).catch(() => [])) dead.push([name, ...entry]);
+    if (stats) for (const entry of await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => [])) dead.push([name, ...entry]);
     if (stats?.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');
   const full = teams.flatMap(team => caps.filter(cap => cap.share(team) >= 0.9).map(cap => `${team.name} holds ${cap.text(team)} ${cap.unit}`));
   return [
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
+    ...undeliveredNotices(scans, true),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
     deadLetterNotice(dead, true),

@@ -11,6 +11,7 @@ export const spool = stored('spoolraft.spool', 'default'); // that the address n
 /** The address of a page about a spool: everybody who opens it sees the same. */
 export const linkTo = (page, name = spool.get()) => `#/spools/${encodeURIComponent(name)}${page}`;
 export const pageOf = queue => linkTo(`/queues/${encodeURIComponent(queue)}`);
+export const pageOfTopic = (topic, spoolName) => linkTo(`/topics/${encodeURIComponent(topic)}`, spoolName);
 
 let session = new AbortController(); // ends with the key: what is answered to it is for nobody else
 let terms = null; // what the key may do; null: not known, so that everything is offered
@@ -64,7 +65,7 @@ async function ask(method, path, options) {
   try {
     if (!behind) return await call(method, path, options);
   } catch (error) {
-    if (error.status !== 503) throw error;
+    if (error.status !== 503 || error.kind === 'upgrade_pending') throw error;
     if (!behind) awaitCluster();
   }
   return call(method, path, { ...options, query: { ...options.query, consistency: 'stale' } });
@@ -106,26 +107,46 @@ export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 export const cluster = signal => read('/v1/cluster', { signal });
 export const stats = (query, signal) => look(inSpool('/stats'), { query, signal });
 
-/** Reads all queues of a spool that match, with their statistics. The server lists them by name, a thousand per request. */
-export async function allQueues(match, signal, name = spool.get()) {
+/** Reads every item of a listing, a thousand per request. */
+async function allPages(list) {
   const found = [];
   for (let after = ''; ;) {
-    const { queues: { items, next } } = await look(`${spoolPath(name)}/stats`, { query: { match, after, limit: 1000 }, signal });
+    const { items, next } = await list({ after, limit: 1000 });
     found.push(...items);
     if (!next) return found;
     after = next;
   }
 }
 
+/** Reads all queues of a spool that match, with their statistics, in the order of their names. */
+export const allQueues = (match, signal, name = spool.get()) => allPages(async page => (await look(`${spoolPath(name)}/stats`, { query: { match, ...page }, signal })).queues);
+
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
-export const queueNames = async match => (await look(inSpool('/queues'), { query: { match, limit: 20 } })).items.map(({ name }) => name);
+const namesOf = kind => async match => (await look(inSpool(`/${kind}`), { query: { match, limit: 20 } })).items.map(({ name }) => name);
+export const queueNames = namesOf('queues'), topicNames = namesOf('topics');
 export const createQueue = (name, settings) => call('PUT', queuePath(name), { body: JSON.stringify(settings) });
 export const changeQueue = (name, uid, settings) => call('PATCH', queuePath(name), { query: { uid }, body: JSON.stringify(settings) });
 export const deleteQueue = (name, uid, mode) => call('DELETE', queuePath(name), { query: { uid, mode } });
 export const messages = (queue, query, signal) => look(`${queuePath(queue)}/messages`, { query, signal });
 export const tenants = (queue, query, signal) => look(`${queuePath(queue)}/tenants`, { query, signal });
+
+export const topicPath = (name, spoolName = spool.get()) => `${spoolPath(spoolName)}/topics/${encodeURIComponent(name)}`;
 export const topics = (query, signal) => look(inSpool('/topics'), { query, signal });
-export const topic = (name, signal) => look(inSpool(`/topics/${encodeURIComponent(name)}`), { signal });
+export const topic = (name, signal, spoolName) => look(topicPath(name, spoolName), { signal });
+export const createTopic = (name, settings) => call('PUT', topicPath(name), { body: JSON.stringify(settings) });
+export const deleteTopic = (name, uid) => call('DELETE', topicPath(name), { query: { uid } });
+export const matchTopic = async (name, body) => (await call('POST', `${topicPath(name)}/match`, { body })).json();
+const subscriptionPath = (topic, queue) => `${topicPath(topic)}/subscriptions/${encodeURIComponent(queue)}`;
+export const subscribe = (topic, queue, body) => call('PUT', subscriptionPath(topic, queue), { body });
+export const unsubscribe = (topic, queue) => call('DELETE', subscriptionPath(topic, queue));
+
+const schedulePath = name => inSpool(`/schedules/${encodeURIComponent(name)}`);
+export const schedules = (query, signal) => read(inSpool('/schedules'), { query, signal });
+export const changeSchedule = (name, verb) => call('POST', `${schedulePath(name)}/${verb}`);
+export const deleteSchedule = name => call('DELETE', schedulePath(name));
+
+/** Reads all topics or all schedules of a spool. */
+export const allOf = (kind, spoolName, signal) => allPages(query => look(`${spoolPath(spoolName)}/${kind}`, { query, signal }));
 
 export const spools = (query, signal) => look('/v1/spools', { query, signal });
 

@@ -7,7 +7,9 @@ import { verdict } from './advice.js';
 import { spoolsPage } from './spools.js';
 import { queuesPage } from './queues.js';
 import { queuePage } from './queue.js';
-import { topicPage, topicsPage } from './topics.js';
+import { topicsPage } from './topics.js';
+import { topicPage } from './topic.js';
+import { schedulesPage } from './schedules.js';
 import { findPage } from './find.js';
 import { forgetSends, sendPage } from './send.js';
 import { reveal } from './payload.js';
@@ -28,6 +30,7 @@ const pages = [ // with the scope that each needs, and whether it is about one s
   [/^\/queues\/([^/]+)$/, queuePage, 'read', true],
   [/^\/topics$/, topicsPage, 'read', true],
   [/^\/topics\/([^/]+)$/, topicPage, 'read', true],
+  [/^\/schedules$/, schedulesPage, 'read', true],
   [/^\/messages$/, findPage, 'read', true],
   [/^\/send$/, sendPage, 'send', true],
   [/^\/channels$/, channelsPage, 'admin'],

@@ -145,6 +145,12 @@ export function trafficCharts({ dedupHits = false } = {}) {
   };
 }
 
+/** A chart of how fast counters grow while the page is open, with a line for each [name, colour, counter]. */
+export function rateChart(title, series) {
+  const { element, lines } = chart(title, perSecond, series), speeds = series.map(() => new Rate());
+  return { element, push: stats => series.forEach(([, , counter], i) => lines[i].push(speeds[i].of(stats[counter]))) };
+}
+
 /** Turns a total that only grows into a rate. A look right after another tells nothing new. */
 export class Rate {
   of(total) {

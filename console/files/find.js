@@ -1,6 +1,6 @@
 // Where is order-1042?
 
-import { find, linkTo, pageOf, queueNames, spool, stats } from './api.js';
+import { find, linkTo, pageOf, pageOfTopic, queueNames, spool, stats, topicNames } from './api.js';
 import { h, plural, poll, problems, rows, say, set, table } from './ui.js';
 import { columns, messageRow, onlyLooks } from './message.js';
 import { searchMessages } from './reasons.js';
@@ -18,11 +18,13 @@ async function orDeadLetter(message, signal) {
   return letter ? { ...letter, queue } : message;
 }
 
+const matching = (kind, names, addressOf) => names.length ? [h('span', {}, `Matching ${kind}: `), ...names.map(name => h('a', { href: addressOf(name) }, name))] : [];
+
 export function findPage({ signal, query, refused, trouble }) {
   const what = query.get('find') ?? '';
-  const queueName = what.replace(/\.fifo$/, ':fifo'); // the native name of an SQS FIFO queue
+  const name = what.replace(/\.fifo$/, ':fifo'); // the native name of a FIFO queue of SQS or topic of SNS
   const wrong = problems({ signal, refused, trouble });
-  const summary = h('p', { role: 'status' }), queues = h('p', { class: 'row' });
+  const summary = h('p', { role: 'status' }), queues = h('p', { class: 'row' }), topics = h('p', { class: 'row' });
   const listing = table('Messages', [where, ...columns]);
   listing.element.hidden = true;
   const row = ({ queue }) => {
@@ -31,15 +33,18 @@ export function findPage({ signal, query, refused, trouble }) {
     return row;
   };
   const refresh = wrong.shown(async () => {
-    const [found, names] = await Promise.all([find(what, signal), isName.test(queueName) ? queueNames(`(?i)${queueName}`) : []]);
-    if (!found.length && names.includes(queueName)) return location.replace(pageOf(queueName));
+    const named = list => isName.test(name) ? list(`(?i)${name}`) : Promise.resolve([]);
+    const [found, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames).catch(() => [])]); // An older leader has no topics.
+    const exact = [ofQueues.includes(name) && pageOf(name), ofTopics.includes(name) && pageOfTopic(name)].filter(Boolean);
+    if (!found.length && exact.length === 1) return location.replace(exact[0]);
     const items = await Promise.all(found.map(message => orDeadLetter(message, signal)));
     set(summary, items.length ? `Found ${plural(items.length, 'message')} for ${what} in spool ${spool.get()}.`
       : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A queue remembers keys only for its deduplication window.`);
     rows(listing.body, items, ({ queue, id }) => `${queue} ${id}`, row);
     listing.element.hidden = !items.length;
-    say(queues, ...names.length ? [h('span', {}, 'Matching queues: '), ...names.map(name => h('a', { href: pageOf(name) }, name))] : []);
+    say(queues, ...matching('queues', ofQueues, pageOf));
+    say(topics, ...matching('topics', ofTopics, pageOfTopic));
   });
   poll(signal, 5000, refresh);
-  return [h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)), h('h1', {}, what), queues, summary, wrong.element, onlyLooks(), listing.element].filter(Boolean);
+  return [h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)), h('h1', {}, what), queues, topics, summary, wrong.element, onlyLooks(), listing.element].filter(Boolean);
 }

@@ -7,6 +7,33 @@ export const naming = { required: true, maxlength: 128, pattern: '[A-Za-z0-9_:\\
 /** A field with its label, and below it what else there is to know. */
 export const field = (label, attributes, hint, tag = 'input') => h('label', { class: 'field' }, label, h(tag, attributes), hint && h('span', {}, hint));
 
+/** A field for the name of a queue or topic. It suggests the names that list finds, if there is such a function. */
+export function nameField(label, name, list) {
+  const names = h('datalist', { id: `${name}-names` });
+  const suggest = list && (async ({ target: { value } }) => {
+    const found = await list(`(?i)${value}`).catch(() => []);
+    names.replaceChildren(...found.map(value => h('option', { value })));
+  });
+  const element = field(label, { name, list: names.id, oninput: suggest, onfocus: suggest, ...naming });
+  element.append(names);
+  return element;
+}
+
+export const unformatted = { autocomplete: 'off', spellcheck: 'false' };
+export const optionalLabel = { maxlength: 128, pattern: '[!-~]+', title: 'Use printable ASCII characters without spaces', placeholder: 'none', ...unformatted };
+
+/** The [name, value] pairs of lines such as type=paid. A line without = has no value. */
+const pairsOf = text => text.split(/\r?\n/).filter(line => line.trim()).map(line => line.split(/=(.*)/s, 2));
+
+function checkAttributes({ target }) {
+  const pairs = pairsOf(target.value);
+  target.setCustomValidity(pairs.some(([name, value]) => !name || value === undefined) ? 'Write each attribute as name=value, on its own line.'
+    : new Map(pairs).size < pairs.length ? 'Each attribute name can appear only once.' : '');
+}
+
+export const attributesField = hint => field('Attributes', { name: 'attributes', rows: 2, placeholder: 'type=paid', oninput: checkAttributes, ...unformatted }, hint, 'textarea');
+export const attributesOf = text => Object.fromEntries(pairsOf(text));
+
 // Kinds of values: the pattern of their text, and both ways between the two.
 
 export const whole = { pattern: '[0-9]+', read: Number, write: String };

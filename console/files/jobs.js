@@ -90,9 +90,10 @@ export function jobList(queue, mayStop, done) {
   };
   const refresh = async () => {
     const { items } = await jobs(queue);
-    // A selection may take several jobs, so its dialog reports the result.
+    // A selection may take several jobs, so only the current one is shown, and its dialog reports the result.
     const last = items.filter(job => job.endedAt && !job.id.startsWith(selectionPrefix)).sort((a, b) => a.endedAt < b.endedAt ? 1 : -1)[0];
-    rows(element, items.filter(job => !job.endedAt || job === last), job => job.id, row);
+    const queued = items.filter(job => !job.endedAt && job.id.startsWith(selectionPrefix)).slice(1);
+    rows(element, items.filter(job => !job.endedAt && !queued.includes(job) || job === last), job => job.id, row);
   };
   return { element, refresh };
 }

@@ -1,6 +1,6 @@
 // What a message holds, to be read, copied and kept.
 
-import { glance, inspect, spool } from './api.js';
+import { glance, inspect, pageOfTopic, spool } from './api.js';
 import { button, bytes as sized, copyButton, count, dialog, facts, h, notice, plural, set } from './ui.js';
 
 const shownAtFirst = 64 << 10; // characters
@@ -18,7 +18,7 @@ export async function showPayload(message, queue, details, actions) {
   try {
     const answer = await inspect(message.handle);
     const bytes = new Uint8Array(await answer.arrayBuffer());
-    const trace = answer.headers.get('traceparent')?.split('-')[1];
+    const trace = answer.headers.get('traceparent')?.split('-')[1], topic = answer.headers.get('Spooler-Topic');
     const text = textOf(bytes);
     const json = text && formatJSON(text);
     const views = { JSON: json && (() => reveal(json)), Text: text !== null && (() => reveal(text)), Hex: () => dump(bytes) };
@@ -26,7 +26,7 @@ export async function showPayload(message, queue, details, actions) {
     box.addEventListener('close', () => URL.revokeObjectURL(file));
     body.replaceChildren(h('dl', {}, facts([...details,
       ['SQS MessageId', answer.headers.get('Spooler-Sqs-Message-Id')],
-      ['Topic', answer.headers.get('Spooler-Topic')], ['Publish ID', answer.headers.get('Spooler-Publish-Id')], ['Tenant', answer.headers.get('Spooler-Tenant')],
+      ['Topic', topic && h('a', { href: pageOfTopic(topic) }, topic)], ['Publish ID', answer.headers.get('Spooler-Publish-Id')], ['Tenant', answer.headers.get('Spooler-Tenant')],
       ['Group', answer.headers.get('Spooler-Group')], ['Attributes', attributesOf(answer.headers)], ['Trace ID', trace], ['Size', plural(bytes.length, 'byte')],
     ])), ...viewer(views), h('div', { class: 'row' },
       copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),

@@ -7,6 +7,7 @@ import { reveal } from './payload.js';
 import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
+import { topicLinks } from './topics.js';
 import { lastReceive } from './queues.js';
 
 const states = Object.keys(stateNames);
@@ -120,7 +121,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const wide = matchMedia('(min-width: 701px)').matches; // The messages come before the charts, which narrow screens fold instead.
   return [
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
-    heading(name, chartsToggle('Charts and settings'), actions), wrong.element, warnings, overview,
+    heading(name, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, warnings, overview,
     !wide && about,
     tenants.element,
     h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs),

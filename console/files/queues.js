@@ -3,6 +3,7 @@ import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, ro
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
 import { deadLetterCounter, deadLetterNotice } from './deadletters.js';
 import { askForQueue } from './settings.js';
+import { undeliveredNotices, undeliveredScanner } from './undelivered.js';
 
 const pageSize = 25;
 const rescan = 30_000; // ms between looks at all queues, where that is what it takes
@@ -70,7 +71,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
-  const countDeadLetters = deadLetterCounter(signal);
+  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal);
   const charts = trafficCharts({ dedupHits: true });
   const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
   queues.element.hidden = true;
@@ -98,10 +99,10 @@ export function queuesPage({ signal, query, refused, trouble }) {
     return now;
   };
   const refresh = wrong.shown(async () => {
-    const now = await list();
+    const [now, scans] = await Promise.all([list(), scanUndelivered([spool.get()])]);
     charts.push(now.stats);
-    const deadLetters = await countDeadLetters(spool.get(), now.stats);
-    say(warnings, ...[deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
+    const deadLetters = await countDeadLetters(spool.get(), now.stats, scans[0].deadLetterQueues);
+    say(warnings, ...undeliveredNotices(scans), ...[deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
     const items = now.queues.items.map(queue => ({ ...queue, deadLetters }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);

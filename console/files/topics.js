@@ -1,85 +1,68 @@
-// The read-only pages for a spool's topics and their subscriptions.
+// The list of a spool's topics, and the links to them on a queue's page.
 
-import { linkTo, pageOf, spool, topic, topics } from './api.js';
-import { reveal } from './payload.js';
-import { count, h, heading, notice, plural, poll, problems, rows, say, set, setNumber, span, table, tableRow } from './ui.js';
+import { createTopic, mayInSpools, pageOfTopic, spool, topics } from './api.js';
+import { Rate } from './charts.js';
+import { duration, field, flag, members, naming } from './forms.js';
+import { pagedListing } from './listing.js';
+import { button, confirm, h, heading, plural, poll, rate, say, set, setNumber, tableRow } from './ui.js';
 
-const pageSize = 100;
-const topicColumns = [['Topic', 'name'], ['Subscriptions', 'n'], ['Published', 'n'], ['Reached no queue', 'n']];
-const subscriptionColumns = [['Queue', 'name'], ['Filter', 'wide filter'], ['Copied', 'n'], ['Filtered out', 'n'], ['Skipped', 'n']];
+const columns = [['Topic', 'name'], ['Subscriptions', 'n'], ['Published', 'n'], ['Reached no queue', 'n rare'], ['Missed copies', 'n rare'], ['Dead-lettered', 'n rare'], ['Published/s', 'n'], ['Copies/s', 'n rare']];
 
 function topicRow({ name }) {
-  const { element, cells: [first, ...numbers] } = tableRow(topicColumns);
-  first.append(h('a', { href: linkTo(`/topics/${encodeURIComponent(name)}`) }, name));
+  const { element, cells: [first, subscriptions, published, unrouted, missed, dead, publishRate, copyRate] } = tableRow(columns);
+  const badge = h('span', { class: 'badge bad' }), publishes = new Rate(), copies = new Rate();
+  first.append(h('a', { href: pageOfTopic(name) }, name), ' ', badge);
   return {
     element,
-    update: ({ subscriptionCount, stats }) => [subscriptionCount, stats.publishedTotal, stats.unroutedTotal].forEach((n, i) => { setNumber(numbers[i], n); }),
-  };
-}
-
-export function topicsPage(context) {
-  const { signal, query } = context;
-  const after = query.get('after');
-  const wrong = problems(context);
-  const listing = table('Topics', topicColumns);
-  const none = h('p', { class: 'panel empty', hidden: true }, 'There are no topics. Create one with spoolraft topic create.');
-  const next = h('a', { class: 'button', hidden: true }, 'Next page');
-  listing.element.hidden = true;
-  poll(signal, 2000, wrong.shown(async () => {
-    const page = await topics({ after, limit: pageSize }, signal);
-    rows(listing.body, page.items, ({ uid }) => uid, topicRow);
-    listing.element.hidden = !page.items.length;
-    none.hidden = page.items.length > 0;
-    next.hidden = !page.next;
-    next.href = linkTo(`/topics?${new URLSearchParams({ after: page.next })}`);
-    return page;
-  }));
-  return [
-    heading('Topics'), h('p', { class: 'soft' }, 'A topic copies each published message to the queues that subscribe to it.'), wrong.element, listing.element, none,
-    h('p', { class: 'row' }, after && h('a', { class: 'button', href: linkTo('/topics') }, 'First page'), next),
-  ];
-}
-
-function subscriptionRow({ queue }) {
-  const { element, cells: [name, filter, ...numbers] } = tableRow(subscriptionColumns);
-  const badge = h('span', { class: 'badge' }, 'SNS envelope');
-  name.append(h('a', { href: pageOf(queue) }, queue), ' ', badge);
-  return {
-    element,
-    update(now) {
-      badge.hidden = !now.snsEnvelope;
-      set(filter, now.filter ? `${now.filterOn} ${reveal(JSON.stringify(now.filter))}` : 'All messages');
-      [now.copiedTotal, now.filteredTotal, now.skippedTotal].forEach((n, i) => { setNumber(numbers[i], n); });
-      numbers[2].classList.toggle('bad', now.skippedTotal > 0);
+    update({ subscriptionCount, stats }) {
+      badge.hidden = !stats.inactiveSubscriptions;
+      set(badge, `${plural(stats.inactiveSubscriptions, 'queue')} unavailable`);
+      setNumber(subscriptions, subscriptionCount);
+      setNumber(published, stats.publishedTotal);
+      setNumber(unrouted, stats.unroutedTotal);
+      setNumber(missed, stats.skippedTotal);
+      setNumber(dead, stats.deadLetteredTotal);
+      unrouted.classList.toggle('warn', stats.unroutedTotal > 0);
+      missed.classList.toggle('bad', stats.skippedTotal > 0);
+      setNumber(publishRate, publishes.of(stats.publishedTotal), rate);
+      setNumber(copyRate, copies.of(stats.copiedTotal), rate);
     },
   };
 }
 
-const describe = ({ settings, stats }) => [
-  `${plural(stats.publishedTotal, 'publish', 'publishes')}, of which ${count(stats.unroutedTotal)} reached no queue`,
-  settings.dedupWindowSeconds ? `Deduplication window ${span(settings.dedupWindowSeconds)}` : 'No deduplication',
-  settings.requireMatch && 'Rejects a publish that would reach no queue',
-].filter(Boolean).join(' · ');
+function askForTopic() {
+  const name = field('Name', { name: 'topic', ...naming });
+  const { fields, given } = members([
+    ['dedupWindowSeconds', 'Deduplication window', duration, 'How long a deduplication key is remembered, such as 1h 30m.'],
+    ['requireMatch', 'Require a match.', flag, 'Reject a publish that would reach no queue, instead of dropping it.'],
+  ]);
+  return confirm({
+    title: `New topic in spool ${spool.get()}`, text: 'A queue gets only the messages that are published after it subscribes.', field: h('div', { class: 'form' }, name, fields), verb: 'Create',
+    act: async () => {
+      const topic = name.querySelector('input').value;
+      await createTopic(topic, given());
+      location.hash = pageOfTopic(topic);
+    },
+  });
+}
 
-/** Returns a notice for each subscription whose queue misses publishes. */
-const warningsOf = subscriptions => subscriptions.filter(({ state }) => state !== 'active').map(({ queue, state }) =>
-  notice('bad', `The queue ${queue} ${state === 'queue_draining' ? 'is draining' : 'does not exist'}.`, 'Publishes skip it until you create it again. If it needs no more messages, unsubscribe it.'));
+export const topicsPage = context => [
+  heading('Topics', mayInSpools('admin') && button('New topic…', askForTopic)),
+  h('p', { class: 'soft' }, 'A topic copies each published message to the queues that subscribe to it.'),
+  ...pagedListing(context, { path: '/topics', caption: 'Topics', columns, list: topics, makeRow: topicRow, empty: 'There are no topics.' }),
+];
 
-export function topicPage(context, name) {
-  const wrong = problems(context);
-  const about = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
-  const listing = table('Subscriptions', subscriptionColumns);
-  const none = h('p', { class: 'panel empty', hidden: true }, 'No queue subscribes. Add one with spoolraft topic subscribe.');
-  listing.element.hidden = true;
-  poll(context.signal, 2000, wrong.shown(async () => {
-    const now = await topic(name, context.signal);
-    const { subscriptions = [] } = now;
-    set(about, describe(now));
-    say(warnings, ...warningsOf(subscriptions));
-    rows(listing.body, subscriptions, ({ queue }) => queue, subscriptionRow);
-    listing.element.hidden = !subscriptions.length;
-    none.hidden = subscriptions.length > 0;
-    return now;
-  }));
-  return [h('p', { class: 'back' }, h('a', { href: linkTo('/topics') }, `← Topics in ${spool.get()}`)), heading(name), wrong.element, warnings, about, listing.element, none];
+/** A line that links to the topics from which a queue gets copies or dead letters. */
+export function topicLinks(queue, signal) {
+  const element = h('div', { class: 'sources soft' });
+  poll(signal, 10_000, async () => {
+    const { items, next } = await topics({ queue, limit: 100 }, signal).catch(() => ({})); // The page reports errors.
+    if (!items) return;
+    const part = (label, role) => {
+      const links = items.filter(({ subscriptions }) => subscriptions.some(one => one[role] === queue)).map(({ name }) => h('li', {}, h('a', { href: pageOfTopic(name) }, name)));
+      return links.length ? [h('div', {}, `${label} ${links.length === 1 ? 'topic' : 'topics'} `, h('ul', { class: 'links' }, links, next && h('li', {}, 'and more')))] : [];
+    };
+    say(element, ...part('Subscribes to', 'queue'), ...part('Takes dead letters from', 'deadLetterQueue'));
+  });
+  return element;
 }

@@ -147,6 +147,12 @@ export const facts = pairs => pairs.filter(([, value]) => value).map(([term, val
 /** A box that says what is the matter, and what it means or what to do. */
 export const notice = (kind, title, ...more) => h('div', { class: `notice ${kind}` }, h('span', {}, title && h('strong', {}, title, ' '), ...more));
 
+const linksShown = 10;
+
+/** A list, within a line of text, of links to the first items. */
+export const linkList = (items, link) => h('ul', { class: 'links' },
+  items.slice(0, linksShown).map(item => h('li', {}, link(item))), items.length > linksShown && h('li', {}, `and ${count(items.length - linksShown)} more`));
+
 /** Puts notices into an element. Those that say the same stay, so that they are read out once. */
 export function say(element, ...notices) {
   if (element.textContent !== notices.map(one => one.textContent).join('')) element.replaceChildren(...notices);
@@ -222,7 +228,7 @@ export function confirm({ title, text, field, verb, danger, act }) {
     if (!question.contains(document.activeElement)) close.focus();
   };
   const question = h('div', {}, h('p', {}, text), field);
-  const box = dialog(title, h('form', { onsubmit: submit }, question, result, h('div', { class: 'row buttons' }, go, close)));
+  const box = dialog(title, h('form', { onsubmit: submit, oninput: () => result.replaceChildren() }, question, result, h('div', { class: 'row buttons' }, go, close)));
   (field && !danger && field.querySelector('input, textarea') || close).focus();
   return new Promise(resolve => box.addEventListener('close', () => { gone.abort(); resolve(); }));
 }

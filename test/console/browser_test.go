@@ -170,9 +170,9 @@ type size struct {
 	minHeight     int // the minimum height of a control, in pixels
 }
 
-// sizes lists a desktop and a phone viewport. Both are taller than real screens, so that
+// sizes lists a laptop's and a phone's viewport. The phone's is taller than a real screen, so that
 // screenshots show more of the page.
-var sizes = []size{{"wide", 1280, 1000, 24}, {"narrow", 360, 1400, 44}}
+var sizes = []size{{"wide", 1280, 720, 24}, {"narrow", 360, 1400, 44}}
 
 // small is a script that finds the visible controls that are less than a given number of pixels
 // high.

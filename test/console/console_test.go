@@ -170,12 +170,12 @@ func TestPagesFollowKeyPermissions(t *testing.T) {
 		{"old", "This API key is blocked", ""},
 		{"nobody", "This node does not recognize the API key", ""},
 		{"schlüssel", "An API key cannot contain the character ü", ""},
-		{"all", "n1 is the leader. 1 of 1 voter is healthy", "Cluster Spools Queues Topics Send Channels API keys"},
+		{"all", "n1 is the leader. 1 of 1 voter is healthy", "Cluster Spools Queues Topics Schedules Send Channels API keys"},
 		{"operator", "n1 is the leader. 1 of 1 voter is healthy", "Cluster Spools Channels API keys"},
 		{"sender", "Send a message", "Send"},
 		{"worker", "No pages for this API key", ""},
-		{"reader", "1 queue in spool default", "Queues Topics"},
-		{"tenant", "1 queue in spool team-a", "Queues Topics Send"},
+		{"reader", "1 queue in spool default", "Queues Topics Schedules"},
+		{"tenant", "1 queue in spool team-a", "Queues Topics Schedules Send"},
 	} {
 		b.write("", test.key+kb.Enter)
 		b.see(test.sees)

@@ -44,7 +44,7 @@ func selectedDeadLetters(t *testing.T, b *browser, c *client.Client) {
 
 	b.press("mailbox …")
 	b.await("only the messages with the reason", `document.querySelectorAll('tbody tr').length === 5`)
-	b.await("no action on all messages", `!document.querySelector('main').innerText.includes('Redrive all')`)
+	b.await("no action on all messages", `!document.querySelector('main').innerText.includes('Redrive all…')`)
 	b.click(".tools .check input")
 	b.screenshot("filtered-selection")
 	b.press("Redrive 5 selected")

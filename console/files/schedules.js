@@ -1,0 +1,52 @@
+// The list of a spool's schedules.
+
+import { changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, spool } from './api.js';
+import { duration } from './forms.js';
+import { pagedListing } from './listing.js';
+import { ago, button, confirm, h, heading, moment, say, secondsSince, set, tableRow, until } from './ui.js';
+
+const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two'], ['', 'wide actions']];
+const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'] };
+
+function askToPauseOrResume({ name, state }) {
+  const verb = state === 'paused' ? 'Resume' : 'Pause';
+  return confirm({
+    title: `${verb} schedule ${name} in spool ${spool.get()}?`, text: 'Ticks during a pause are never sent.', verb,
+    act: () => changeSchedule(name, verb.toLowerCase()),
+  });
+}
+
+const askToDelete = name => confirm({
+  title: `Delete schedule ${name} in spool ${spool.get()}?`, text: 'A file or an application that declares it will create it again. A pause lasts until you resume it.',
+  verb: 'Delete', danger: true, act: () => deleteSchedule(name),
+});
+
+const setWithDetail = (cell, text, detail, kind) => say(cell, h('div', {}, h('span', { class: kind }, text), ' ', h('small', {}, detail)));
+
+function scheduleRow({ name }, refresh) {
+  const { element, cells: [first, state, ticks, target, last, next, actions] } = tableRow(columns);
+  let latest;
+  const pause = button('', () => askToPauseOrResume(latest).then(refresh));
+  set(first, name);
+  if (mayInSpools('admin')) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
+  return {
+    element,
+    update(now) {
+      latest = now;
+      const { cron, timeZone = 'UTC', everySeconds, queue, topic, lastTick, nextTicks: [nextTick] } = now;
+      const [label, colour] = states[now.state];
+      setWithDetail(state, label, now.reason, `state ${colour}`);
+      setWithDetail(ticks, cron ? h('code', {}, cron) : `Every ${duration.write(everySeconds)}`, cron && timeZone);
+      setWithDetail(target, h('a', { href: queue ? pageOf(queue) : pageOfTopic(topic) }, queue ?? topic), queue ? 'queue' : 'topic');
+      setWithDetail(last, moment(lastTick) || 'never', lastTick && ago(secondsSince(lastTick)));
+      setWithDetail(next, moment(nextTick) || 'none', until(nextTick));
+      set(pause, now.state === 'paused' ? 'Resume…' : 'Pause…');
+    },
+  };
+}
+
+export const schedulesPage = context => [
+  heading('Schedules'),
+  h('p', { class: 'soft' }, `A schedule sends a message at each tick. The last and next ticks are in your time zone, ${new Intl.DateTimeFormat().resolvedOptions().timeZone}.`),
+  ...pagedListing(context, { path: '/schedules', caption: 'Schedules', columns, list: schedules, makeRow: scheduleRow, empty: 'There are no schedules. Create one with spoolraft schedule put.' }),
+];

@@ -1,0 +1,44 @@
+package console
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+// The front page leads to a blocked schedule and its cause. Once that is repaired, the page shows the ticks.
+func TestSchedules(t *testing.T) {
+	node, _, c := startNode(t)
+	_, err := c.CreateTopic(t.Context(), "reports", client.TopicSettings{})
+	must(t, err)
+	for name, settings := range map[string]client.ScheduleSettings{
+		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports"},
+		"poll":    {EverySeconds: 1, Queue: "feeds"},
+	} {
+		_, err = c.PutSchedule(t.Context(), name, settings)
+		must(t, err)
+	}
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("", "Sign in to spoolraft")
+	b.write("", "dev"+kb.Enter)
+	b.see("1 schedule is blocked.")
+	b.screenshot("cluster-blocked-schedule")
+	b.press("poll of spool payments")
+	b.shows("tbody tr", `poll\s+Blocked\s+the queue feeds does not exist\s+Every 1s\s+feeds\s+queue\s+never`)
+	b.shows("tbody tr", `nightly\s+Active\s+30 2 \* \* \*\s+Europe/Berlin\s+reports\s+topic[^]*in \d`)
+	b.screenshot("schedules")
+
+	fill(t, c, "feeds", 0)
+	b.shows("tbody tr", `poll\s+Active[^]*(just now|ago)`)
+	b.pressIn("poll", "Pause")
+	b.click("dialog button.main")
+	b.shows("tbody tr", `poll\s+Paused[^]*none`)
+	b.pressIn("poll", "Resume")
+	b.click("dialog button.main")
+	b.shows("tbody tr", `poll\s+Active`)
+	b.pressIn("poll", "Delete")
+	b.click("dialog button.main")
+	b.await("one schedule", `document.querySelectorAll('tbody tr').length === 1`)
+}

@@ -31,6 +31,7 @@ var (
 	descExpired      = desc("queue_expired_total", "Messages that expired since a queue was created, by outcome: deleted or dead_lettered. Every node reports the same value.", "spool", "queue", "outcome")
 	descBlocked      = desc("queue_blocked_seconds", "The longest time that a visible message has waited behind another of its ordered group, or 0 if a deliverable message has waited as long. It is absent without groups.", "spool", "queue")
 	descConsumers    = desc("queue_waiting_receives", "Long polls that are waiting for a queue at all nodes. Only the leader reports it.", "spool", "queue")
+	descDemand       = desc("queue_demand_messages", "Messages of a queue that are leased or that more consumers could lease now. Only the leader reports it.", "spool", "queue")
 	descLastReceive  = desc("queue_last_receive_timestamp_seconds", "The Unix time of a queue's last delivery. It is absent before the first.", "spool", "queue")
 	descGroups       = desc("queue_groups", "Ordered groups of a queue, by the state of their first message: ready, failed, or busy (leased or delayed). It is absent without groups.", "spool", "queue", "state")
 	descDeadLettered = desc("queue_dead_lettered_total", "Messages moved from a queue to its dead-letter queue since it was created. Every node reports the same value.", "spool", "queue")
@@ -43,7 +44,7 @@ var (
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
 		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
-		descTenants, descQuietWaiting,
+		descTenants, descQuietWaiting, descDemand,
 	}
 )
 
@@ -53,6 +54,7 @@ const maxQueuesReported = 1000
 
 // queueSample holds the values that are reported for one queue in a metrics scrape.
 type queueSample struct {
+	saved            fsm.SavedQueue
 	number           uint64
 	spool, name      string
 	stats            fsm.Stats
@@ -103,6 +105,11 @@ func (c stateCollector) queues(nowMs int64, ch series) {
 		q.report(nowMs, ch)
 		if leads {
 			ch.gauge(descConsumers, float64(c.n.waits.Count(q.spool, q.name)), q.spool, q.name)
+			demand := q.stats.Pending
+			if !spools[q.spool].Suspended {
+				demand += q.saved.Leasable(nowMs)
+			}
+			ch.gauge(descDemand, float64(demand), q.spool, q.name)
 		}
 	}
 	ch.gauge(descOmitted, float64(len(queues)-len(shown)))
@@ -114,7 +121,7 @@ func sampleQueues(image *fsm.Image, nowMs int64) []*queueSample {
 	for q := range image.Queues() {
 		r := q.Record()
 		s := &queueSample{
-			number: r.Number, spool: r.Spool, name: r.Name, stats: q.Stats(nowMs), retentionMs: q.RetentionMs(),
+			saved: q, number: r.Number, spool: r.Spool, name: r.Name, stats: q.Stats(nowMs), retentionMs: q.RetentionMs(),
 			paused: r.Settings.Paused, draining: r.State == fsm.QueueDraining, deadLetterQueue: r.Settings.DeadLetterQueue,
 		}
 		if since := waitingSince(q, nowMs); since != 0 {

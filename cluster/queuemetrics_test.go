@@ -197,3 +197,55 @@ func TestTenantMetrics(t *testing.T) {
 		}
 	})
 }
+
+func TestDemandCountsWhatCanBeLeased(t *testing.T) {
+	limit := fsm.Settings{TenantConcurrency: 3}
+	rate := func(burst uint64) fsm.Settings {
+		return fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1e6, Burst: burst}}
+	}
+	virtual(t, func(t *testing.T) {
+		n := newCluster(t, 1, nil).nodes["a"]
+		for name, c := range map[string]struct {
+			settings        fsm.Settings // applied after the leases are taken
+			groups, tenants int          // each gets 10 messages
+			leases, later   int          // the receives before and after the settings apply
+			want            float64
+		}{
+			"plain":        {leases: 2, want: 10},
+			"paused":       {settings: fsm.Settings{Paused: true}, leases: 2, want: 2},
+			"groups":       {groups: 3, leases: 1, want: 3},
+			"limit":        {settings: limit, leases: 1, want: 3},
+			"above-limit":  {settings: limit, leases: 5, want: 5},
+			"free-tenants": {tenants: 4, leases: 5, want: 40},
+			"tenants":      {settings: limit, tenants: 4, leases: 5, want: 12},
+			"few-messages": {settings: fsm.Settings{TenantConcurrency: 50}, tenants: 4, leases: 5, want: 40},
+			"many-tenants": {settings: limit, tenants: 120, want: 100*3 + 20},
+			"rate-spent":   {settings: rate(2), leases: 3, later: 2, want: 5},
+			"rate-unused":  {settings: rate(1), leases: 3, want: 6},
+		} {
+			makeQueue(t, n, name)
+			var sends []fsm.Command
+			for i := range 10 * max(1, c.groups, c.tenants) {
+				send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: name}
+				if c.groups > 0 {
+					send.Envelope, _ = fsm.NewEnvelope(fmt.Sprint(i/10), nil)
+				} else if c.tenants > 0 {
+					send.Envelope, _ = fsm.Envelope{}.WithTenant(fmt.Sprint(i / 10))
+				}
+				sends = append(sends, send)
+			}
+			n.DoAll(within(t), sends)
+			receive := func(times int) {
+				for range times {
+					mustDo(t, n, fsm.Command{Op: fsm.OpReceive, Queue: name})
+				}
+			}
+			receive(c.leases)
+			mustDo(t, n, fsm.Command{Op: fsm.OpUpdateQueue, Queue: name, Patch: fsm.Patch{Set: fsm.FieldPaused | fsm.FieldTenantConcurrency | fsm.FieldRecvRateLimit, To: c.settings}})
+			receive(c.later)
+			if got := gathered(t, n)["queue_demand_messages "+name+" default"]; got != c.want {
+				t.Errorf("%s: the demand is %v, want %v", name, got, c.want)
+			}
+		}
+	})
+}

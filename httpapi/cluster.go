@@ -5,9 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"time"
-
-	"github.com/labstack/echo/v4"
 )
 
 // Cluster is the part of a node that administers the cluster. A failed change returns a
@@ -140,56 +137,6 @@ func transferLeadership(c *request) *problem {
 	c.respondJSON(http.StatusOK, transferJSON{leader})
 	return nil
 }
-
-// backupPieceTimeout limits how long each write of a backup to the client may take. The backup as a whole
-// has no time limit.
-const backupPieceTimeout = 30 * time.Second
-
-func backup(c *request) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
-	defer cancel()
-	state, err := c.s.cluster.Backup(ctx)
-	if err != nil {
-		return unreadable(err)
-	}
-	c.set(echo.HeaderContentType, typePayload)
-	c.respond(http.StatusOK)
-	if c.r.Method == http.MethodHead {
-		return nil
-	}
-	w := &backupWriter{c, http.NewResponseController(c.w)}
-	if c.bytesOut, err = state.WriteTo(w); err != nil {
-		c.outcome = outcomeClientGone
-		// Break the connection, so that the client cannot mistake the truncated response for a complete backup.
-		_ = w.control.SetWriteDeadline(time.Unix(1, 0))
-	}
-	return nil
-}
-
-// confirmBackup records that a backup was stored safely. Only the program that takes the backup can
-// know that, because its upload can fail after the node has sent the last byte.
-func confirmBackup(c *request) *problem {
-	c.s.metrics.backupTime.SetToCurrentTime()
-	c.respond(http.StatusNoContent)
-	return nil
-}
-
-// backupWriter writes a backup to an HTTP response. Before each write, it checks that the API key still
-// permits the request, and renews the write deadline.
-type backupWriter struct {
-	c       *request
-	control *http.ResponseController
-}
-
-func (w *backupWriter) Write(b []byte) (int, error) {
-	if w.c.authorizeAgain() != nil {
-		return 0, errRevoked
-	}
-	_ = w.control.SetWriteDeadline(time.Now().Add(backupPieceTimeout)) // Ignore the error, because a test recorder does not support deadlines.
-	return w.c.w.Write(b)
-}
-
-var errRevoked = errors.New("the API key no longer permits this request")
 
 // problemOfClusterError returns the response to a failed cluster change.
 func problemOfClusterError(err error) *problem {

@@ -11,6 +11,56 @@ groups:
           summary: "{{ $labels.job }} has no leader and rejects all writes"
           description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories."
 
+      - alert: SpoolraftClusterMissing
+        # A pod without an address is not a target, so not even a failed scrape is recorded for it.
+        expr: group by (job) (last_over_time(up{job=~"spoolraft.*"}[1d])) unless on (job) up{job=~"spoolraft.*"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus finds no node of {{ $labels.job }}"
+          description: "Its pods are pending or deleted, or service discovery is broken. If the cluster was removed or renamed on purpose, silence this alert for a day."
+
+      - alert: SpoolraftClusterUnstable
+        # This adds up outages that are each too short for another alert. Earlier releases lack the first metric.
+        expr: |
+          count_over_time(((
+            max by (job) (spoolraft_cluster_healthy) or max by (job) (spoolraft_raft_leader_known) or 0 * max by (job) (up{job=~"spoolraft.*"})
+          ) == 0)[10m:15s]) >= 8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} could not write for at least 2 of the last 10 minutes"
+          description: "Look for nodes that keep restarting, and for repeated elections in their logs."
+
+      - alert: SpoolraftRequestsRejected
+        expr: sum by (job) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} keeps rejecting requests with 503, now {{ $value | humanize }} a second"
+          description: "Each response names its cause, such as overload or the connection limit. The rejected requests changed nothing."
+
+      - alert: SpoolraftNoRedundancy
+        # After a restore, the missing nodes are not members, and may not be targets either.
+        expr: |
+          max by (job) (spoolraft_voters_may_fail and spoolraft_raft_leader_known == 1) == 0
+          and on (job) (count by (job) (up{job=~"spoolraft.*"}) > 2 or max_over_time(spoolraft_voters_may_fail[1d]) > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} stops if one more node fails"
+          description: "Start or add the missing nodes, until `spoolraft cluster status` says that one may fail."
+
+      - alert: SpoolraftNodeNotServing
+        # The time is added up, because a node that keeps crashing is never down for long.
+        expr: |
+          count_over_time((
+            (up{job=~"spoolraft.*"} unless on (job, instance) spoolraft_raft_leader_known == 1) and on (job) spoolraft_raft_leader_known == 1
+          )[10m:15s]) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} could not be scraped, or knew no leader, for 5 of the last 10 minutes"
+          description: "Read the node's log, and the target's error in Prometheus. A node that cannot be scraped raises none of its own alerts."
+
       - alert: SpoolraftNodeLost
         # Only the leader's view counts, because a partitioned node reports all the others as unreachable.
         expr: spoolraft_member_reachable == 0 and on (job, instance) spoolraft_raft_is_leader == 1

@@ -35,7 +35,7 @@ import (
 
 // transientAlerts lists the alerts that fire only during part of an incident. The function that causes the
 // incident therefore waits for these alerts itself.
-var transientAlerts = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff"}
+var transientAlerts = []string{"SpoolraftOldCopy", "SpoolraftNodeLost", "SpoolraftClockOff", "SpoolraftNoRedundancy", "SpoolraftNodeNotServing"}
 
 // incident is a failure that a group of alerts must detect.
 type incident struct {
@@ -45,8 +45,8 @@ type incident struct {
 	alerts []string // excludes transientAlerts, because the begin function waits for those
 }
 
-// A real Prometheus must fire each alert during a real incident. It must fire no alert if the only problem
-// is that it cannot scrape the leader.
+// A real Prometheus must fire each alert during a real incident. If it merely cannot scrape the leader, it
+// must report that and nothing else.
 func TestEveryAlertFires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts the binary and Prometheus")
@@ -60,6 +60,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	// Shorten each alert's waiting period. TestAlerts tests the real periods.
 	rules = bytes.Replace(rules, []byte("> 24 * 3600"), []byte("> 1"), 1) // the age of a backup
+	rules = bytes.ReplaceAll(rules, []byte("[10m:15s]"), []byte("[4s:100ms]"))
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(impatient, regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAll(rules, []byte("$1 1s")), 0o600); err != nil {
 		t.Fatal(err)
@@ -74,7 +75,9 @@ func TestEveryAlertFires(t *testing.T) {
 	incidents := []incident{
 		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(binary), []string{"SpoolraftNodeOutdated"}},
 		{"spoolraft-bug", parts.StartClusterOf(t, binary, 2), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
-		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes, []string{"SpoolraftUnknownOutcomes", "SpoolraftNoLeader"}},
+		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes,
+			[]string{"SpoolraftUnknownOutcomes", "SpoolraftNoLeader", "SpoolraftClusterUnstable", "SpoolraftRequestsRejected"}},
+		{"spoolraft-pending", parts.StartClusterOf(t, binary, 1), loseTargets, []string{"SpoolraftClusterMissing"}},
 		{"spoolraft-split", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), joinClusters, []string{"SpoolraftClusterSplit"}},
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},
 		{"spoolraft-disk", parts.StartClusterOf(t, binary, 1), fillDisk, []string{"SpoolraftNodeFull", "SpoolraftDiskNearlyFull"}},
@@ -136,7 +139,8 @@ func TestEveryAlertFires(t *testing.T) {
 		}
 	}
 	prometheus.awaitData(t, "a scrape that fails", fmt.Sprintf("up{job=%q} == 0", quiet))
-	prometheus.awaitData(t, "alerts over a scrape that fails", fmt.Sprintf("absent(ALERTS{job=%q})", quiet))
+	prometheus.awaitFiring(t, quiet, "SpoolraftNodeNotServing")
+	prometheus.awaitData(t, "other alerts over a scrape that fails", fmt.Sprintf(`absent(ALERTS{job=%q, alertname!="SpoolraftNodeNotServing"})`, quiet))
 }
 
 func (s server) awaitFiring(t *testing.T, job, alert string) {
@@ -209,7 +213,9 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 	last.Start(t)
 	s.awaitFiring(t, "spoolraft-nodes", "SpoolraftOldCopy")
 	last.Kill()
-	s.awaitFiring(t, "spoolraft-nodes", "SpoolraftNodeLost")
+	for _, alert := range []string{"SpoolraftNodeLost", "SpoolraftNoRedundancy", "SpoolraftNodeNotServing"} {
+		s.awaitFiring(t, "spoolraft-nodes", alert)
+	}
 
 	now, err := c.Cluster(t.Context())
 	must(t, err)
@@ -228,6 +234,12 @@ func loseNodes(t *testing.T, nodes []*parts.Node, s server) {
 			n.Kill()
 		}
 	}
+}
+
+// loseTargets stops a node and removes it from service discovery, like a pod that cannot be scheduled.
+func loseTargets(t *testing.T, nodes []*parts.Node, s server) {
+	nodes[0].Kill()
+	s.setTargets(t, "spoolraft-pending", nil)
 }
 
 // joinClusters makes a node of one cluster gossip with a node of another.

@@ -17,7 +17,15 @@ import (
 )
 
 // server is a running Prometheus.
-type server struct{ url string }
+type server struct{ url, dir string }
+
+func (s server) targetsFile(job string) string { return filepath.Join(s.dir, job+".targets.yml") }
+
+// setTargets sets the nodes that service discovery finds for a job.
+func (s server) setTargets(t *testing.T, job string, nodes []string) {
+	targets := strings.ReplaceAll(strings.Join(nodes, ", "), "http://", "")
+	must(t, os.WriteFile(s.targetsFile(job), fmt.Appendf(nil, "- {labels: {job: %s}, targets: [%s]}", job, targets), 0o600))
+}
 
 // startPrometheus starts a Prometheus that scrapes the nodes of each job and evaluates a rule
 // file.
@@ -33,15 +41,16 @@ global: {scrape_interval: %ds, evaluation_interval: 1s}
 rule_files: [%q]
 scrape_configs:
 `, seconds, rules)
+	address, dir := parts.FreeAddress(t), t.TempDir()
+	s := server{"http://" + address, dir}
+	config += fmt.Sprintf("- {job_name: all, file_sd_configs: [{files: [%q], refresh_interval: 5s}]}\n", s.targetsFile("*"))
 	for job, nodes := range jobs {
-		config += fmt.Sprintf("- {job_name: %s, static_configs: [{targets: [%s]}]}\n", job, strings.ReplaceAll(strings.Join(nodes, ", "), "http://", ""))
+		s.setTargets(t, job, nodes)
 	}
-	dir := t.TempDir()
 	path := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	address := parts.FreeAddress(t)
 	process := exec.Command(binary, "--config.file", path, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", address, "--log.level", "warn")
 	process.Stdout, process.Stderr = t.Output(), t.Output()
 	if err := process.Start(); err != nil {
@@ -51,7 +60,7 @@ scrape_configs:
 		_ = process.Process.Kill()
 		_ = process.Wait()
 	})
-	return server{"http://" + address}
+	return s
 }
 
 // waitLimit bounds the wait for anything that must eventually happen.

@@ -18,6 +18,8 @@ func (c *request) audited() bool {
 	switch op := c.op; {
 	case c.sqs != nil && c.sqs.Action != nil && strings.HasPrefix(c.sqs.Action.Native, "job_"):
 		return true
+	case c.sqs != nil && c.problem == nil && c.sqs.FoundExisting():
+		return false
 	case op.method == http.MethodGet:
 		return op.path == clusterPath+"/backup"
 	case op.command != 0:
@@ -57,6 +59,9 @@ func (s *Server) logAudit(c *request) {
 		if name != "" {
 			attrs = append(attrs, slog.String(what, name))
 		}
+	}
+	if client := s.proxies.clientOf(c.r); client.IsValid() {
+		about("client", client.String())
 	}
 	about("key", c.key.Label)
 	about("keyId", c.key.ID())

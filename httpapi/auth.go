@@ -7,6 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
+	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 // anyKey holds the permissions of every key on a server that accepts any key.
@@ -37,12 +38,18 @@ func (c *request) authorize(need Scope) *problem {
 
 // admit checks that an API key permits the request. It also counts the connection toward the number of
 // connections that the key may hold, and rejects the request if the key cannot get another one.
+// A request that is authorized again is not rejected for that reason, because it may have had effects.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
-	p := c.permit(k, need)
-	if p == nil && !c.s.clients.Claim(c.r, ownerOf(digest)) {
+	again := c.key != nil
+	if p := c.permit(k, need); p != nil {
+		return p
+	}
+	if again {
+		plain.Touch(c.r)
+	} else if !c.s.clients.Claim(c.r, ownerOf(digest)) {
 		return problemNoConnection
 	}
-	return p
+	return nil
 }
 
 // permit records the request's API key, and checks that it is not blocked and has the required

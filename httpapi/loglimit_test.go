@@ -82,3 +82,19 @@ func TestRejectedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 		}
 	})
 }
+
+func TestFindingWhatExistsIsNotAudited(t *testing.T) {
+	var log syncBuffer
+	r := newSQSRig(t, withKeys(t), withLog(&log))
+	lines := func() int { return strings.Count(log.String(), `"msg":"audit"`) }
+	before := lines()
+	for range 3 {
+		r.ok("CreateQueue", `"QueueName":"new"`)
+		r.wantSNS("", "CreateTopic&Name=t")
+		r.wantSNS("", "Subscribe"+toTopic+sqsEndpoint+"q")
+	}
+	r.sns("CreateTopic&Name=forbidden", "X-Amz-Security-Token", "recv-key")
+	if got := lines() - before; got != 4 {
+		t.Errorf("%d audit lines for three changes and a rejection:\n%s", got, &log)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"net/http"
+	"net/netip"
 	"runtime"
 	"time"
 
@@ -59,7 +60,13 @@ func channelOwner(name string) uint64 { return maphash.String(channelSeed, name)
 // or a channel, but has not yet proved that it knows the matching secret. The result combines named, the
 // id of that key or channel, with the client's address. A client without the secret therefore cannot use
 // up the memory share of a legitimate client at another address.
-func (c *request) unverified(named uint64) uint64 { return named ^ plain.AddressOwner(c.r.RemoteAddr) }
+func (c *request) unverified(named uint64) uint64 {
+	remote := c.r.RemoteAddr
+	if client := c.s.proxies.clientOf(c.r); client.IsValid() {
+		remote = netip.AddrPortFrom(client, 0).String()
+	}
+	return named ^ plain.AddressOwner(remote)
+}
 
 // chargeTo sets the owner of the request's memory.
 func (c *request) chargeTo(owner uint64) { c.bodyMemory.Owner, c.responseMemory.Owner = owner, owner }

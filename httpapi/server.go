@@ -60,6 +60,11 @@ type Config struct {
 	MaxConnections  int            // 0 for no limit
 	Memory          *budget.Memory // the memory budget of the process, or nil for no limit
 
+	// SpareConnections is the number of connections beyond MaxConnections for health checks, and for clients
+	// that have yet to present an API key. There are at least [plain.SpareConnections].
+	SpareConnections int
+	TrustedProxies   *Proxies // nil ignores X-Forwarded-For
+
 	Logger    *slog.Logger         // nil disables logging
 	AccessLog bool                 // logs one line for each request
 	Metrics   *prometheus.Registry // nil for a registry of the server's own
@@ -92,6 +97,7 @@ type Server struct {
 	tracer                          trace.Tracer
 	profiler                        http.Handler
 	clients                         *plain.Clients
+	proxies                         *Proxies
 	bodies, responses               *budget.Pool
 	memory                          *budget.Memory
 	assuredBodyBytes                int64 // a longer body is read only if enough memory is free
@@ -135,6 +141,7 @@ func New(config Config) (*Server, error) {
 		registry:        config.Metrics,
 		tracer:          config.Tracer,
 		profiler:        config.Profiler,
+		proxies:         config.TrustedProxies,
 		version:         config.Version,
 		bodyTimeout:     bodyTimeout,
 		parkAfter:       parkAfter,
@@ -186,7 +193,8 @@ func New(config Config) (*Server, error) {
 	s.clients, err = plain.NewClients(plain.Config{
 		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: brokerTimeout},
 		MaxConnections: config.MaxConnections,
-		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerReason}, sigv4.Headers...),
+		Spare:          config.SpareConnections,
+		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerReason, echo.HeaderXForwardedFor}, sigv4.Headers...),
 		Logger:         s.logger,
 		Metrics:        s.registry,
 		Draining:       s.draining,

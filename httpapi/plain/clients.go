@@ -11,15 +11,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// SpareConnections is the number of connections that are accepted beyond the limit, for clients that have
-// not presented an API key. Health checks are such clients. They must get a response even if long polls
+// SpareConnections is the least number of connections that are accepted beyond the limit, for clients that
+// have not presented an API key. Health checks are such clients. They must get a response even if long polls
 // have taken all regular connections, because the node is still healthy then.
 const SpareConnections = 16
+
+// leavingTime is how long a connection stays open after its key has had to give it up.
+const leavingTime = time.Second
 
 // Config configures [Clients].
 type Config struct {
 	Times
 	MaxConnections int      // 0 means no limit
+	Spare          int      // the connections beyond the limit, if that is more than [SpareConnections]
 	Headers        []string // the API's frequent request headers
 	Logger         *slog.Logger
 	Metrics        prometheus.Registerer
@@ -40,12 +44,12 @@ type Times struct {
 // Clients tracks the client connections of all listeners.
 type Clients struct {
 	Times
-	limit       int
-	refused     prometheus.Counter
-	headerNames map[string]string // maps spellings of well-known header names to their canonical form; see [namesOf]
-	logger      *slog.Logger
-	draining    context.Context
-	drain       func()
+	limit, spare int
+	refused      prometheus.Counter
+	headerNames  map[string]string // maps spellings of well-known header names to their canonical form; see [namesOf]
+	logger       *slog.Logger
+	draining     context.Context
+	drain        func()
 
 	mu               sync.Mutex
 	byKey, byAddress owners // byKey holds the connections that an API key owns (see [Clients.Claim]); byAddress holds the rest, grouped by client address
@@ -56,6 +60,7 @@ func NewClients(config Config) (*Clients, error) {
 	c := &Clients{
 		Times: config.Times,
 		limit: config.MaxConnections,
+		spare: max(config.Spare, SpareConnections),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_http_connections_refused_total",
 			Help: "Client connections rejected, or closed in favor of another client, because the connection limit was reached.",
@@ -87,7 +92,7 @@ func (c *Clients) Connected() int64 {
 func (c *Clients) CountRefused() { c.refused.Inc() }
 
 // enter registers a new connection. The connection counts against the client's address until an
-// authenticated request uses it. If the connection limit and the SpareConnections beyond it are used up,
+// authenticated request uses it. If the connection limit and the spare connections beyond it are used up,
 // enter first closes another connection that has not authenticated. A client without an API key therefore
 // never displaces a client that has one.
 func (c *Clients) enter(conn *net.TCPConn) *socket {
@@ -96,54 +101,71 @@ func (c *Clients) enter(conn *net.TCPConn) *socket {
 	address := AddressOwner(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.limit > 0 && c.byKey.total+c.byAddress.total >= c.limit+SpareConnections {
+	if c.limit > 0 && c.byKey.total+c.byAddress.total >= c.limit+c.spare {
 		other, _ := c.byAddress.leastNeeded()
-		c.displace(other)
+		c.byAddress.remove(other)
+		c.CountRefused()
+		_ = other.TCPConn.Close()
 	}
 	c.byAddress.add(s, address)
 	return s
 }
 
 // Claim records that an authenticated request is using its connection. The parameter key identifies the
-// request's API key or, for a webhook, its channel. The first such request on a connection makes its key
-// the owner of the connection.
+// request's API key or, for a webhook, its channel. That key owns the connection until another claims it,
+// as happens when a proxy reuses the connection for another client.
 //
-// If keys already own as many connections as the limit allows, Claim closes a connection of the key that
-// owns the most. If closing one would not make the shares of the keys more even, Claim returns false
-// instead.
+// If the connection has no owner and keys already own as many as the limit allows, the key that owns the
+// most gives one up. If that would not make the shares of the keys more even, Claim returns false instead.
 func (c *Clients) Claim(r *http.Request, key uint64) bool {
 	s := socketOf(r)
 	if s == nil {
 		return true
 	}
-	if s.use(); s.claimed.Load() {
+	if s.use(); s.claimed.Load() && s.owner.Load() == key {
 		return true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s.in != &c.byAddress {
-		return s.in != nil // Another HTTP/2 request has claimed the connection, or it is closed.
+	if s.in == nil {
+		return false // The connection is closed.
 	}
-	if c.limit > 0 && c.byKey.total >= c.limit {
+	if s.in == &c.byAddress && c.limit > 0 && c.byKey.total >= c.limit {
+		c.CountRefused()
 		other, count := c.byKey.leastNeeded()
 		if count <= len(c.byKey.sockets[key])+1 {
-			c.CountRefused()
 			return false
 		}
 		c.displace(other)
 	}
-	c.byAddress.remove(s)
+	s.in.remove(s)
 	c.byKey.add(s, key)
 	s.claimed.Store(true)
 	return true
 }
 
-// displace closes the connection s to make room for another one when the connection limit is reached, and
-// counts s as refused. The caller holds c.mu.
+// Touch records that a request is still making progress, so that its key gives up other connections first.
+func Touch(r *http.Request) {
+	if s := socketOf(r); s != nil {
+		s.use()
+	}
+}
+
+// displace takes a connection from its key, and closes it after leavingTime unless it is claimed again.
+// Closing it at once could cut off another key's request that a proxy has just sent on it. The caller holds
+// c.mu.
 func (c *Clients) displace(s *socket) {
-	s.in.remove(s)
-	c.CountRefused()
-	_ = s.TCPConn.Close()
+	s.claimed.Store(false)
+	c.byKey.remove(s)
+	c.byAddress.add(s, s.owner.Load()) // The key takes the place of an address, which a proxy's clients share.
+	time.AfterFunc(leavingTime, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if s.in == &c.byAddress {
+			c.byAddress.remove(s)
+			_ = s.TCPConn.Close()
+		}
+	})
 }
 
 func (c *Clients) leave(s *socket) {

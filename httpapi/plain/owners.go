@@ -30,18 +30,20 @@ func (o *owners) add(s *socket, owner uint64) {
 	if o.sockets == nil {
 		o.sockets = make(map[uint64][]*socket)
 	}
-	s.in, s.owner, s.index = o, owner, len(o.sockets[owner])
+	s.owner.Store(owner)
+	s.in, s.index = o, len(o.sockets[owner])
 	o.sockets[owner] = append(o.sockets[owner], s)
 	o.total++
 }
 
 func (o *owners) remove(s *socket) {
-	all := o.sockets[s.owner]
+	owner := s.owner.Load()
+	all := o.sockets[owner]
 	last := len(all) - 1
 	all[last].index = s.index
 	all[s.index], all[last] = all[last], nil
-	if o.sockets[s.owner] = all[:last]; last == 0 {
-		delete(o.sockets, s.owner)
+	if o.sockets[owner] = all[:last]; last == 0 {
+		delete(o.sockets, owner)
 	}
 	s.in = nil
 	o.total--

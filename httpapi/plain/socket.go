@@ -25,8 +25,8 @@ type socket struct {
 
 	// These fields record where the connection is registered in an [owners] set, which groups connections by
 	// API key or address. They are guarded by clients.mu.
-	in    *owners // nil once the connection is closed
-	owner uint64
+	in    *owners       // nil once the connection is closed
+	owner atomic.Uint64 // may be read without the lock
 	index int
 }
 

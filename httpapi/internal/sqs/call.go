@@ -75,6 +75,14 @@ type Report struct {
 	// Collisions is the number of sends that were stored although their deduplication key was in use, because
 	// they were not retries. See [fsm.Result.Collision].
 	Collisions int
+	proposed   bool // whether [Call.do] has proposed a command
+}
+
+// FoundExisting reports whether a successful call asked for a queue, topic or subscription that existed
+// already. Frameworks make such calls to look up a URL or an ARN, some of them before each message.
+func (c *Call) FoundExisting() bool {
+	a := c.Action
+	return a != nil && !c.proposed && (a.Access == EnsureTopic || a.Access == EnsureSubscription || a.Name == "CreateQueue")
 }
 
 // These are the values in Report.Items for the batch entries that succeeded.
@@ -117,6 +125,7 @@ func (c *Call) errorOf(r *fsm.Result, err error) *wire.Error {
 // returns the result as well as the error.
 func (c *Call) do(command *fsm.Command) (fsm.Result, *wire.Error) {
 	command.Spool, command.Queue, command.Topic = c.Spool, c.Queue, c.Topic
+	c.proposed = true
 	result, err := c.adapter.Broker.Do(c.ctx, command)
 	return result, c.errorOf(&result, err)
 }

@@ -19,6 +19,24 @@ const (
 	waitingTLSBytes = 60 << 10
 )
 
+// Connections that have yet to authenticate get an eighth as many places again as the node can afford, so
+// that a crowd of rejected clients does not displace the others behind the same proxy.
+const (
+	sparePart = 8
+	maxSpare  = 4096
+)
+
+// connectionLimits returns the connection limit, and the number of spare connections beyond it. Together
+// they fit the open file limit.
+func connectionLimits(asked int, memory budget.Size, encrypted bool) (limit, spare int) {
+	limit = connectionsAllowed(asked, memory, encrypted)
+	spare = connectionsAllowed(sparePart*maxSpare, memory, encrypted) / sparePart
+	if files, limited := openFiles(); limited {
+		limit = connectionsWithin(limit+spare, files) - spare
+	}
+	return limit, spare
+}
+
 // connectionsAllowed returns the requested connection limit, lowered if necessary to fit the memory budget
 // and the open file limit. A limit of 0 means unlimited.
 func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {

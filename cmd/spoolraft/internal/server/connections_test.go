@@ -45,3 +45,12 @@ func TestConnectionsWithinMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestSpareConnections(t *testing.T) {
+	if limit, spare := connectionLimits(5, 32<<20, true); limit != 5 || spare != 17 {
+		t.Errorf("a low limit gives %d and %d spare connections, want 5 and 17", limit, spare)
+	}
+	if limit, spare := connectionLimits(0, 0, false); limit != 0 && limit+spare != connectionsAllowed(0, 0, false) {
+		t.Errorf("%d and %d spare connections do not match the open file limit", limit, spare)
+	}
+}

@@ -30,6 +30,7 @@ type Security struct {
 	GossipKeys     string
 	SQSKeys        string
 	MaxConnections int
+	TrustedProxies []string
 }
 
 const (
@@ -49,6 +50,7 @@ func (c *Security) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.GossipKeys, "gossip-keys", "", "encrypt gossip with this `file` of 32-byte base64 keys, one per line; the first key encrypts and all decrypt")
 	f.StringVar(&c.SQSKeys, "sqs-keys", "", "`file` of 32-byte base64 master keys, one per line and the same on all nodes, from which the AWS credentials of API keys are derived; the first key issues and all are accepted")
 	f.IntVar(&c.MaxConnections, "max-connections", defaultMaxConnections, "maximum number of client connections (0: unlimited)")
+	f.StringSliceVar(&c.TrustedProxies, "trusted-proxies", nil, "IP addresses or networks of HTTP proxies whose X-Forwarded-For header names the client, separated by commas")
 }
 
 // checkSecurity validates the security settings. If TLS is on, it also gives c.HTTPS its default, and

@@ -89,9 +89,12 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	if err != nil {
 		return ConfigError{err.Error()}
 	}
+	if api.TrustedProxies, err = httpapi.ParseProxies(config.TrustedProxies); err != nil {
+		return configErrorf("--trusted-proxies %v", err)
+	}
 	limit := budget.Find(config.Memory)
-	api.Keys, api.MaxConnections = secrets.keys, connectionsAllowed(config.MaxConnections, limit.Size, config.Security.TLS != "")
-	api.SQSKeys = secrets.sqs
+	api.MaxConnections, api.SpareConnections = connectionLimits(config.MaxConnections, limit.Size, config.Security.TLS != "")
+	api.Keys, api.SQSKeys = secrets.keys, secrets.sqs
 	apiListeners, err := config.listen(secrets)
 	if err != nil {
 		return cli.Failure{Err: err}

@@ -29,7 +29,7 @@ MODULES    = $(dir $(shell git ls-files '*go.mod' ':!tools'))
 # These packages start no goroutines, and the race detector makes their tests several times slower.
 SEQUENTIAL    = ./fsm ./snapshot ./cluster/internal/stalecopy ./test/arch
 # The tests of these packages drive servers that are built without the race detector, so it would only watch the tests.
-DRIVERS       = ./test/console ./test/limits ./test/monitoring ./test/operations ./test/readme ./docs/examples ./fsm/internal/planted
+DRIVERS       = ./test/console ./test/limits ./test/monitoring ./test/operations ./test/proxies ./test/readme ./docs/examples ./fsm/internal/planted
 # The race detector makes these take minutes, so only make nightly runs them with it.
 SIMULATOR     = ./cluster/internal/sim
 EXHAUSTIVE    = SQSReachesEveryMessage|CrashPoints.*|EveryCorruptedByte.*|$(BULKY)

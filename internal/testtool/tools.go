@@ -13,10 +13,12 @@ var (
 	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
 	Curl           = Tool{Name: "curl", Debian: "curl"}
 	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
+	HAProxy        = Tool{Name: "haproxy", Debian: "haproxy", elsewhere: []string{"/usr/sbin/haproxy"}}
 	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
 	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
 	Maven          = Tool{Name: "mvn", Debian: "maven"}
 	Micromamba     = Tool{Name: "micromamba", advice: "install micromamba, which installs programs from conda-forge"}
+	Nginx          = Tool{Name: "nginx", Debian: "nginx", elsewhere: []string{"/usr/sbin/nginx"}}
 	Node           = Tool{Name: "node", Debian: "nodejs"}
 	NPM            = Tool{Name: "npm", Debian: "npm"}
 	OpenSSL        = Tool{Name: "openssl", Debian: "openssl"}
@@ -60,7 +62,7 @@ var (
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, Rclone, SeaweedFS,
-	Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
+	HAProxy, Nginx, Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
 // output runs a program and returns its standard output.

@@ -32,7 +32,9 @@ groups:
           description: "Look for nodes that keep restarting, and for repeated elections in their logs."
 
       - alert: SpoolraftRequestsRejected
-        expr: sum by (job) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
+        expr: >-
+          sum by (job) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
+          or sum by (job) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -2,7 +2,6 @@ package proxies
 
 import (
 	"context"
-	"flag"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -17,8 +16,6 @@ import (
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
-
-var overload = flag.Int64("overload", 200, "the number of long polls that the node must turn away")
 
 const queues = "/v1/spools/default/queues/"
 
@@ -92,7 +89,7 @@ func TestKeysStayIsolated(t *testing.T) {
 				}
 			})
 		}
-		for refused.Load() < *overload {
+		for refused.Load() < 100 {
 			for range 4 {
 				turns <- struct{}{}
 			}

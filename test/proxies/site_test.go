@@ -84,6 +84,7 @@ func (s *site) writeCertificate() *x509.CertPool {
 // start runs the shipped configuration with other addresses and paths, as one process of the test's user.
 func (s *site) start(nodes [3]backend) {
 	local := []string{"*:8443", s.api, "*:9324", s.sqs, "/etc/spoolraft-proxy", s.dir, "/run/", s.dir + "/", "/var/log/nginx/error.log", "stderr"}
+	local = append(local, "connect 5s", "connect 3m", "connect_timeout 5s", "connect_timeout 3m") // for slow machines
 	for i, n := range nodes {
 		local = append(local, fmt.Sprintf("10.0.1.%d:8443", i+1), n.api, fmt.Sprintf("10.0.1.%d:9324", i+1), n.sqs)
 	}

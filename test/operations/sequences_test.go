@@ -204,7 +204,7 @@ func (s *sequence) rollBack() {
 	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
 		node := s.anyNode()
 		s.run("(PATH=$OLD:$PATH; install_node %s --upgrade); refuses %[1]s 'run the version that wrote it'", node)
-		s.follow("Finish the upgrade", node)
+		s.run("upgrade %s", node)
 	}
 }
 

@@ -251,18 +251,18 @@ func awsCLI(t *testing.T) []string {
 	return append(command, command[0], "-m", "awscli")
 }
 
-// nodeModules installs the JavaScript program and returns its directory.
-func nodeModules(t *testing.T) string {
+// nodeModules installs the JavaScript programs of a directory in clients, and returns where they are.
+func nodeModules(t *testing.T, name string) string {
 	t.Helper()
-	dir := pinnedDir(t, "clients/javascript/package-lock.json")
-	installOnce(t, `mkdir -p "$2" && cp clients/javascript/*.js* "$2"
+	dir := pinnedDir(t, "clients/"+name+"/package-lock.json")
+	installOnce(t, `mkdir -p "$2" && cp "clients/$3"/*.js* "$2"
 [ -e "$2/installed" ] || "$1" --prefix "$2" ci --ignore-scripts --no-audit --no-fund
-touch "$2/installed"`, testtool.Need(t, testtool.NPM), dir)
+touch "$2/installed"`, testtool.Need(t, testtool.NPM), dir, name)
 	return dir
 }
 
 func javascript(t *testing.T) []string {
-	return []string{testtool.Need(t, testtool.Node), "--no-warnings", filepath.Join(nodeModules(t), "scenario.js")}
+	return []string{testtool.Need(t, testtool.Node), "--no-warnings", filepath.Join(nodeModules(t, "javascript"), "scenario.js")}
 }
 
 func java(t *testing.T) []string {

@@ -20,7 +20,7 @@ func TestManual(t *testing.T) {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()
-			check(t, os.Symlink(filepath.Join(nodeModules(t), "node_modules"), filepath.Join(work, "node_modules")))
+			check(t, os.Symlink(filepath.Join(nodeModules(t, "javascript"), "node_modules"), filepath.Join(work, "node_modules")))
 			path := []string{shared.dir, virtualenv(t, "requirements.txt"), os.Getenv("PATH")}
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 			defer cancel()

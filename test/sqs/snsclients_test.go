@@ -21,6 +21,7 @@ func TestClientsOfSNS(t *testing.T) {
 	if *allClients {
 		all = append(all, client{name: "java-spring", install: java})
 		t.Run("opentofu", testOpenTofu)
+		t.Run("redeployments", testRedeployments)
 	}
 	for _, c := range all {
 		t.Run(c.name, func(t *testing.T) {

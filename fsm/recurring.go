@@ -25,9 +25,12 @@ func ScheduleID(spool, name string) string {
 	return schedulePrefix + hex.EncodeToString(f[:]) + ":" + name
 }
 
-// kindOfChannel returns the kind of the document that m.channels holds, or would hold, under a name.
+// kindOfChannel returns the kind of the document that m.channels holds, or would hold, under a name. The
+// prefix alone does not decide, because a channel from an earlier release may have it.
 func (m *Machine) kindOfChannel(name string) DocumentKind {
-	if m.rules >= Schedules && strings.HasPrefix(name, schedulePrefix) {
+	rest, prefixed := strings.CutPrefix(name, schedulePrefix)
+	spool, _, named := strings.Cut(rest, ":")
+	if m.rules >= Schedules && prefixed && named && len(spool) == 2*len(Fingerprint{}) && strings.Trim(spool, "0123456789abcdef") == "" {
 		return ScheduleDocument
 	}
 	return ChannelDocument
@@ -36,8 +39,8 @@ func (m *Machine) kindOfChannel(name string) DocumentKind {
 // scheduleIDs returns the ids of the schedules that begin with prefix.
 func (m *Machine) scheduleIDs(prefix string) (ids []string) {
 	m.channels.Ascend(prefix, func(id string, _ *channel) bool {
-		ok := m.rules >= Schedules && strings.HasPrefix(id, prefix)
-		if ok {
+		ok := strings.HasPrefix(id, prefix)
+		if ok && m.kindOfChannel(id) == ScheduleDocument {
 			ids = append(ids, id)
 		}
 		return ok

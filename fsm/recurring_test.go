@@ -34,13 +34,14 @@ func TestSchedulesMatchTheModel(t *testing.T) {
 		for _, version := range []fsm.Version{fsm.Schedules - 1, fsm.Schedules} {
 			apply(fsm.AdoptRules(version, false))
 			apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: id})
+			apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "::schedule:a:channel"})
 		}
 		for range 30 {
 			nowMs += oneOf[int64](rt, "time", 0, 999, 2000)
 			c := fsm.Command{
 				Op:   oneOf(rt, "op", fsm.OpMarkAndSend, fsm.OpPutDocument, fsm.OpPutDocument, fsm.OpDeleteDocument, fsm.OpCreateSpool, fsm.OpDeleteSpool),
 				Kind: oneOf(rt, "kind", fsm.ScheduleDocument, fsm.ScheduleDocument, fsm.ChannelDocument),
-				Name: oneOf(rt, "name", id, fsm.ScheduleID("other", "s"), "channel"),
+				Name: oneOf(rt, "name", id, fsm.ScheduleID("other", "s"), "channel", "::schedule:a:channel"),
 			}
 			for _, d := range m.Read(nowMs, fsm.Query{Kind: fsm.QueryDocument, Document: c.Kind, Name: c.Name}).Documents {
 				c.Version, c.After = oneOf(rt, "version", d.Version, d.Version, d.Version-1, 0), oneOf(rt, "after", 0, uint64(d.LastTick)+1)

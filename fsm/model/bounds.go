@@ -2,7 +2,6 @@ package model
 
 import (
 	"regexp"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -121,6 +120,8 @@ func wellFormedPatch(p fsm.Patch, rules fsm.Version) bool {
 		(noRate || within(fsm.FieldRecvRateLimit, rate.Burst, 1, 1_000_000))
 }
 
+var scheduleID = regexp.MustCompile(`^::schedule:[0-9a-f]{32}:`)
+
 // wellFormedUnspooled is like [Model.wellFormed], but for the commands that belong to no spool. These
 // commands act on configuration documents, and on a channel's deduplication keys and stored read
 // positions.
@@ -133,7 +134,7 @@ func (m *Model) wellFormedUnspooled(c *fsm.Command) bool {
 	switch c.Op {
 	case fsm.OpPutDocument:
 		if c.Kind == fsm.ChannelDocument || c.Kind == fsm.ScheduleDocument {
-			kind = (c.Kind == fsm.ScheduleDocument) == (m.rules >= 29 && strings.HasPrefix(c.Name, "::schedule:"))
+			kind = (c.Kind == fsm.ScheduleDocument) == (m.rules >= 29 && scheduleID.MatchString(c.Name))
 		}
 		return kind && len(c.Payload) <= 65_536
 	case fsm.OpDeleteDocument:

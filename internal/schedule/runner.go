@@ -111,6 +111,7 @@ func (r *Runner) round(ctx context.Context) (stored bool) {
 		case out.Err != nil: // A later round learns from the position whether the tick was stored.
 		case out.Result.Code == fsm.CodeOK && out.Result.ID != fsm.MessageID{}:
 			r.ticks.WithLabelValues(e.Spool, e.Name, "sent").Inc()
+			r.setCause(e, "")
 			stored = true
 		case e.reason(out.Result) != "":
 			r.setCause(e, e.reason(out.Result))
@@ -149,17 +150,21 @@ func (r *Runner) reload() {
 // check reports whether a schedule has a tick to send and can store it. It drops the missed ticks that the
 // schedule's policy does not keep.
 func (r *Runner) check(ctx context.Context, e *entry, now int64) bool {
-	if r.setCause(e, e.Blocked(ctx, r.node, now)); e.cause != "" {
+	if cause := e.Blocked(ctx, r.node, now); cause != "" {
+		r.setCause(e, cause)
 		e.wake = now + 1
 		return false
 	}
 	if count, last := e.clock.drop(max(e.position(), e.dropped), now-graceSeconds-1, keptTicks[e.Missed]); count > 0 {
 		r.logger.Warn("a schedule dropped missed ticks", "spool", e.Spool, "schedule", e.Name, "missed", e.Missed,
-			"count", count, "first", formatTick(e.firstUnsent()), "last", formatTick(last))
+			"count", count, "first", formatTick(e.firstUnsent(now)), "last", formatTick(last))
 		r.ticks.WithLabelValues(e.Spool, e.Name, "dropped").Add(float64(count))
 		e.dropped = last
 	}
-	e.wake = min(e.firstUnsent(), now+checkSeconds)
+	// The leader can reject a message that passed the dry run, so a due schedule is blocked until it stores one.
+	if e.wake = min(e.firstUnsent(now), now+checkSeconds); e.wake > now {
+		r.setCause(e, "")
+	}
 	return e.wake <= now
 }
 
@@ -176,11 +181,11 @@ func (r *Runner) setCause(e *entry, cause string) {
 	r.logger.Warn("a schedule is blocked", "spool", e.Spool, "schedule", e.Name, "cause", cause)
 }
 
-func (e *entry) firstUnsent() int64 { return e.clock.next(max(e.position(), e.dropped)) }
+func (e *entry) firstUnsent(now int64) int64 { return e.next(max(e.LastTick, e.dropped), now) }
 
 // commands returns the commands for the oldest due ticks, in a round that so many schedules share.
 func (e *entry) commands(now int64, shares int) (cs []fsm.Command) {
-	for previous, tick := e.LastTick, e.firstUnsent(); tick <= now; previous, tick = tick, e.clock.next(tick) {
+	for previous, tick := e.LastTick, e.firstUnsent(now); tick <= now; previous, tick = tick, e.next(tick, now) {
 		cs = append(cs, e.command(previous, tick))
 		if len(cs) >= min(chainTicks, roundTicks/shares, roundBytes/shares/max(1, cs[0].DataBytes())) {
 			break

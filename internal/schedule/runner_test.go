@@ -47,6 +47,43 @@ func TestChangesSendNothingForThePast(t *testing.T) {
 	r.at(80, 80)
 }
 
+func TestRetimingKeepsTheDueTicksOfBothTimings(t *testing.T) {
+	r := newRig(t)
+	retime := func(elapsed int64, seconds uint32) { r.elapsed = elapsed; r.put("s", every(seconds)) }
+	retime(1, 10)
+	retime(45, 4)
+	r.writesNothing(func() { retime(46, 4) })
+	r.at(48, 20, 40, 48)
+
+	retime(61, 10) // Nodes with the old and the new file start together.
+	retime(62, 4)
+	r.at(62, 60)
+
+	retime(200, 10)
+	r.at(200, 140, 160, 180, 200)
+
+	r.pause(true)
+	retime(225, 4)
+	r.pause(false)
+	r.at(228, 228)
+}
+
+func TestARejectionAfterTheDryRunKeepsTheAlertPending(t *testing.T) {
+	r := newRig(t)
+	r.put("s", every(10))
+	blocked, want := r.runner.blocked.WithLabelValues("default", "s"), 0
+	r.network = func([]fsm.Command) []fsm.Outcome {
+		r.wantMetric(blocked, want)
+		want = 1
+		return []fsm.Outcome{{Result: fsm.Result{Code: fsm.CodeSpoolFull}}}
+	}
+	r.at(10)
+	r.at(11)
+	r.network = r.apply
+	r.at(12, 10)
+	r.wantMetric(blocked, 0)
+}
+
 func TestAChangeFencesTheTickInFlight(t *testing.T) {
 	for _, change := range []func(*rig){
 		func(r *rig) { r.pause(true) },

@@ -67,9 +67,16 @@ type document struct {
 	Spool string `json:"spool"`
 	Definition
 	Paused bool `json:"paused,omitempty"`
-	// SinceMs is when the schedule was created, retimed or resumed. Only later ticks count. A stored 0 stands
-	// for the time at which the document was stored.
+	// SinceMs is when the schedule was created, retimed or resumed. A stored 0 stands for the time at which
+	// the document was stored.
 	SinceMs int64 `json:"sinceMs,omitempty"`
+	// Former is the timing that ended at SinceMs, if the schedule was retimed then.
+	Former formerTiming `json:"former,omitzero"`
+}
+
+type formerTiming struct {
+	Timing
+	SinceMs int64 `json:"sinceMs"`
 }
 
 func (d document) text() string {
@@ -88,6 +95,7 @@ type Schedule struct {
 	version uint64
 	index   uint64 // the log index at which the schedule was read
 	clock   clock
+	former  clock // zero unless this node can compute the former timing
 	broken  error // why this node cannot run the schedule, such as a zone that only a later release knows
 }
 
@@ -95,13 +103,28 @@ func load(d *fsm.DocumentInfo, index uint64) *Schedule {
 	s := &Schedule{ChangedAtMs: d.ChangedAtMs, LastTick: d.LastTick, id: d.Name, version: d.Version, index: index}
 	if s.broken = json.Unmarshal([]byte(d.Document), &s.document); s.broken == nil {
 		s.clock, s.broken = s.compile()
+		s.former, _ = s.Former.compile()
 	}
 	s.Name, s.SinceMs = strings.TrimPrefix(d.Name, fsm.ScheduleID(s.Spool, "")), cmp.Or(s.SinceMs, d.ChangedAtMs)
 	return s
 }
 
-// position returns the time after which the unsent ticks begin.
+// position returns the time after which the unsent ticks of the current timing begin.
 func (s *Schedule) position() int64 { return max(s.SinceMs/1000, s.LastTick) }
+
+// next returns the first tick to send after the given one. That includes a recent tick from before a change of
+// the timing, if both timings have it.
+func (s *Schedule) next(after, now int64) int64 {
+	since := s.SinceMs / 1000
+	if from := max(after, s.Former.SinceMs/1000, now-graceSeconds-1); s.former != (clock{}) && from < since {
+		for tick := s.clock.next(from); tick <= since; tick = s.clock.next(tick) {
+			if s.former.next(tick-1) == tick {
+				return tick
+			}
+		}
+	}
+	return s.clock.next(max(after, since))
+}
 
 // NextTicks returns the first ticks after now. A paused schedule has none.
 func (s *Schedule) NextTicks(now int64, count int) (ticks []int64) {

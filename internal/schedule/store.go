@@ -68,11 +68,14 @@ func (st Store) List(ctx context.Context, after string, limit int) (page []Sched
 }
 
 // Put creates a schedule, or replaces its definition, which must be valid. A pause stays in effect. The
-// ticks that are due stay due unless the timing changes.
+// ticks that are due stay due. If the timing changes, only the recent ones that it also has do.
 func (st Store) Put(ctx context.Context, name string, d Definition) (s *Schedule, created bool, err error) {
 	return st.change(ctx, name, true, func(doc *document) {
 		if doc.Timing != d.Timing {
-			doc.SinceMs = 0
+			if doc.Former.Timing != d.Timing { // A change back keeps the shared ticks of both periods.
+				doc.Former.SinceMs = doc.SinceMs
+			}
+			doc.Former.Timing, doc.SinceMs = doc.Timing, 0
 		}
 		doc.Spool, doc.Definition = st.Spool, d
 	})
@@ -82,7 +85,7 @@ func (st Store) Put(ctx context.Context, name string, d Definition) (s *Schedule
 func (st Store) SetPaused(ctx context.Context, name string, paused bool) (*Schedule, error) {
 	s, _, err := st.change(ctx, name, false, func(doc *document) {
 		if doc.Paused != paused {
-			doc.Paused, doc.SinceMs = paused, 0
+			doc.Paused, doc.SinceMs, doc.Former = paused, 0, formerTiming{}
 		}
 	})
 	return s, err

@@ -25,6 +25,7 @@ func testRedeployments(t *testing.T) {
 		"powertools-python":     inPython("clients/python/powertools.py"),
 		"powertools-typescript": inNode("powertools.js"),
 		"message-queue-toolkit": inNode("billing.js"),
+		"dapr":                  dapr,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := connect(t).inNewSpool("")
@@ -41,4 +42,10 @@ func testRedeployments(t *testing.T) {
 			}
 		})
 	}
+}
+
+func dapr(t *testing.T) []string {
+	program := outDir(t, "dapr")
+	installOnce(t, `go build -modfile=clients/dapr/dapr.mod -o "$1" clients/dapr/main.go`, program)
+	return []string{program}
 }

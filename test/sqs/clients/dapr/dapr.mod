@@ -1,0 +1,7 @@
+module dapr
+
+go 1.26.3
+
+require github.com/dapr/components-contrib v1.18.0
+
+require github.com/dapr/kit v0.16.2-0.20251124175541-3ac186dff64d // indirect

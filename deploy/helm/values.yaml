@@ -102,7 +102,7 @@ stopSeconds: 95
 # A deleted pod keeps running for up to this long while the quorum needs it.
 holdSeconds: 86400
 
-# With true, an upgrade proceeds whatever the state of the pods.
+# With true, Helm applies an upgrade whatever the state of the pods. They are still held.
 skipChecks: false
 
 networkPolicy:

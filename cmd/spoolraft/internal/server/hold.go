@@ -86,7 +86,7 @@ type podView struct {
 	unready bool
 	members int  // 0 if unknown
 	mayFail bool // whether any one voter may fail
-	faulty  bool // whether this node has a slow disk or a bad link, so that the others may not depend on it
+	faulty  bool // whether this node has a slow or full disk or a bad link, and the others are a quorum without it
 }
 
 // place records where the pod with the address self stands among the ready pods and all pods.
@@ -143,18 +143,26 @@ func viewOf(url, node string) podView {
 	}
 	defer metrics.Body.Close()
 	v, lines := podView{}, bufio.NewScanner(metrics.Body)
+	reachable, othersCut := 0, false
 	for lines.Scan() {
 		switch line := lines.Text(); {
 		case strings.HasPrefix(line, "spoolraft_member_reachable{"):
 			v.members++
+			if strings.HasSuffix(line, " 1") {
+				reachable++
+			}
 		case strings.HasPrefix(line, "spoolraft_voters_may_fail "):
 			v.mayFail = !strings.HasSuffix(line, " 0")
-		case strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
+		case line == "spoolraft_disk_full 1", strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
 			v.faulty = true
+		case strings.HasPrefix(line, `spoolraft_cluster_fault{kind="link_down"`):
+			othersCut = true
 		}
 	}
 	if lines.Err() != nil {
 		return podView{}
 	}
+	// Kubernetes lists the pod of a dead machine as ready for most of a minute, and knows nothing of links.
+	v.faulty = v.faulty && reachable-1 > v.members/2 && !othersCut
 	return v
 }

@@ -64,17 +64,27 @@ func TestOnlyOneDeletedPodIsFirst(t *testing.T) {
 }
 
 func TestHoldAsksTheNode(t *testing.T) {
-	const members = "spoolraft_member_reachable{member=\"n1\"} 1\nspoolraft_member_reachable{member=\"n2\"} 0\n"
+	const (
+		members = "spoolraft_member_reachable{member=\"n1\"} 1\nspoolraft_member_reachable{member=\"n2\"} 1\n"
+		up      = "spoolraft_member_reachable{member=\"n10\"} 1\n"
+		down    = "spoolraft_member_reachable{member=\"n10\"} 0\n"
+		slow    = `spoolraft_cluster_fault{kind="disk_slow",member="n1",peer=""} 1`
+		cut     = `spoolraft_cluster_fault{kind="link_down",member="n2",peer="n10"} 1`
+	)
 	for _, tt := range []struct {
 		ready int
 		line  string
 		want  podView
 	}{
-		{200, "spoolraft_voters_may_fail 1", podView{members: 2, mayFail: true}},
-		{200, "spoolraft_voters_may_fail 0", podView{members: 2}},
-		{503, "spoolraft_voters_may_fail 0", podView{unready: true}},
-		{200, `spoolraft_cluster_fault{kind="disk_slow",member="n1",peer=""} 1`, podView{members: 2, faulty: true}},
-		{200, `spoolraft_cluster_fault{kind="link_down",member="n2",peer="n10"} 1`, podView{members: 2}},
+		{200, up + "spoolraft_voters_may_fail 1", podView{members: 3, mayFail: true}},
+		{200, down + "spoolraft_voters_may_fail 0", podView{members: 3}},
+		{503, down + "spoolraft_voters_may_fail 0", podView{unready: true}},
+		{200, up + "spoolraft_disk_full 0", podView{members: 3}},
+		{200, up + "spoolraft_disk_full 1", podView{members: 3, faulty: true}},
+		{200, up + slow, podView{members: 3, faulty: true}},
+		{200, down + slow, podView{members: 3}},
+		{200, up + cut, podView{members: 3}},
+		{200, up + slow + "\n" + cut, podView{members: 3}},
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(map[string]int{"/readyz": tt.ready, "/metrics": http.StatusOK}[r.URL.Path])

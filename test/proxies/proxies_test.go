@@ -60,7 +60,13 @@ func TestTheAPIsWork(t *testing.T) {
 		}
 		s.want(200, "GET", "/v1/cluster/backup", "")
 
-		r := s.request(s.Context(), "POST", s.sqs, "shop", "Action=GetQueueUrl&QueueName=orders")
+		r := s.request(s.Context(), "GET", s.api+queues+"orders", "shop", "")
+		r.Header.Set("Padding", large[:32<<10])
+		if status, body := s.do(r); status != http.StatusOK {
+			s.Errorf("a header as long as the attributes of an ack-and-send got %d %s", status, body)
+		}
+
+		r = s.request(s.Context(), "POST", s.sqs, "shop", "Action=GetQueueUrl&QueueName=orders")
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		if status, body := s.do(r); !strings.Contains(body, "https://"+s.sqs+"/") {
 			s.Errorf("the queue's URL lacks the host that a client signs: %d %s", status, body)

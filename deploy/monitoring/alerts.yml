@@ -32,13 +32,14 @@ groups:
           description: "Look for nodes that keep restarting, and for repeated elections in their logs."
 
       - alert: SpoolraftRequestsRejected
+        # Each node counts separately, because they all reject some requests in turn during a rolling restart.
         expr: >-
-          sum by (job) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
-          or sum by (job) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
+          sum by (job, instance) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
+          or sum by (job, instance) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} keeps rejecting requests with 503, now {{ $value | humanize }} a second"
+          summary: "{{ $labels.instance }} of {{ $labels.job }} keeps rejecting requests with 503, now {{ $value | humanize }} a second"
           description: "Each response names its cause, such as overload or the connection limit. The rejected requests changed nothing."
 
       - alert: SpoolraftNoRedundancy

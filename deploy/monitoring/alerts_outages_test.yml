@@ -96,3 +96,13 @@ tests:
     promql_expr_test:
       - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 19m
+
+  - name: each node rejects requests while it catches up after a slow restart
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", outcome="unavailable"}', values: 0 9 18 27x10}
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="b", outcome="unavailable"}', values: 0x4 9 18 27x6}
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="c", outcome="unavailable"}', values: 0x8 9 18 27x2}
+    promql_expr_test:
+      - expr: group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 12m

@@ -139,15 +139,23 @@ func (tool Tool) fromConda() (string, error) {
 }
 
 // installScript installs a Debian package. A policy-rc.d that exits with 101 prevents the
-// package from starting its service.
+// package from starting its service, and removing its new links keeps systemd from starting it at the next
+// boot. A second argument replaces the root directory of those files.
 const installScript = `export DEBIAN_FRONTEND=noninteractive
-policy=/usr/sbin/policy-rc.d
+policy=$2/usr/sbin/policy-rc.d
 if ! [ -e $policy ]; then
 	trap "rm -f $policy" EXIT
 	printf '#!/bin/sh\nexit 101\n' > $policy && chmod +x $policy
 fi
 get() { apt-get -q -y --no-install-recommends install "$1"; }
-get "$1" || { apt-get -q update && get "$1"; }`
+wants=$2/etc/systemd/system/multi-user.target.wants
+before=$(echo "$wants"/*)
+get "$1" || { apt-get -q update && get "$1"; }
+status=$?
+for link in "$wants"/*; do
+	case " $before " in *" $link "*) ;; *) rm -f "$link" ;; esac
+done
+exit $status`
 
 func (tool Tool) locate() (string, error) {
 	if tool.Name == FUSE.Name && os.Geteuid() == 0 {

@@ -43,6 +43,16 @@ func TestMissingToolsSkip(t *testing.T) {
 	}
 }
 
+func TestAnInstallationEnablesNoService(t *testing.T) {
+	const wants = "etc/systemd/system/multi-user.target.wants/"
+	dir := machineWith(t, map[string]string{"apt-get": "touch " + wants + "new.service", "install": installScript})
+	cmd := exec.Command("sh", "-ec", "mkdir -p usr/sbin $0; touch $0/old.service; ./install package .; ls $0", wants)
+	cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
+	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "old.service\n" {
+		t.Errorf("got %v and the enabled services %q", err, out)
+	}
+}
+
 func TestDockerNeedsAnEngine(t *testing.T) {
 	machineWith(t, map[string]string{"docker": "echo 'no engine' >&2; exit 1"})
 	r := &skipRecorder{TB: t}

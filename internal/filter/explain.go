@@ -26,9 +26,9 @@ func (f *Filter) objection(m *member, message *Message) string {
 			reasons[i] = f.objection(o.mismatch(message, f.on), message)
 		}
 		return `no alternative of "$or" does: ` + strings.Join(reasons, "; ")
-	case m.name == TenantName && message.Tenant == "":
+	case m.selectsTenant() && message.Tenant == "":
 		return "the message has no tenant"
-	case m.name == TenantName:
+	case m.selectsTenant():
 		return fmt.Sprintf("the tenant is %q instead of %s", message.Tenant, show(m.written))
 	case f.on == OnAttributes && !v.is(anObject):
 		return "the message has no attributes"

@@ -45,6 +45,9 @@ type member struct {
 	alternatives []object // the objects in an "$or" list
 }
 
+// selectsTenant reports whether a top-level member examines the message's tenant.
+func (m *member) selectsTenant() bool { return m.name == TenantName && m.nested == nil }
+
 // Empty reports whether the filter is nil or an empty JSON object, and so matches every message.
 func (f *Filter) Empty() bool { return f == nil || len(f.root) == 0 }
 
@@ -63,10 +66,10 @@ func (o object) mismatch(message *Message, on Scope) *member {
 		switch {
 		case m.alternatives != nil:
 			matches = slices.ContainsFunc(m.alternatives, func(o object) bool { return o.mismatch(message, on) == nil })
-		case m.name == TenantName && message.Tenant == "":
+		case m.selectsTenant() && message.Tenant == "":
 			matches = m.ifAbsent
-		case m.name == TenantName:
-			matches = matchAny(m.conditions, untyped(message.Tenant))
+		case m.selectsTenant():
+			matches = matchAny(m.conditions, tenantValue(message.Tenant))
 		default:
 			v := message.object(on)
 			matches = v.is(anObject) && m.match(v)
@@ -84,7 +87,7 @@ func (f *Filter) Recent() bool { return f.root.recent() }
 
 func (o object) recent() bool {
 	return slices.ContainsFunc(o, func(m member) bool {
-		return m.name == TenantName || hasLongNumber(m.written) || m.nested.recent() || slices.ContainsFunc(m.alternatives, object.recent)
+		return m.selectsTenant() || hasLongNumber(m.written) || m.nested.recent() || slices.ContainsFunc(m.alternatives, object.recent)
 	})
 }
 

@@ -73,6 +73,16 @@ func attributeValues(attributes []Attribute) value {
 // string.
 func Ambiguous(text string) bool { return untyped(text).kind != aString }
 
+// tenantValue is like [untyped], but only a plain integer is a number. The tenants 1000, 1e3 and 1000.0 are
+// three customers, so one number must not select them all.
+func tenantValue(tenant string) value {
+	v := untyped(tenant)
+	if strings.ContainsAny(tenant, ".eE") || tenant == "-0" {
+		v.kind &^= aNumber
+	}
+	return v
+}
+
 func untyped(text string) value {
 	switch {
 	case text == "true", text == "false":

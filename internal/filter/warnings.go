@@ -54,7 +54,7 @@ func (r *reviewer) object(o, around object, top bool) {
 func (r *reviewer) name(m *member, top bool) {
 	attribute := r.on == OnAttributes
 	switch {
-	case m.alternatives != nil, top && m.name == TenantName && m.nested == nil:
+	case m.alternatives != nil, top && m.selectsTenant():
 	case strings.EqualFold(m.name, TenantName):
 		r.warn("Only %q, in lower case, at the top level and with a list of conditions, selects the message's tenant.", TenantName)
 	case attribute && strings.EqualFold(m.name, "tenant"):
@@ -71,6 +71,10 @@ func (r *reviewer) condition(name string, written any, tenant bool) {
 	case nil:
 		if tenant || r.on == OnAttributes {
 			r.warn(`%.80q is never null, except in an SNS String.Array. To match its absence, write {"exists": false}.`, name)
+		}
+	case json.Number:
+		if tenant && !tenantValue(string(written)).is(aNumber) {
+			r.warn("The number %.80s does not select the tenant of that name. Write %.80q, with quotation marks.", written, written)
 		}
 	case string:
 		if tenant && !validTenant.MatchString(written) {

@@ -2,6 +2,7 @@ package publish
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,20 +34,32 @@ func parse(s *fsm.Subscription) (*filter.Filter, error) {
 	return filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload))
 }
 
-// checkFilters reports whether the filters that a command stores are valid. If older nodes would route one
-// wrongly, it makes the command require their upgrade.
-func checkFilters(c *fsm.Command) bool {
-	invalid := func(s fsm.Subscriber) bool {
-		f, err := parse(&s.Subscription)
-		if err == nil && f.Recent() {
-			c.Since = fsm.SubscriptionOptions
-		}
-		return err != nil
+// checkFilters reports whether the filters that a command stores are valid. If older nodes would route a new
+// one wrongly, it makes the command require their upgrade. A filter that is already stored is exempt, because
+// programs subscribe again at each start, also during an upgrade.
+func (r *Router) checkFilters(ctx context.Context, c *fsm.Command) bool {
+	if c.Op != fsm.OpSubscribe {
+		return !slices.ContainsFunc(c.FirstSubscribers(), func(s fsm.Subscriber) bool {
+			_, err := parse(&s.Subscription)
+			return err != nil
+		})
 	}
-	if c.Op == fsm.OpSubscribe {
-		return c.Subscription != nil && !invalid(fsm.Subscriber{Subscription: *c.Subscription})
+	if c.Subscription == nil {
+		return false
 	}
-	return !slices.ContainsFunc(c.FirstSubscribers(), invalid)
+	f, err := parse(c.Subscription)
+	if err == nil && f.Recent() && !r.keepsFilter(ctx, c) {
+		c.Since = fsm.SubscriptionOptions
+	}
+	return err == nil
+}
+
+// keepsFilter reports whether this node's state already has the filter of an OpSubscribe.
+func (r *Router) keepsFilter(ctx context.Context, c *fsm.Command) bool {
+	a, err := r.cfg.ReadStale(ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic})
+	return err == nil && a.Code == fsm.CodeOK && slices.ContainsFunc(a.Topics[0].Subscriptions, func(s fsm.SubscriptionInfo) bool {
+		return s.Queue == c.Queue && s.FilterOnPayload == c.Subscription.FilterOnPayload && filter.Equal(s.Filter, c.Subscription.Filter)
+	})
 }
 
 // compile compiles the filters of a topic. It fails if a node with a later version stored a filter that

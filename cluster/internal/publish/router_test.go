@@ -144,6 +144,19 @@ func TestAFilterOnTheTenantNeedsUpgradedNodes(t *testing.T) {
 	r.holds("some", "acme")
 }
 
+func TestAStoredFilterCanBeRepeatedDuringAnUpgrade(t *testing.T) {
+	const stored = `{"account":[1234567890123456789]}`
+	for policy, want := range map[string]fsm.Version{stored: fsm.Topics, `{"account":[1234567890123456788]}`: fsm.SubscriptionOptions} {
+		r := newRig(t, "some")
+		r.subscribe("some", stored)
+		r.catchUp()
+		r.publishes(1, fsm.Command{Op: fsm.OpSubscribe, Spool: fsm.DefaultSpool, Topic: "events", Queue: "some", Subscription: &fsm.Subscription{Filter: policy, FilterOnPayload: true}})
+		if got := r.log[len(r.log)-1].Needs(); got != want {
+			t.Errorf("%s needs version %d, want %d", policy, got, want)
+		}
+	}
+}
+
 func TestARecreatedTopicDoesNotInheritFilters(t *testing.T) {
 	r := newRig(t, "some")
 	r.subscribe("some", `{"n":[1]}`)

@@ -188,3 +188,26 @@ func TestDevCreatesTopicsFromFiles(t *testing.T) {
 		p.signal(syscall.SIGTERM)
 	}
 }
+
+// A second deployment adds two subscribers to a topic, and the queue of one cannot be created.
+func TestAStuckQueueFileDelaysNoOtherSubscriber(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	dir, data := t.TempDir(), t.TempDir()
+	for _, files := range []map[string]string{
+		{"events.topic.yaml": ""},
+		{"events.topic.yaml": "subscriptions:\n  stuck:\n  billing:\n", "billing.yaml": "", "stuck.yaml": "deadLetterQueue: absent\n"},
+	} {
+		for name, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p := devStarted(t, nil, "--nodes", "3", "--queues", dir, "--data", data)
+		got, err := upload(t.Context(), "GET", nodeLine.FindStringSubmatch(p.stdout.String())[1]+"/v1/spools/default/topics/events", nil)
+		if _, want := files["billing.yaml"]; err != nil || strings.Contains(got.body, `"queue":"billing"`) != want {
+			t.Errorf("with the files %q, the topic is %s (%v)", files, got.body, err)
+		}
+		p.signal(syscall.SIGTERM)
+	}
+}

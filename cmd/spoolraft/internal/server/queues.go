@@ -47,12 +47,9 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 		var waiting []declaration
 		var causes []error
 		for _, q := range queues {
-			err := errNoTarget
-			if !q.topic.awaits(waiting) {
-				err = d.declareOne(ctx, q, logger)
-			}
+			err := d.declareOne(ctx, q, waiting, logger)
 			for err != nil && !needsOperator(err) && sleep.For(ctx, declarePause) {
-				err = d.declareOne(ctx, q, logger) // The previous attempt found no leader, or had an unknown outcome.
+				err = d.declareOne(ctx, q, waiting, logger) // The previous attempt found no leader, or had an unknown outcome.
 			}
 			if err != nil {
 				waiting, causes = append(waiting, q), append(causes, err)
@@ -96,11 +93,11 @@ func awaitsUpgrade(err error) bool {
 
 // declareOne creates a queue or a topic if it is missing, or declares a schedule. It returns an error if
 // the attempt must be repeated.
-func (d *declaring) declareOne(ctx context.Context, q declaration, logger *slog.Logger) error {
+func (d *declaring) declareOne(ctx context.Context, q declaration, waiting []declaration, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
 	if q.topic != nil {
-		return d.declareTopic(ctx, q, logger)
+		return d.declareTopic(ctx, q, waiting, logger)
 	}
 	if q.schedule != nil {
 		s, _, err := schedule.Store{Node: d.Node, Spool: fsm.DefaultSpool}.Put(ctx, q.name, *q.schedule)

@@ -3,7 +3,6 @@ package server
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -20,13 +19,6 @@ const topicSuffix = ".topic"
 type declaredTopic struct {
 	settings      fsm.TopicPatch
 	subscriptions fsm.Subscribers
-}
-
-// awaits reports whether the topic copies to one of the given queues. It is false if t is nil.
-func (t *declaredTopic) awaits(files []declaration) bool {
-	return t != nil && slices.ContainsFunc(files, func(f declaration) bool {
-		return f.kind() == "queue" && slices.ContainsFunc(t.subscriptions, func(s fsm.Subscriber) bool { return s.Queue == f.name || s.DeadLetterQueue == f.name })
-	})
 }
 
 // read parses a topic's file with the API's own parsers. If the file has several YAML documents, the

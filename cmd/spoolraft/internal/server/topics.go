@@ -14,11 +14,23 @@ import (
 
 // declareTopic creates the topic and the subscriptions that a file declares, if they are missing. It
 // returns an error if the attempt must be repeated.
-func (d *declaring) declareTopic(ctx context.Context, file declaration, logger *slog.Logger) error {
+//
+// The files in waiting could not be applied yet. A new topic waits for their queues. An existing one already
+// takes publishes, so only the subscriptions of those queues wait, and only until the node is ready. From
+// then on, what they miss must be counted.
+func (d *declaring) declareTopic(ctx context.Context, file declaration, waiting []declaration, logger *slog.Logger) error {
+	waits := func(s fsm.Subscriber) bool {
+		return slices.ContainsFunc(waiting, func(f declaration) bool {
+			return f.kind() == "queue" && (f.name == s.Queue || f.name == s.DeadLetterQueue)
+		})
+	}
 	logger = logger.With("topic", file.name, "file", file.path)
 	query := fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.name}
 	found, err := d.Read(ctx, query)
 	if err == nil && found.Code != fsm.CodeOK {
+		if slices.ContainsFunc(file.topic.subscriptions, waits) {
+			return errNoTarget
+		}
 		if err = d.createTopic(ctx, file, logger); err == nil {
 			found, err = d.Read(ctx, query)
 		}
@@ -30,8 +42,12 @@ func (d *declaring) declareTopic(ctx context.Context, file declaration, logger *
 	if other := topicDifferences(file.topic.settings, topic.Settings); len(other) > 0 {
 		logger.Warn("an existing topic differs from its file and was left unchanged", "settings", other)
 	}
-	var pending error // If one subscription needs an upgrade, still add the others.
+	var pending error // If one subscription must wait, still add the others.
 	for _, s := range file.topic.subscriptions {
+		if waits(s) && !d.declared.Load() {
+			pending = errNoTarget
+			continue
+		}
 		switch err := d.declareSubscription(ctx, topic, s, logger.With("queue", s.Queue)); {
 		case awaitsUpgrade(err):
 			pending = err

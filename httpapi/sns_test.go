@@ -295,6 +295,30 @@ func TestSNSSubscriptionsDecideHowCopiesAreStored(t *testing.T) {
 	}
 }
 
+func TestSNSSubscribingAgainAppliesAnEarlierRedrivePolicy(t *testing.T) {
+	r := newSQSRigAt(t, fsm.Topics)
+	r.wantSNS("", "CreateTopic&Name=t")
+	r.ok("CreateQueue", `"QueueName":"dead"`)
+	form := "Subscribe" + toTopic + sqsEndpoint + "q" + snsAttribute("RedrivePolicy", toDeadLetters)
+	r.wantSNS("", form)
+	r.broker.apply(fsm.AdoptRules(fsm.LastVersion, false))
+	r.wantSNS("", form)
+	r.ok("DeleteQueue", `"QueueUrl":"q"`)
+	r.broker.apply(fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: "t", Payload: "native"})
+	if got := r.ok("ReceiveMessage", `"QueueUrl":"dead"`).Messages; len(got) != 1 {
+		t.Errorf("the dead-letter queue delivered %+v", got)
+	}
+}
+
+func TestSNSProgramStartsTwiceOnANativeTopic(t *testing.T) {
+	r := newSQSRig(t)
+	r.broker.apply(fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "t"})
+	for range 2 {
+		r.wantSNS("", "CreateTopic&Name=t&Tags.member.1.Key=a&Tags.member.1.Value=b")
+		r.wantSNS("", "SetTopicAttributes"+toTopic+"&AttributeName=DisplayName&AttributeValue=x")
+	}
+}
+
 func TestSNSReportsTheConditionsOfTheCluster(t *testing.T) {
 	r, _ := newSNSRig(t)
 	for want, outcome := range map[string]fsm.Outcome{

@@ -29,6 +29,7 @@ type metadata struct {
 	ModifiedAtMs   int64             `json:"modifiedAtMs,omitempty"`
 	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The queue's VisibilityTimeout is 0. The native lease timeout is then set to 1 second, because 0 would mean that leases never expire.
 	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
+	ChecksTags     bool              `json:"checksTags,omitempty"`     // A repeated CreateTopic fails if the topic lacks its tags.
 }
 
 // clone returns a copy that may be changed.

@@ -108,8 +108,9 @@ func outdated(s *fsm.SubscriptionInfo) bool {
 }
 
 // upgradeSubscriptions rewrites the outdated subscriptions of t that would store their copies wrongly. If
-// that fails, they work as before, and the next publish tries again.
+// that fails, they work as before, and the next request tries again.
 func (c *Call) upgradeSubscriptions(t topic) {
+	own := c.Queue
 	for i := range t.Subscriptions {
 		s := &t.Subscriptions[i]
 		if c.Rules < fsm.SubscriptionOptions || !outdated(s) || isFIFO(s.Queue) == c.fifo() && !strings.Contains(s.Metadata, attrRedrive) {
@@ -119,7 +120,7 @@ func (c *Call) upgradeSubscriptions(t topic) {
 		if command, err := c.subscribeCommand(t, s, c.settingsOf(s)); err == nil {
 			_, _ = c.do(command)
 		}
-		c.Queue = ""
+		c.Queue = own
 	}
 }
 

@@ -50,6 +50,7 @@ func subscribe(c *Call) *wire.Error {
 				return nil, errExists("Subscription", "Attributes", name, "SetSubscriptionAttributes")
 			}
 			id = fsm.MessageID{Queue: t.Number, Message: t.Subscriptions[i].Number}
+			c.upgradeSubscriptions(t) // The topic may have only native publishers.
 			return nil, nil
 		case !c.Caller.Admin:
 			return nil, errNeedsAdmin("subscription")

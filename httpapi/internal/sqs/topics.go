@@ -86,6 +86,7 @@ func createTopic(c *Call) *wire.Error {
 	}
 	meta := new(metadata).clone()
 	meta.set(given)
+	meta.ChecksTags = true
 	if err := addTopicTags(meta, c.Request.Tags); err != nil {
 		return err
 	}
@@ -96,8 +97,8 @@ func createTopic(c *Call) *wire.Error {
 				return nil, errExists("Topic", "Attributes", name, "SetTopicAttributes")
 			}
 			for _, tag := range c.Request.Tags {
-				// A topic from a file or the native API has no metadata, and could not have been given the tags.
-				if value, ok := t.meta.Tags[tag.Key]; (!ok || value != tag.Value) && t.Metadata.Revision > 0 {
+				// A topic from a file or the native API never had the tags, and an earlier release ignored changed ones.
+				if value, ok := t.meta.Tags[tag.Key]; (!ok || value != tag.Value) && t.meta.ChecksTags {
 					return nil, errExists("Topic", "Tags", tag.Key, "TagResource")
 				}
 			}

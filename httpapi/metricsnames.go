@@ -23,7 +23,7 @@ var (
 	partialLabels = []string{"queue", "topic"}
 	alertMetrics  = []string{
 		"spoolraft_subscription_skipped_total", "spoolraft_subscription_dead_lettered_total", "spoolraft_topic_unrouted_total",
-		"spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio",
+		"spoolraft_topic_evicted_total", "spoolraft_subscriber_used_ratio", "spoolraft_subscriber_node_ratio",
 	}
 )
 

@@ -308,6 +308,18 @@ groups:
           summary: "Topic {{ $labels.topic }} dead-lettered {{ $value | humanize }} copies for queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining. Create it again, and redrive the subscription's dead-letter queue."
 
+      - alert: SpoolraftSubscriptionEvicted
+        expr: |
+          max by (job, spool, topic) (spoolraft_topic_evicted_total) - max by (job, spool, topic) (min_over_time(spoolraft_topic_evicted_total[1h])) > 0
+          or max by (job, spool, topic) (spoolraft_topic_evicted_total) - (
+            max by (job, spool, topic) (last_over_time(spoolraft_topic_evicted_total[14d] offset 1h))
+            or 0 * max by (job, spool, topic) (spoolraft_topic_evicted_total)
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Topic {{ $labels.topic }} removed {{ $value | humanize }} subscriptions of missing queues in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
+          description: "The topic was full. If such a queue returns, it gets no copies until it subscribes again. Check the subscriptions with `spoolraft topic get`."
+
       - alert: SpoolraftPublishesUnrouted
         expr: |
           max by (job, spool, topic) (spoolraft_topic_unrouted_total) - max by (job, spool, topic) (min_over_time(spoolraft_topic_unrouted_total[1h])) > 0

@@ -1,6 +1,9 @@
 package monitoring
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -9,6 +12,7 @@ import (
 
 // neglectSubscribers creates a topic in a new spool, with two subscribed queues. It deletes one queue, and
 // never consumes from the other. It then publishes until the remaining queue has nearly filled the spool.
+// Finally, it subscribes a queue to the [fullTopic].
 func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev", Spool: "events"})
 	must(t, err)
@@ -37,6 +41,22 @@ func neglectSubscribers(t *testing.T, nodes []*parts.Node, s server) {
 	}
 	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsSpool", spool="events", queue="slow"}`)
 	s.awaitData(t, "an alert names the deleted queue", `ALERTS{alertname="SpoolraftSubscriptionSkipped", topic="orders", queue="deleted"}`)
+
+	c = clientOf(t, nodes...)
+	_, err = c.CreateQueue(t.Context(), "newcomer", client.Settings{})
+	must(t, err)
+	_, err = c.Subscribe(t.Context(), "full", "newcomer", client.SubscribeOptions{})
+	must(t, err)
+}
+
+// fullTopic returns a directory that declares the topic "full", with 100 subscriptions of missing queues.
+func fullTopic(t *testing.T) string {
+	dir, text := t.TempDir(), []byte("subscriptions:\n")
+	for i := range 100 {
+		text = fmt.Appendf(text, "  gone-%d:\n", i)
+	}
+	must(t, os.WriteFile(filepath.Join(dir, "full.topic.yaml"), text, 0o600))
+	return dir
 }
 
 // fillDiskWithCopies gives a node a small disk, and publishes to a subscribed queue without consumers

@@ -27,8 +27,8 @@ function subscriptionRow(topicName, { queue }, refresh) {
       set(badge, now.state.replace('queue_', ''));
       const notes = [now.snsEnvelope && 'SNS envelope', now.unordered && 'unordered', now.deadLetterQueue && 'dead letters to '].filter(Boolean).join(' · ');
       say(options, h('span', {}, notes, now.deadLetterQueue && h('a', { href: pageOf(now.deadLetterQueue) }, now.deadLetterQueue)));
-      set(scope, now.filterText ? now.filterOn : 'All messages');
-      set(text, reveal(now.filterText ?? ''));
+      set(scope, now.filter ? now.filterOn : 'All messages');
+      set(text, reveal(now.filterText ?? JSON.stringify(now.filter) ?? '')); // An older node behind the same balancer sends no filterText.
       setNumber(copied, now.copiedTotal);
       setNumber(filtered, now.filteredTotal);
       setNumber(missed, now.skippedTotal);

@@ -195,7 +195,12 @@ export class Admin<P extends object> {
     options?: CallOptions,
   ): Promise<api.Subscription> {
     const { filter, ...rest } = settings;
-    let body = JSON.stringify(settings);
+    let body = JSON.stringify(settings, (_, value) => {
+      if (typeof value === "bigint" || (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)) {
+        throw new TypeError(`JavaScript rounds numbers as large as ${value}. Pass the filter as JSON text.`);
+      }
+      return value;
+    });
     if (typeof filter === "string") {
       JSON.parse(filter); // It throws unless the text is one value.
       body = JSON.stringify({ filter: 0, ...rest }).replace("0", () => filter);

@@ -75,6 +75,8 @@ export interface SubscriptionSettings {
 export interface Subscription extends SubscriptionSettings, Open {
   queue: string;
   state: string;
+  /** The filter with its exact numbers. To change other settings, pass this as the filter. */
+  filterText?: string;
   warnings?: string[];
 }
 

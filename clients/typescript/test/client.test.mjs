@@ -146,6 +146,7 @@ test("topics", async (t) => {
     assert.equal((await client.ackAndPublish(delivery, "shop:events", { id: 11 })).copies, 0);
     await client.unsubscribe("shop:events", "q");
   }
+  await assert.rejects(client.subscribe("shop:events", "q", { filter: { id: [2 ** 60] } }), /as JSON text/);
   await client.updateTopic("shop:events", { requireMatch: true });
   assert.equal((await client.getTopic("shop:events")).settings.requireMatch, true);
   await assert.rejects(client.publish("shop:events", { id: 10 }), { kind: "no_subscription" });

@@ -7,20 +7,47 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/spoolraft/spoolraft/durable"
 )
 
-// requestFile exists while an operator asks the node to bootstrap a cluster. The request is in the data
-// directory so that, unlike a setting, it is lost together with the data.
+// requestFile is locked while an operator asks the node to bootstrap a cluster. Unlike a setting or a mere
+// file, the request thus ends with the command, even if that is killed.
 const requestFile = "bootstrap"
 
-// BootstrapRequested reports whether [RequestBootstrap] has been called since the directory was opened.
-func (s *Directory) BootstrapRequested() bool { return Exists(filepath.Join(s.dir, requestFile)) }
+// BootstrapRequested reports whether [RequestBootstrap] is waiting on the directory.
+func (s *Directory) BootstrapRequested() bool { return isLocked(filepath.Join(s.dir, requestFile)) }
+
+func isLocked(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(durable.Lock(f, true), durable.ErrLocked)
+}
+
+// createLocked replaces the file at path with a locked one, which the node's user can open.
+func createLocked(path string) (*os.File, error) {
+	os.Remove(path)
+	// O_EXCL keeps root from following a symbolic link in another user's directory.
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	f.Chmod(0o644) // This overrides the umask. It may fail on a file system without permissions.
+	return f, durable.Lock(f, false)
+}
 
 // RequestBootstrap lets the node that runs on dir bootstrap a cluster, until ctx ends. It returns as soon as
 // the node is in a cluster, which may be one that already existed.
 func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err error) {
 	request := filepath.Join(dir, requestFile)
-	defer os.Remove(request)
+	var held *os.File
+	defer func() {
+		held.Close()
+		os.Remove(request)
+	}()
 	for {
 		id, err := readIdentity(dir)
 		switch {
@@ -31,11 +58,12 @@ func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err er
 		case id.ClusterID != "":
 			return id.ClusterID, id.Ended(dir)
 		default:
-			// O_EXCL keeps root from following a symbolic link in another user's directory.
-			if f, err := os.OpenFile(request, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600); err == nil {
-				f.Close()
-			} else if !errors.Is(err, os.ErrExist) {
-				return "", err
+			if !isLocked(request) {
+				held.Close()
+				// If another command or the node's check gets in the way, the next round tries again.
+				if held, err = createLocked(request); err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, durable.ErrLocked) {
+					return "", err
+				}
 			}
 			err = errors.New("check that exactly --expect nodes are running and reach each other. The node's log says what it waited for")
 		}

@@ -168,7 +168,7 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 // openIdentity finishes what interrupted commands have left, loads the identity, and compares it with the
 // node's other data directories.
 func (s *Directory) openIdentity(cfg *Config) (err error) {
-	if err := errors.Join(finishSwap(s.dir), os.RemoveAll(filepath.Join(s.dir, requestFile))); err != nil {
+	if err := finishSwap(s.dir); err != nil {
 		return err
 	}
 	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {

@@ -25,7 +25,7 @@ func (n *Node) watchRivals(stop <-chan struct{}) {
 			return
 		}
 		members, peers := n.raft.Members(), n.discovery.Peers()
-		if by := membership.Successor(self.ClusterID, members, peers); by != "" && (!led || time.Since(started) < discoveryTime) {
+		if by := membership.Successor(self, members, peers); by != "" && (!led || time.Since(started) < discoveryTime) {
 			n.identity.Retire(storage.RetiredReplaced, by)
 			return
 		}

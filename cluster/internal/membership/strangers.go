@@ -71,9 +71,18 @@ func Rival(own string, members []member.ID, peers []discovery.Peer) (cluster str
 }
 
 // Successor returns a peer whose cluster has replaced this node's in a restore or a recovery, or "".
-func Successor(own string, members []member.ID, peers []discovery.Peer) member.ID {
-	for _, p := range rivals(own, members, peers) {
-		if slices.Contains(strings.Fields(p.Replaces), own) {
+//
+// A cluster that runs elsewhere under the name of a live node is a copy, as in a rehearsal, and replaces nothing.
+func Successor(self discovery.Peer, members []member.ID, peers []discovery.Peer) member.ID {
+	live := map[string]bool{self.NodeID: true}
+	for _, p := range peers {
+		if p.ClusterID == self.ClusterID {
+			live[p.NodeID] = true
+		}
+	}
+	for _, p := range rivals(self.ClusterID, members, peers) {
+		isCopy := !p.Seed && slices.ContainsFunc(peers, func(q discovery.Peer) bool { return q.ClusterID == p.ClusterID && live[q.NodeID] })
+		if !isCopy && slices.Contains(strings.Fields(p.Replaces), self.ClusterID) {
 			return p.ID()
 		}
 	}

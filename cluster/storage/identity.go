@@ -59,7 +59,7 @@ func (i *Identity) fenced() bool {
 
 // ErrRemoved says that the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster and cannot rejoin with this data directory. To add it again, " +
-	"start it on a new, empty directory. If another node has taken its node ID, choose a different one")
+	"empty the directory with spoolraft cluster reset --data DIR, and start it. If another node has taken its node ID, choose a different one")
 
 // Retirement is the reason why a node stopped to protect the cluster's data, although it was not removed.
 // As an error it matches [ErrRemoved], so the process exits with the same code as after a removal.
@@ -77,14 +77,15 @@ const (
 
 func (r Retirement) Error() string {
 	const (
-		replace = "If the cluster has a leader without this node, you can start the node on a new directory instead. "
+		replace = "If the cluster has a leader without this node, you can instead run spoolraft cluster reset --data DIR and start the node. "
 		undo    = "To undo the retirement, run: spoolraft cluster reinstate --data DIR"
 	)
 	switch r {
 	case RetiredReplaced:
 		return "this data has been replaced by a restore, a recovery or a reset, so a node on it would serve an abandoned cluster. " +
 			"If the node's current data is in a directory above or below this one, start it with that as --data (SPOOLRAFT_DATA). " +
-			"Otherwise run spoolraft cluster reset --data DIR, which keeps this data, and start the node to let it join the new cluster. " + undo
+			"Otherwise run spoolraft cluster reset --data DIR, which keeps this data, and start the node to let it join the new cluster. " +
+			"If the new cluster is a mistake, stop its nodes instead. " + undo
 	case RetiredClone:
 		return "this node retired because another process is running as the same member: one of the two data directories is a clone. Keep this directory. " +
 			"If the other process is the right one, leave this one stopped. Otherwise stop the other one first. " + undo
@@ -297,7 +298,7 @@ func (e DamagedError) Error() string {
 		s += fmt.Sprintf(" (%v)", e.Err)
 	}
 	return s + "; this node will not start on it. Keep the data directory. If the cluster has a leader without this node, " +
-		"start the node on a new, empty directory, and it rejoins under its name. Do not restore an older copy, " +
+		"run spoolraft cluster reset --data DIR, which keeps the data, and start the node. It rejoins under its name. Do not restore an older copy, " +
 		"which lacks what the node has acknowledged since"
 }
 

@@ -23,6 +23,7 @@ type Remains struct {
 	NowMs                         int64    // the state machine's clock after the last entry, in Unix milliseconds
 	Queues, Messages              int
 	Removed                       bool            // the node was removed from the cluster
+	Replaced                      bool            // a restore, a recovery or a reset has replaced this data
 	Successor                     string          // the id of a cluster that was already recovered from this directory
 	Damaged                       snapshot.Losses // the messages that a recovery discards, because their payloads are damaged
 	Aside                         string          // where a recovery has put the data that it replaced
@@ -74,7 +75,7 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 	if r.ClusterID == "" || m == nil || m.ClusterID() != r.ClusterID {
 		return nil, fmt.Errorf("%s: this node never received any cluster data", dir)
 	}
-	r.Removed, r.Successor = r.id.Removed, r.id.Successor
+	r.Removed, r.Replaced, r.Successor = r.id.Removed, r.id.Retired == RetiredReplaced, r.id.Successor
 	r.NowMs = m.NowMs()
 	for q := range m.Image().Queues() {
 		r.Queues++

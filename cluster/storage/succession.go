@@ -43,6 +43,9 @@ func replacedIn(dir, nodeID, source string) string {
 	}
 	if id, err := readIdentity(dir); err == nil && id.ClusterID != "" {
 		source, earlier = id.ClusterID, id.Replaces
+		if id.Unstarted { // That cluster has no other nodes, and must not displace one that has.
+			source, earlier = earlier, source
+		}
 	}
 	all := slices.Compact(strings.Fields(source + ids + " " + earlier))
 	return strings.Join(all[:min(len(all), maxReplaced)], " ")

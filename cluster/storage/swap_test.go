@@ -100,6 +100,9 @@ func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
 	}
 	r, err := Examine(aside)
 	noError(t, err)
+	if !r.Replaced {
+		t.Error("the old data passes for current")
+	}
 	cluster, err := r.Recover(dir)
 	noError(t, err)
 	r.Close()
@@ -107,6 +110,19 @@ func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
 	noError(t, err)
 	if deleted, err := Prune(dir); err != nil || Exists(aside) || clusterIn(t, dir) != cluster {
 		t.Errorf("deleted %q: %v", deleted, err)
+	}
+}
+
+func TestRepeatedRestoresRememberTheClusterThatRan(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	ran, err := startOn(t, dir)
+	noError(t, err)
+	for range maxReplaced + 1 {
+		restoreInto(t, dir, true)
+	}
+	if id, err := readIdentity(dir); err != nil || !strings.Contains(id.Replaces, ran.ClusterID) {
+		t.Errorf("%+v does not replace %s: %v", id, ran.ClusterID, err)
 	}
 }
 

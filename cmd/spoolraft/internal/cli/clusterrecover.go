@@ -106,6 +106,9 @@ func (f *recoverFlags) account(r *storage.Remains) string {
 	if r.Removed {
 		b.WriteString("NOTE: this node was removed from the cluster, which may have continued without it.\n\n")
 	}
+	if r.Replaced {
+		b.WriteString("NOTE: a restore, a recovery or a reset has replaced this data. It lacks all later changes, even if its term is the highest.\n\n")
+	}
 	if r.Successor != "" {
 		fmt.Fprintf(&b, "NOTE: the cluster %s was recovered from this directory before. Recovering again would create a second cluster.\n\n", r.Successor)
 	}

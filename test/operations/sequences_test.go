@@ -125,7 +125,7 @@ func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
 
 func (s *sequence) install(fromRelease bool) {
 	s.nodes, s.machines = []string{"n1", "n2", "n3"}, 3
-	s.run("path=$PATH repo=$REPO")
+	s.run("path=$PATH repo=$REPO; use_subdirectory n3")
 	if fromRelease {
 		s.heldBack = s.anyNode()
 		s.run("PATH=$OLD:$PATH REPO=$OLD")
@@ -200,6 +200,7 @@ func (s *sequence) rollBack() {
 	switch {
 	case s.heldBack != "":
 		s.take(func() { s.follow("Upgrade", s.heldBack) })
+		s.run("waits_for_health $(others)")
 		s.follow("Roll back", s.heldBack)
 	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
 		node := s.anyNode()

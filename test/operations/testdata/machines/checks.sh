@@ -37,3 +37,16 @@ refuses() {
   on "$1" systemctl start spoolraft
   eventually on "$1" '! systemctl is-active spoolraft' && eventually grep "$2" "$NETWORK${1#n}.log"
 }
+
+# use_subdirectory NODE configures a machine as a recovery by an earlier release left it.
+use_subdirectory() {
+  on "$1" 'mkdir -p /etc/spoolraft && printf "SPOOLRAFT_DATA=%s\n" /var/lib/spoolraft/recovered > /etc/spoolraft/environment'
+}
+
+# waits_for_health NODE... checks that an upgrade or a rollback restarts no node of an unhealthy cluster.
+waits_for_health() (
+  before=$(cat machines/*/etc/systemd/system/*.running/pid)
+  eval 'healthy() { false; }'
+  upgrade "$@"
+  [ "$(cat machines/*/etc/systemd/system/*.running/pid)" = "$before" ] || echo "a node was restarted"
+)

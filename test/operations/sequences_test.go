@@ -20,7 +20,7 @@ import (
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed of TestSequences; an odd seed begins with the latest release")
 	sequences = flag.Uint64("sequences", 1, "how many sequences TestSequences runs")
-	rounds    = flag.Int("rounds", 1, "how often each sequence runs every runbook")
+	rounds    = flag.Int("rounds", 0, "how often each sequence runs every runbook; 0 runs a short selection")
 )
 
 // TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md in a random
@@ -43,7 +43,7 @@ func TestSequences(t *testing.T) {
 			if err := os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			runPage(t, binary, page, time.Duration(1+*rounds)*pageTimeout)
+			runPage(t, binary, page, time.Duration(2+*rounds)*pageTimeout)
 		})
 	}
 }
@@ -66,6 +66,13 @@ func (s *sequence) draw(release string, fromRelease bool) {
 	s.run("source $REPO/test/operations/testdata/machines/simulate.sh; source $REPO/test/operations/testdata/machines/checks.sh")
 	s.run("curl --version > /dev/null; OLD=%s NETWORK=%s", release, pageMachines) // Naming curl asks for it.
 	s.install(fromRelease)
+	if *rounds == 0 {
+		if fromRelease {
+			s.take(s.upgrade)
+		}
+		s.take(s.renew, s.rollBack, s.recover, s.restore)
+		s.take(s.grow) // This comes last, because the other steps take longer with more nodes.
+	}
 	for range *rounds {
 		// The release has no commands for the later steps.
 		early, later := []func(){s.grow, s.shrink, s.renew, s.changeCA}, []func(){s.replace, s.recover, s.restore, s.rollBack}
@@ -143,7 +150,7 @@ func (s *sequence) install(fromRelease bool) {
 
 func (s *sequence) grow() {
 	for range 1 + s.IntN(2) {
-		if len(s.nodes) < min(3+*rounds, 5) { // A short sequence stays small.
+		if len(s.nodes) < min(4+*rounds, 5) { // A short sequence stays small.
 			s.machines++
 			s.nodes = append(s.nodes, fmt.Sprint("n", s.machines))
 			s.follow("Add a node", s.nodes[len(s.nodes)-1])
@@ -190,6 +197,7 @@ func (s *sequence) checkKeys() {
 
 func (s *sequence) upgrade() {
 	s.follow("Upgrade", s.heldBack)
+	s.run("waits_for_health $N")
 	s.follow("Finish the upgrade", s.heldBack)
 	s.heldBack = ""
 	s.checkKeys()
@@ -200,7 +208,6 @@ func (s *sequence) rollBack() {
 	switch {
 	case s.heldBack != "":
 		s.take(func() { s.follow("Upgrade", s.heldBack) })
-		s.run("waits_for_health $(others)")
 		s.follow("Roll back", s.heldBack)
 	case releases.Latest().LogVersion < uint8(fsm.LastVersion):
 		node := s.anyNode()

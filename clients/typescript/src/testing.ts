@@ -142,7 +142,6 @@ class TestSpool<P extends object = AnyPayloads> {
     const { client } = this;
     const { spool } = client.requests;
     try {
-      for (const { name } of await client.listSchedules().catch(() => [])) await client.deleteSchedule(name);
       for (const { name } of await client.listTopics()) await client.deleteTopic(name);
       for (const { name } of await client.list<Queue>(`${spool}/queues`, {})) await client.deleteQueue(name);
       await client.call({ method: "DELETE", path: spool, idempotent: true, read: expectStatus(204) });

@@ -6,6 +6,7 @@ import { SHORTCUT_TIMEOUT, Shortcut } from "./leader.js";
 import { BatchLimit, CONNECT_TIMEOUT, type Exchange, LARGE_BODY, Link, type Response } from "./link.js";
 import { Failure, History, type Limits, Pace } from "./retry.js";
 import { afterPoll, now } from "./time.js";
+import { Turns } from "./turns.js";
 
 const LEGACY_FOR = 5000; // Fallbacks are used for this long before the client checks for an upgrade.
 
@@ -26,6 +27,7 @@ export class Transport {
   met = false;
   readonly #links: Record<string, Link>;
   readonly #shortcut: Shortcut;
+  readonly #turns = new Turns();
   #node: number;
   #upgradeCheckAt = Infinity;
 
@@ -68,8 +70,16 @@ export class Transport {
     }
   }
 
-  /** Makes one attempt, in the best form that the cluster supports. */
+  /** Makes one attempt. Receives, single settlements and renewals have no body, so they never wait behind sends. */
   async attempt<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
+    if (!request.body) return this.#attemptBestForm(request, pace);
+    if (await this.#turns.take(pace)) return this.#attemptBestForm(request, pace).finally(() => this.#turns.pass());
+    const message = "The request was not sent, because the call ended while it waited behind others. Use batches.";
+    return new Failure(new UnavailableError(message, { cause: pace.limits.signal?.reason }), { final: true });
+  }
+
+  /** Uses the best form of a request that the cluster supports. */
+  async #attemptBestForm<T>(request: Request<T>, pace: Pace): Promise<T | Failure> {
     if (!request.fallback) return this.#attempt(request, pace, pace.timeout);
     if (now() >= this.#upgradeCheckAt) await this.#checkUpgrade(pace);
     const known = this.legacy;

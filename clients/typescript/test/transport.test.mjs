@@ -121,3 +121,20 @@ test("writes move to the leader, and back when it fails", async (t) => {
   await client.send("q", "a", keyed);
   assert.equal(writes(), 1);
 });
+
+test("a burst of sends takes turns, and one that is aborted while it waits was not sent", async (t) => {
+  let held = [];
+  const node = await scripted(t, (_, response) => (held ? held.push(response) : stored(response)));
+  const client = connect(node.url, { timeoutMs: 600_000, retryForMs: Infinity });
+  const sends = Array.from({ length: 300 }, (_, i) => client.send("q", i));
+  const controller = new AbortController();
+  const last = client.send("q", "last", { signal: controller.signal });
+  await until(() => held.length >= 256);
+  controller.abort();
+  await assert.rejects(last, { name: "UnavailableError", message: /waited behind others/ });
+  assert.equal(held.length, 256);
+  for (const response of held) stored(response);
+  held = undefined;
+  await Promise.all(sends);
+  assert.equal(node.requests.length, 300);
+});

@@ -20,9 +20,14 @@ const (
 const (
 	// outageAfter is how many different messages must fail in a row before the service is blamed instead.
 	outageAfter = 10
-	// countEvery is how often a failure still counts during an outage. The messages may all be bad after all,
-	// and must not block their ordered groups forever.
-	countEvery = time.Minute
+	// Now and then, a failure still counts during an outage. The messages may all be bad after all, and must not
+	// block their ordered groups forever. The interval doubles within these limits.
+	minCountEvery, maxCountEvery = time.Minute, time.Hour
+	// singledOutAfter is how often the service must turn a message away again, with a success of another message
+	// in between, before that message is blamed instead.
+	singledOutAfter = 3
+	// maxRefusals limits the number of messages whose refusals are remembered.
+	maxRefusals = 100_000
 	// maxOutageDelay limits the delay of a released message, and so how long it waits after an outage.
 	maxOutageDelay = time.Minute
 	// The pause of all requests to an unavailable service follows Retry-After within these limits.
@@ -32,11 +37,18 @@ const (
 // policy decides whether a failure is the fault of the message or of the service.
 type policy struct {
 	mu           sync.Mutex
-	hasSucceeded bool
-	failed       []string  // the ids of up to outageAfter messages that have failed since the last success
-	failingSince time.Time // zero after a success
-	countedAt    time.Time // when a failure last counted as a retry
+	successes    int
+	refusals     map[string]refusal // by message id
+	failed       []string           // the ids of up to outageAfter messages that have failed since the last success
+	failingSince time.Time          // zero after a success
+	countedAt    time.Time          // when a failure last counted as a retry
 	pausedUntil  time.Time
+}
+
+// refusal describes a message for which the service has seemed unavailable.
+type refusal struct {
+	successes int // the policy's count at the latest refusal
+	repeats   int // the later refusals that followed a success
 }
 
 // decide records the result of a request, and returns how to settle its message. A nack without a delay gets
@@ -47,33 +59,58 @@ func (p *policy) decide(id string, status int, retryAfter time.Duration) (_ clie
 	now := time.Now()
 	switch {
 	case status/100 == 2:
-		p.hasSucceeded, p.failed, p.failingSince = true, nil, time.Time{}
+		p.successes++
+		p.failed, p.failingSince = nil, time.Time{}
+		delete(p.refusals, id)
 		return client.OpAck, 0
-	case status == http.StatusUnprocessableEntity:
-		return client.OpFail, 0
+	case isBusy(status), deniesAccess(status):
+		return p.decideRefusal(id, status, retryAfter)
 	case p.failingSince.IsZero():
 		p.failingSince, p.countedAt = now, now
 	}
 	outage := len(p.failed) == outageAfter
 	if suggestsWrongSetup(status) {
-		outage = !p.hasSucceeded || len(p.failed) > 0
+		outage = p.successes == 0 || len(p.failed) > 0
 	}
-	switch {
-	case isUnavailable(status):
-		if until := now.Add(min(max(retryAfter, minPause), maxPause)); until.After(p.pausedUntil) {
-			p.pausedUntil = until
-		}
-		return client.OpRelease, max(retryAfter, minPause)
-	case !outage, now.Sub(p.countedAt) >= countEvery:
+	countEvery := min(max(p.countedAt.Sub(p.failingSince), minCountEvery), maxCountEvery)
+	if !outage || now.Sub(p.countedAt) >= countEvery {
 		if !outage && !slices.Contains(p.failed, id) {
 			p.failed = append(p.failed, id)
 		}
 		p.countedAt = now
+		if status == http.StatusUnprocessableEntity {
+			return client.OpFail, 0
+		}
 		return client.OpNack, retryAfter
 	}
 	// Other messages are not held up, because one of them may prove that the service works.
 	limit := min(max(now.Sub(p.failingSince), time.Second), maxOutageDelay)
 	return client.OpRelease, cmp.Or(retryAfter, limit-rand.N(limit/2))
+}
+
+// decideRefusal pauses all requests, unless the service keeps refusing this message while it accepts others. A
+// few such messages would otherwise keep the worker paused until they expire.
+func (p *policy) decideRefusal(id string, status int, retryAfter time.Duration) (client.Op, time.Duration) {
+	r, known := p.refusals[id]
+	othersSucceed := known && p.successes > r.successes
+	if othersSucceed {
+		r.repeats++
+	}
+	if p.refusals == nil || len(p.refusals) == maxRefusals {
+		p.refusals = map[string]refusal{}
+	}
+	p.refusals[id] = refusal{p.successes, r.repeats}
+	switch {
+	case r.repeats < singledOutAfter:
+		if until := time.Now().Add(min(max(retryAfter, minPause), maxPause)); until.After(p.pausedUntil) {
+			p.pausedUntil = until
+		}
+		return client.OpRelease, max(retryAfter, minPause)
+	case othersSucceed && deniesAccess(status):
+		return client.OpNack, retryAfter
+	}
+	// An overloaded service also refuses some messages many times, so this never counts.
+	return client.OpRelease, max(retryAfter, min(time.Duration(r.repeats*r.repeats)*time.Second, maxOutageDelay))
 }
 
 func (p *policy) pauseLeft() time.Duration {
@@ -82,11 +119,15 @@ func (p *policy) pauseLeft() time.Duration {
 	return time.Until(p.pausedUntil)
 }
 
-// isUnavailable reports whether any other message would have got the same status.
-func isUnavailable(status int) bool {
+// isBusy reports whether a status says that the service is down or overloaded.
+func isBusy(status int) bool {
+	return status == unreachable || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+}
+
+// deniesAccess reports whether a status says that the worker has the wrong address or credentials.
+func deniesAccess(status int) bool {
 	switch status {
-	case unreachable, http.StatusUnauthorized, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired,
-		http.StatusTooManyRequests, http.StatusServiceUnavailable:
+	case http.StatusUnauthorized, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired:
 		return true
 	}
 	return status/100 == 3

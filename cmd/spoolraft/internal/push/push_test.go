@@ -19,14 +19,14 @@ import (
 func TestAnHourOfFailuresCostsFewRetries(t *testing.T) {
 	for status, want := range map[int]int{
 		unreachable: 0, 301: 0, 401: 0, 405: 0, 429: 0, 503: 0,
-		403: 59, 404: 59, 502: 59,
-		noResponse: outageAfter + 59, 400: outageAfter + 59, 500: outageAfter + 59,
+		403: 6, 404: 6, 502: 6,
+		noResponse: outageAfter + 6, 400: outageAfter + 6, 422: outageAfter + 6, 500: outageAfter + 6,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p policy
 			counted := 0
 			for i := range 3600 {
-				if op, delay := p.decide(strconv.Itoa(i%100), status, 0); op == client.OpNack {
+				if op, delay := p.decide(strconv.Itoa(i%100), status, 0); op == client.OpNack || op == client.OpFail {
 					counted++
 				} else if op != client.OpRelease || delay <= 0 || delay > maxOutageDelay {
 					t.Fatalf("status %d gives operation %v with the delay %v", status, op, delay)
@@ -70,6 +70,25 @@ func TestAGatewayErrorCountsOnlyAfterASuccess(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOneRefusedMessageStopsPausingTheOthers(t *testing.T) {
+	for status, want := range map[int]client.Op{302: client.OpNack, 401: client.OpNack, 429: client.OpRelease, 503: client.OpRelease} {
+		synctest.Test(t, func(t *testing.T) {
+			var p policy
+			for i := range 20 {
+				p.decide("good", 200, 0)
+				op, _ := p.decide("bad", status, 0)
+				if early := i < singledOutAfter; early != (p.pauseLeft() > 0) || early && op != client.OpRelease || !early && op != want {
+					t.Fatalf("refusal %d with status %d gives operation %v and a pause of %v", i, status, op, p.pauseLeft())
+				}
+				time.Sleep(minPause)
+			}
+			if op, delay := p.decide("bad", status, 0); op != client.OpRelease || delay != maxOutageDelay {
+				t.Errorf("without a success, status %d gives operation %v with the delay %v", status, op, delay)
+			}
+		})
+	}
 }
 
 func TestRetryAfterPausesAllRequests(t *testing.T) {

@@ -5,7 +5,12 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 )
+
+// sameRequest is how long further signals count as the first. Wrappers such as npx pass on a Ctrl-C that the
+// whole process group has already got.
+const sameRequest = 500 * time.Millisecond
 
 // untilSignal returns a context that is canceled by the first stop signal. Later signals have their
 // default effect. untilSignal also makes the process ignore SIGPIPE, so that closed output does not stop
@@ -13,7 +18,7 @@ import (
 func untilSignal(parent context.Context, more ...os.Signal) (context.Context, context.CancelFunc) {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, cancel := signal.NotifyContext(parent, append(more, syscall.SIGINT, syscall.SIGTERM)...)
-	context.AfterFunc(ctx, cancel)
+	context.AfterFunc(ctx, func() { time.AfterFunc(sameRequest, cancel) })
 	return ctx, cancel
 }
 

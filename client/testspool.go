@@ -155,18 +155,22 @@ func (s *TestSpool) next(queue string) *Delivery {
 	ctx := s.t.Context()
 	for {
 		d, err := s.Client.ReceiveWith(ctx, queue, ReceiveOptions{LeaseFor: testLease})
-		if e, ok := errors.AsType[*Error](err); ok && e.Kind == RateLimited && sleep(ctx, cmp.Or(e.RetryAfter, errorPause)) {
-			continue
-		}
-		s.must(err)
-		if d == nil {
-			q, err := s.Client.Queue(ctx, queue)
+		limit, _ := errors.AsType[*Error](err)
+		if !errors.Is(err, RateLimited) {
 			s.must(err)
-			if q.Settings.Paused {
-				s.t.Fatalf("spoolraft: queue %s is paused, so it cannot be drained", queue)
-			}
 		}
-		return d
+		if d != nil {
+			return d
+		}
+		q, err := s.Client.QueueCounts(ctx, queue)
+		s.must(err)
+		if q.Settings.Paused {
+			s.t.Fatalf("spoolraft: queue %s is paused, so it cannot be drained", queue)
+		}
+		if limit == nil || q.Stats.Visible == 0 { // An empty queue reports its rate limit too.
+			return nil
+		}
+		sleep(ctx, cmp.Or(limit.RetryAfter, errorPause))
 	}
 }
 

@@ -41,6 +41,7 @@ func TestGoFixture(t *testing.T) {
 		"twice":      {options: client.DrainOptions{Twice: true}, calls: 2},
 		"no-backoff": {payload: "flaky", settings: client.Settings{RetryBackoff: &client.RetryBackoff{InitialSeconds: 3600, MaxSeconds: 3600}}, calls: 3},
 		"rate-limit": {payload: "flaky", settings: client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 100_000, Burst: 1}}, calls: 3},
+		"last-token": {settings: client.Settings{RecvRateLimit: &client.RateLimit{IntervalMicros: 3600e6, Burst: 1}}, calls: 1},
 		"failure":    {payload: "poison", calls: 11, left: 1, fatal: "failed: error 0"},
 		"allowed":    {payload: "invalid", options: client.DrainOptions{AllowFailures: true}, calls: 1, left: 1},
 		"endless":    {payload: "poison", settings: client.Settings{UnlimitedRetries: new(true)}, calls: 99, left: 1, fatal: "100 times"},

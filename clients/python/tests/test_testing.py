@@ -73,6 +73,12 @@ def test_retries_need_no_backoff(own: Spool, style: str) -> None:
     assert own.sent("q") == []
 
 
+def test_an_empty_queue_is_not_awaited_for_its_rate_limit(own: Spool) -> None:
+    own.client.update_queue("q", recvRateLimit={"intervalMicros": 3_600_000_000, "burst": 1})
+    own.client.send("q", "a")
+    assert len(own.drain("q", lambda _: None)) == 1
+
+
 def test_failures(own: Spool) -> None:
     def broken(delivery: Delivery) -> None:
         raise (spoolraft.Permanent if delivery.text == "invalid" else ValueError)(f"error {delivery.retries}")

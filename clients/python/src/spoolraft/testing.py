@@ -164,6 +164,8 @@ class Spool:
             except Error as e:  # Client.receive would report a rate limit as an empty queue
                 if e.kind != "rate_limited":
                     raise
+                if not self.client.get_queue(queue)["stats"]["visible"]:
+                    return None
                 time.sleep(e.retry_after or 1)
         if not deliveries and self.client.get_queue(queue)["settings"].get("paused"):
             raise RuntimeError(f"The queue {queue} is paused, so it cannot be drained.")

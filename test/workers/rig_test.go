@@ -2,6 +2,7 @@ package workers
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -111,12 +112,22 @@ func newSite(t *testing.T, k kind, nodes []*parts.Node, settings client.Settings
 	s := &site{t: t, kind: k, nodes: parts.URLs(nodes), dir: t.TempDir()}
 	s.spool = strings.ReplaceAll(t.Name(), "/", ":") + ":" + k.name + filepath.Base(s.dir)
 	s.Client = connect(t, s.spool, s.nodes...)
-	_, err := s.CreateSpool(t.Context(), s.spool, client.SpoolSettings{})
-	must(t, err)
+	create(t, func() (any, error) { return s.CreateSpool(t.Context(), s.spool, client.SpoolSettings{}) })
 	settings.DedupWindowSeconds = new(3600)
-	_, err = s.CreateQueue(t.Context(), "q", settings)
-	must(t, err)
+	create(t, func() (any, error) { return s.CreateQueue(t.Context(), "q", settings) })
 	return s
+}
+
+// create repeats the creation of a spool or a queue if an election has left its outcome unknown.
+func create(t *testing.T, request func() (any, error)) {
+	t.Helper()
+	_, err := request()
+	for tries := 0; tries < 5 && errors.Is(err, client.Unknown); tries++ {
+		if _, err = request(); errors.Is(err, client.SpoolExists) || errors.Is(err, client.QueueExists) {
+			return
+		}
+	}
+	must(t, err)
 }
 
 func connect(t *testing.T, spool string, nodes ...string) *client.Client {

@@ -100,7 +100,7 @@ kind: StatefulSet
 metadata:
   name: spoolraft
   labels: {app.kubernetes.io/name: spoolraft}
-  annotations: {spoolraft/chart: "spoolraft", spoolraft/pod-checksum: "cfa9ff65ed812175"}
+  annotations: {spoolraft/pod-checksum: "cfa9ff65ed812175"}
 spec:
   serviceName: spoolraft-nodes
   replicas: 3

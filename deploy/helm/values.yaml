@@ -1,8 +1,8 @@
 # See docs/operations/kubernetes.md.
 
-# Resources and secrets are named after the release, or RELEASE-spoolraft in a dependency whose
-# release does not have "spoolraft" in its name. This value replaces that NAME. Never change the
-# name of a running cluster, because its volumes have it too.
+# Resources and secrets are named after the release, or RELEASE-spoolraft if a parent chart's template
+# PARENT.fullname gives the release's name. This value replaces that NAME: set it in a dependency.
+# Never change the name of a running cluster, because its volumes have it too.
 fullnameOverride: ""
 
 # A parent chart can use this as the condition of its dependency.

@@ -161,10 +161,25 @@ func parentOf(t *testing.T, dir string) string {
 }
 
 func TestADependencyLeavesTheReleaseNameToItsParent(t *testing.T) {
-	helm := []string{"template", "acme", parentOf(t, chart), "--kube-version", "1.30.0", "--set"}
+	parent := parentOf(t, chart)
+	keepsName := func(release string) {
+		t.Helper()
+		text := output(t, testtool.Command(t, testtool.Helm, "template", release, parent, "--kube-version", "1.30.0", "--set", "spoolraft.image=spoolraft:2"))
+		if !strings.Contains(text, "serviceName: "+release+"-nodes") {
+			t.Errorf("nothing collides with %s, but it is renamed and loses its volumes:\n%s", release, text)
+		}
+	}
+	keepsName("acme-shop")
+	scaffold := filepath.Join(t.TempDir(), "shop")
+	output(t, testtool.Command(t, testtool.Helm, "create", scaffold))
+	must(t, os.Mkdir(filepath.Join(parent, "templates"), 0o700))
+	must(t, os.Rename(filepath.Join(scaffold, "templates/_helpers.tpl"), filepath.Join(parent, "templates/_helpers.tpl")))
+	keepsName("acme")
+
+	helm := []string{"template", "acme-shop", parent, "--kube-version", "1.30.0", "--set"}
 	text := output(t, testtool.Command(t, testtool.Helm, append(helm, "spoolraft.image=spoolraft:2,spoolraft.backup.to=s3:b,spoolraft.monitoring.scrape=true")...))
 	checkManifest(t, decode(t, text), settings(t))
-	if strings.Count(text, "acme") != strings.Count(text, "acme-spoolraft") {
+	if strings.Count(text, "acme") != strings.Count(text, "acme-shop-spoolraft") {
 		t.Errorf("the chart uses the bare name of the release:\n%s", text)
 	}
 	if text := output(t, testtool.Command(t, testtool.Helm, append(helm, "spoolraft.enabled=false")...)); strings.TrimSpace(text) != "" {

@@ -3,22 +3,39 @@
 any value that an earlier chart lacked.
 */}}
 
-{{/* The name of the cluster. A dependency that already runs under the release's name keeps it, and so its volumes. */}}
+{{/*
+The name of the cluster and its volumes. It is the release's name, unless a parent chart uses that for
+its own resources. A cluster that Helm can look up keeps its name in any case.
+*/}}
 {{- define "spoolraft.name" -}}
 {{- if not .clusterName }}
-  {{- $name := .Release.Name }}
-  {{- if .Values.fullnameOverride }}
-    {{- $name = .Values.fullnameOverride }}
-  {{- else if and (contains "/charts/" .Template.BasePath) (not (and (eq .Chart.Name "spoolraft") (contains "spoolraft" $name))) }}
-    {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-    {{- $owner := dig "metadata" "annotations" "spoolraft/chart" .Chart.Name $live }}
-    {{- if or (ne (dig "spec" "serviceName" "" $live) (print $name "-nodes")) (ne $owner .Chart.Name) }}
-      {{- $name = print $name "-" (kebabcase .Chart.Name) }}
+  {{- $name := .Values.fullnameOverride | default .Release.Name }}
+  {{- if and (not .Values.fullnameOverride) (contains "/charts/" .Template.BasePath) }}
+    {{- $distinct := print $name "-spoolraft" }}
+    {{- if eq (include "spoolraft.parentName" .) $name }}
+      {{- $name = $distinct }}
+    {{- end }}
+    {{- range list $distinct .Release.Name }}
+      {{- if eq (dig "spec" "serviceName" "" (lookup "apps/v1" "StatefulSet" $.Release.Namespace .)) (print . "-nodes") }}
+        {{- $name = . }}
+      {{- end }}
     {{- end }}
   {{- end }}
   {{- $_ := set . "clusterName" $name }}
 {{- end }}
 {{- .clusterName }}
+{{- end }}
+
+{{/*
+The name of the parent's resources, if it has the conventional template PARENT.fullname and the release
+is named after it. An empty definition replaces no template, and only stands in for a missing one.
+*/}}
+{{- define "spoolraft.parentName" -}}
+{{- $parent := first (splitList "/" .Template.BasePath) }}
+{{- if and (contains $parent .Release.Name) (ne $parent "spoolraft") }}
+  {{- $scope := dict "Chart" (dict "Name" $parent) "Release" .Release "Template" .Template "Values" (pick .Values "global") }}
+  {{- tpl (printf "{{ block %q . }}{{ end }}" (print $parent ".fullname")) $scope }}
+{{- end }}
 {{- end }}
 
 {{/* A StatefulSet's selector cannot change, so this must remain its only label. */}}

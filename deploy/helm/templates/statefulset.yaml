@@ -17,7 +17,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ include "spoolraft.labels" . }}
-  annotations: {spoolraft/chart: {{ quote .Chart.Name }}, spoolraft/pod-checksum: {{ quote $checksum }}}
+  annotations: {spoolraft/pod-checksum: {{ quote $checksum }}}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}

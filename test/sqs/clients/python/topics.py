@@ -32,8 +32,8 @@ def fanout(name: str) -> str:
     }
     message_id = sns.publish(TopicArn=topic, Message=BODY, MessageAttributes=attributes)["MessageId"]
     entries = [{"Id": "good", "Message": "two"}, {"Id": "bad", "Message": ""}]
-    failed = sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=entries)["Failed"]
-    expect([(f["Id"], f["SenderFault"]) for f in failed], [("bad", True)])
+    expect(error_of(sns.publish_batch, TopicArn=topic, PublishBatchRequestEntries=entries)["Code"], "InvalidParameter")
+    sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=entries[:1])
     expect([(m["Body"], m["MessageAttributes"]) for m in receive(billing)], [(BODY, attributes)])
     notifications = [json.loads(m["Body"]) for m in receive(audit)]
     expect([n["Message"] for n in notifications], [BODY, "two"])

@@ -132,6 +132,9 @@ var sized = map[string]func(n int) request{
 	"Filter of a subscription": func(n int) request {
 		return put(topicPath+"/subscriptions/orders", `{"filter":{"a":["`+strings.Repeat("x", n-len(`{"a":[""]}`))+`"]}}`)
 	},
+	"Payload and attributes of a schedule": func(n int) request {
+		return put("/v1/spools/default/schedules/sized", `{"cron":"0 0 29 2 *","queue":"orders","payload":"`+strings.Repeat("x", n)+`"}`)
+	},
 	"Attribute name": func(n int) request {
 		return post(sendPath, "x", "Spooler-Attributes", `{"`+strings.Repeat("a", n)+`":""}`)
 	},
@@ -262,6 +265,9 @@ var counted = map[string]struct {
 	"API keys stored in the cluster": {1, func(n int) request { return put(keyPath(n), `{"name":"k","scopes":["read"]}`) }},
 	"Channels per cluster": {2 + deepest, func(n int) request {
 		return put(fmt.Sprint("/v1/channels/c", n), `{"steps":[`+enqueue+`]}`)
+	}},
+	"Schedules per cluster": {1, func(n int) request {
+		return put(fmt.Sprint("/v1/spools/default/schedules/s", n), `{"cron":"0 0 29 2 *","queue":"orders"}`)
 	}},
 	"Connectors per cluster": {0, func(n int) request {
 		return put(fmt.Sprint("/v1/connectors/c", n), `{"type":"cache","backend":"memory"}`)

@@ -55,7 +55,7 @@ func TestMissingKafkaIsNoted(t *testing.T) {
 }
 
 func TestBadSelections(t *testing.T) {
-	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "workload=fill", "workload=drain,batch=1001"} {
+	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "workload=fill", "workload=drain,batch=1001", "workload=fill,batch=65,size=1048576"} {
 		if _, err := parseTrial(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}

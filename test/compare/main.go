@@ -77,7 +77,7 @@ func parse(args []string) (*options, error) {
 	f.Int64Var(&o.plan.MaxBytes, "max-bytes", 4<<30, "payload bytes after which a measurement ends early, to limit disk use")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
 	var custom []trial
-	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,text=true or workload=drain,batch=100,memory=1GiB,lazy=true; repeatable", func(text string) error {
+	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,memory=1GiB,lazy=true; repeatable", func(text string) error {
 		t, err := parseTrial(text)
 		custom = append(custom, t)
 		return err
@@ -144,8 +144,8 @@ func parseTrial(text string) (t trial, err error) {
 			t.Memory = value
 		case "lazy":
 			t.Lazy, err = strconv.ParseBool(value)
-		case "text":
-			t.text, err = strconv.ParseBool(value)
+		case "json":
+			t.json, err = strconv.ParseBool(value)
 		case "tls":
 			t.TLS, err = strconv.ParseBool(value)
 		case "workload":
@@ -164,6 +164,9 @@ func parseTrial(text string) (t trial, err error) {
 	}
 	if t.batch < 0 || t.batch > 1000 || t.workload.batched() != (t.batch > 0) {
 		return t, errors.New("the workloads fill and drain need a batch of 1 to 1000, and the others take none")
+	}
+	if t.size*t.batch > load.PoolSize {
+		return t, fmt.Errorf("a batch must not exceed %d MiB", load.PoolSize>>20)
 	}
 	return t, nil
 }

@@ -139,7 +139,7 @@ type measurement struct {
 func (m *measurement) run(ctx context.Context, first sample) (s sample, err error) {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
-	m.plan.Size, m.plan.Text = m.size*max(m.batch, 1), m.text
+	m.plan.Size, m.plan.JSON = m.size*max(m.batch, 1), m.json
 	m.plan.Duration = cmp.Or(m.plan.Duration, m.duration, defaultDuration)
 	switch m.workload {
 	case kill, freeze:

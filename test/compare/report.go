@@ -189,8 +189,8 @@ func (t trial) conditions() string {
 	} else if t.size%(1<<10) == 0 {
 		text = fmt.Sprintf("%d KiB", t.size>>10)
 	}
-	if t.text {
-		text += " of text"
+	if t.json {
+		text += " of JSON"
 	}
 	if t.batch > 0 {
 		text += fmt.Sprintf(", batches of %d", t.batch)

@@ -41,7 +41,7 @@ type trial struct {
 	workload workload
 	size     int
 	clients  int
-	text     bool          // payloads are compressible text instead of random bytes
+	json     bool          // payloads are order events instead of random bytes
 	batch    int           // messages per operation, if the workload is batched
 	duration time.Duration // replaces defaultDuration, if not 0
 }
@@ -83,8 +83,8 @@ var rows = []row{
 	{"4k", trials(send, loopback, 4<<10, 64)},
 	{"16k", trials(send, near, 16<<10, 256)},
 	{"64k", trials(send, loopback, 64<<10, 64)},
-	{"16k-text", []trial{{Setting: near, workload: send, size: 16 << 10, clients: 256, text: true}}},
-	{"64k-text", []trial{{workload: send, size: 64 << 10, clients: 64, text: true}}},
+	{"16k-json", []trial{{Setting: near, workload: send, size: 16 << 10, clients: 256, json: true}}},
+	{"64k-json", []trial{{workload: send, size: 64 << 10, clients: 64, json: true}}},
 	{"tls", trials(send, system.Setting{TLS: true}, smallPayload, 64)},
 	{"fsync", trials(send, system.Setting{Fsync: 2 * time.Millisecond}, smallPayload, 64)},
 	{"cycle", trials(cycle, loopback, smallPayload, 64)},
@@ -147,7 +147,7 @@ func (t trial) shares(other trial) bool {
 	case faults[t.workload] != nil || faults[other.workload] != nil:
 		return false
 	}
-	return t.Setting == other.Setting && t.size == other.size && t.text == other.text
+	return t.Setting == other.Setting && t.size == other.size && t.json == other.json
 }
 
 // byCluster groups the trials that can share a cluster.

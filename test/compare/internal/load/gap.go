@@ -22,7 +22,7 @@ const (
 func LongestGap(ctx context.Context, plan Plan, clients []Client, fault func() error) (longest time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, plan.Warmup+recoveryTimeout)
 	defer cancel()
-	payload := plan.newPayload()
+	payload := plan.payloads()
 	successes, errs := make([][]time.Time, len(clients)), make([]error, len(clients))
 	var faulted atomic.Bool
 	var wg sync.WaitGroup
@@ -33,7 +33,7 @@ func LongestGap(ctx context.Context, plan Plan, clients []Client, fault func() e
 					errs[i] = errors.Join(fmt.Errorf("client %d did not recover within %v", i, recoveryTimeout), errs[i])
 					return
 				}
-				if errs[i] = client(fmt.Sprint(i, "-", n), payload); errs[i] != nil {
+				if errs[i] = client(fmt.Sprint(i, "-", n), payload(n*len(clients)+i)); errs[i] != nil {
 					continue
 				}
 				if n++; faulted.Load() {

@@ -17,7 +17,7 @@ type Client func(key string, payload []byte) error
 // Plan describes one measurement.
 type Plan struct {
 	Size     int           // the size of each payload, in bytes
-	Text     bool          // payloads repeat the alphabet, instead of being random
+	JSON     bool          // payloads are order events instead of random bytes
 	Warmup   time.Duration // the initial period, which is not measured
 	Duration time.Duration
 	MaxBytes int64 // the measurement ends early once it has sent this much payload
@@ -27,18 +27,6 @@ type Plan struct {
 	// delays. If Rate is 0, the loop is closed: each client starts its next operation when the previous one
 	// ends.
 	Rate float64
-}
-
-func (p Plan) newPayload() []byte {
-	payload := make([]byte, p.Size)
-	if !p.Text {
-		rand.Read(payload)
-		return payload
-	}
-	for i := range payload {
-		payload[i] = 'a' + byte(i%26)
-	}
-	return payload
 }
 
 // Result holds the throughput and latency of the operations that succeeded, and the number of operations
@@ -56,7 +44,7 @@ const pauseAfterFailure = 10 * time.Millisecond
 
 // Run measures until the plan is complete or ctx ends.
 func Run(ctx context.Context, plan Plan, clients []Client) Result {
-	r := &run{Plan: plan, prefix: rand.Text()[:8], payload: plan.newPayload(), start: time.Now()}
+	r := &run{Plan: plan, prefix: rand.Text()[:8], payload: plan.payloads(), start: time.Now()}
 	r.from = r.start.Add(plan.Warmup)
 	r.until = r.from.Add(plan.Duration)
 	samples := make([][]sample, len(clients))
@@ -71,7 +59,7 @@ func Run(ctx context.Context, plan Plan, clients []Client) Result {
 type run struct {
 	Plan
 	prefix      string
-	payload     []byte
+	payload     func(n int) []byte
 	start, from time.Time
 	next        atomic.Int64 // the number of the next operation
 
@@ -99,7 +87,7 @@ func (r *run) drive(ctx context.Context, client Client) (samples []sample) {
 			r.endEarly()
 			return samples
 		}
-		if err := client(r.prefix+strconv.FormatInt(n, 10), r.payload); err != nil {
+		if err := client(r.prefix+strconv.FormatInt(n, 10), r.payload(int(n))); err != nil {
 			r.fail(err)
 			time.Sleep(pauseAfterFailure)
 			continue

@@ -276,11 +276,11 @@ bench-sqs: ## Compare the throughput of the SQS API, with signatures, to that of
 measure-recovery: ## Measure replacement, catch-up, repair and scrubbing with a large backlog; ARGS='-size 256 -binary PATH' varies it; needs Linux and root
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 0 ./test/recovery -disk 1024 $(ARGS)
 
-compare: ## Compare with NATS JetStream and Kafka, and print Markdown tables; ARGS=-help lists the options; needs Linux, and for Kafka a JDK and Maven
+compare: ## Compare with NATS JetStream, RabbitMQ and Kafka, and print Markdown tables; ARGS=-help lists the options; needs Linux, for RabbitMQ micromamba, and for Kafka a JDK and Maven
 	@$(GO) test -count=1 -v -run TestKafkaIsInstalled ./channel/kafka/kafkatest >&2 # downloads Kafka, or says why it cannot
 	@$(STATIC) -o out/compare/spoolraft ./cmd/spoolraft
 	@CGO_ENABLED=0 $(GO) -C test/compare build -o ../../out/compare/ . github.com/nats-io/nats-server/v2
-	@out/compare/compare -spoolraft out/compare/spoolraft -nats out/compare/nats-server $(ARGS)
+	@out/compare/compare -spoolraft out/compare/spoolraft -nats out/compare/nats-server -rabbitmq "$$($(NEED) rabbitmq-server)" $(ARGS)
 
 cover: ## Write out/cover.html: which lines the tests run
 	@mkdir -p out

@@ -33,6 +33,7 @@ var (
 	KubeAPIServer         = Tool{Name: "kube-apiserver", conda: "kubernetes-server"}
 	KubeControllerManager = Tool{Name: "kube-controller-manager", conda: "kubernetes-server"}
 	Kubectl               = Tool{Name: "kubectl", conda: "kubernetes-client"}
+	RabbitMQ              = Tool{Name: "rabbitmq-server", conda: "rabbitmq-server", check: besideErlang}
 	Rclone                = Tool{Name: "rclone", Debian: "rclone"}
 	SeaweedFS             = Tool{Name: "weed", conda: "seaweedfs"}
 
@@ -61,7 +62,7 @@ var (
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
-	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, Rclone, SeaweedFS,
+	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, Nginx, Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
@@ -88,6 +89,12 @@ func succeeds(args ...string) func(string) (string, error) {
 // shim, which could stop working if PATH changes.
 func interpreter(path string) (string, error) {
 	return output(path, "-c", "import ensurepip, sys; print(sys.executable)")
+}
+
+// besideErlang rejects a distribution's rabbitmq-server in /usr/sbin, which switches to the service's user.
+func besideErlang(path string) (string, error) {
+	_, err := os.Stat(filepath.Join(filepath.Dir(path), "epmd"))
+	return path, err
 }
 
 func opensFUSE(path string) (string, error) {

@@ -44,9 +44,9 @@ func TestBatchesAndFailoversGetOwnClusters(t *testing.T) {
 	}
 }
 
-func TestMissingKafkaIsNoted(t *testing.T) {
+func TestMissingSystemsAreNoted(t *testing.T) {
 	t.Setenv("PATH", "")
-	if o, err := parse([]string{"-rows", "batch100", "-kafka", "jars"}); err != nil || len(o.systems) != 1 || o.note == "" {
+	if o, err := parse([]string{"-rows", "batch100", "-kafka", "jars"}); err != nil || len(o.systems) != 1 || !strings.Contains(o.note, "Kafka is omitted") || !strings.Contains(o.note, "RabbitMQ is omitted") {
 		t.Errorf("got %+v, %v", o, err)
 	}
 	if _, err := parse([]string{"-systems", "spoolraft,kafka", "-kafka", "jars"}); err == nil {
@@ -90,7 +90,7 @@ func TestABrokenPipeIsNoInterruption(t *testing.T) {
 func TestReport(t *testing.T) {
 	measured, unmeasured := trials(send, near, 16<<10, 256)[0], trials(send, far, 256, 1)[0]
 	failover := trials(kill, loopback, 256, 2)[0]
-	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent", FillOnly: true}, {Name: "theirs"}}, trials: []trial{measured, unmeasured, failover}, rounds: map[trial][][]sample{}}
+	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent"}, {Name: "theirs"}}, trials: []trial{measured, unmeasured, failover}, rounds: map[series][]sample{}}
 	for i, rates := range [][2]float64{{100, 200}, {200, 800}, {300, 100}} {
 		r.add([]map[trial]sample{
 			{measured: {Result: load.Result{PerSecond: rates[0], Failures: i}, cost: cost{10, 50000, 3 * i}}, failover: {gap: time.Duration(i+1) * 100 * time.Millisecond}},
@@ -100,23 +100,19 @@ func TestReport(t *testing.T) {
 	}
 	var got strings.Builder
 	r.print(&got)
-	const want = `### Sends per second
+	const want = `### Sends
 
-| Conditions | Clients | ours | theirs | Ratio to theirs | Rounds |
-|---|---|---|---|---|---|
-| 16 KiB, 2 ms round trip | 256 | 200 | 200 | 0.50 (0.25 to 3.00) | 3 |
-
-### Cost of send: CPU time and disk writes per message, and spoolraft's snapshots, on all nodes
-
-| Conditions | Clients | ours | theirs | Rounds |
-|---|---|---|---|---|
-| 16 KiB, 2 ms round trip | 256 | 10.0 µs, 50000 B, 3 snapshots | 20.0 µs, 90000 B | 3 |
+| Conditions | Clients | System | Per second | ours ÷ this | CPU per message, µs | Written per message | Snapshots | Rounds |
+|---|---|---|---|---|---|---|---|---|
+| 16 KiB, 2 ms round trip | 256 | ours | 200 (100 to 300) |  | 10.0 | 50000 | 3 | 3 |
+| 16 KiB, 2 ms round trip | 256 | theirs | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 20.0 | 90000 | 0 | 3 |
 
 ### Longest gap in sends after SIGKILL of the leader
 
-| Conditions | Clients | ours | theirs | Rounds |
+| Conditions | Clients | System | Seconds | Rounds |
 |---|---|---|---|---|
-| 256 B | 2 | 0.20 s (0.10 to 0.30) | 5.00 s (5.00 to 5.00) | 3 |
+| 256 B | 2 | ours | 0.20 (0.10 to 0.30) | 3 |
+| 256 B | 2 | theirs | 5.00 (5.00 to 5.00) | 3 |
 
 - ours had failed operations (send, 16 KiB, 2 ms round trip, 256 clients). By round: [0 1 2].
 `

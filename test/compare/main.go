@@ -1,5 +1,5 @@
-// Command compare measures three nodes each of spoolraft, NATS JetStream and Kafka on this Linux
-// machine. It prints each result to standard error and tables of medians to standard output.
+// Command compare measures three nodes each of spoolraft, NATS JetStream, RabbitMQ and Kafka on this
+// Linux machine. It prints each result to standard error and tables of medians to standard output.
 //
 // Run it with `make compare`. docs/reference/benchmarks.md describes the method.
 package main
@@ -29,7 +29,7 @@ type options struct {
 	rounds    int
 	plan      load.Plan
 	dir       string
-	note      string // the first paragraph of the output, if any
+	note      string // the first paragraphs of the output, if any
 }
 
 func main() {
@@ -40,7 +40,7 @@ func main() {
 	}
 	ctx, stop := untilInterrupted()
 	fmt.Print(o.note)
-	r := &report{systems: o.systems, trials: o.trials, rounds: map[trial][][]sample{}}
+	r := &report{systems: o.systems, trials: o.trials, rounds: map[series][]sample{}}
 	if err = o.measureAll(ctx, r); ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -66,10 +66,11 @@ func parse(args []string) (*options, error) {
 	f := flag.NewFlagSet("compare", flag.ExitOnError)
 	f.StringVar(&o.spoolraft, "spoolraft", "bin/spoolraft", "spoolraft `binary` to measure")
 	nats := f.String("nats", "", "nats-server `binary`; NATS is omitted if this is empty")
+	rabbitMQ := f.String("rabbitmq", "", "`path` of rabbitmq-server from conda-forge; RabbitMQ is omitted if this is empty")
 	kafka := f.String("kafka", system.CachedKafka(), "`directory` with the JAR files of Kafka, which only fills queues")
 	baseline := f.String("baseline", "", "second spoolraft `binary` to compare with")
 	serveFlags := f.String("serve-flags", "", "further `flags` for spoolraft serve, except for the baseline")
-	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,kafka,baseline (default all that are available)")
+	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,rabbitmq,kafka,baseline (default all that are available)")
 	names := f.String("rows", rowNames(), "`names` of the rows to measure")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds")
 	f.DurationVar(&o.plan.Duration, "duration", 0, "length of each measurement (default 6s, or 15s to 40s for the rows with batches)")
@@ -101,11 +102,16 @@ func parse(args []string) (*options, error) {
 	if *nats != "" {
 		o.systems = append(o.systems, system.NATS("NATS", *nats))
 	}
-	if java, err := exec.LookPath("java"); err == nil && *kafka != "" {
-		o.systems = append(o.systems, system.Kafka("Kafka", java, *kafka))
-	} else if *only == "" && slices.ContainsFunc(o.trials, func(t trial) bool { return t.workload == fill }) {
-		o.note = "Kafka is omitted. It needs `java` on the PATH and its JAR files, which `make compare` downloads with Maven.\n\n"
+	offer := func(s system.System, available bool, needs string) {
+		if available {
+			o.systems = append(o.systems, s)
+		} else if *only == "" && slices.ContainsFunc(o.trials, func(t trial) bool { return t.runsOn(s) }) {
+			o.note += fmt.Sprintf("%s is omitted. It needs %s.\n\n", s.Name, needs)
+		}
 	}
+	offer(system.RabbitMQ("RabbitMQ", *rabbitMQ), *rabbitMQ != "", "conda-forge's `rabbitmq-server`, which `make compare` installs with micromamba")
+	java, missing := exec.LookPath("java")
+	offer(system.Kafka("Kafka", java, *kafka), missing == nil && *kafka != "", "`java` on the PATH and its JAR files, which `make compare` downloads with Maven")
 	if *baseline != "" {
 		o.systems = append(o.systems, system.Spoolraft("baseline", *baseline, nil))
 	}
@@ -119,7 +125,7 @@ func selectSystems(available []system.System, names string) (selected []system.S
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(available, func(s system.System) bool { return strings.EqualFold(s.Name, name) })
 		if i < 0 {
-			return nil, fmt.Errorf("the system %q is not available; nats needs -nats, kafka needs -kafka and java, and baseline needs -baseline", name)
+			return nil, fmt.Errorf("the system %q is not available; nats needs -nats, rabbitmq needs -rabbitmq, kafka needs -kafka and java, and baseline needs -baseline", name)
 		}
 		selected = append(selected, available[i])
 	}

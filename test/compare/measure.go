@@ -86,7 +86,7 @@ func (o *options) measureAll(ctx context.Context, r *report) error {
 }
 
 func (o *options) measureGroup(ctx context.Context, round int, sys system.System, group []trial) (_ map[trial]sample, err error) {
-	group = slices.DeleteFunc(slices.Clone(group), func(t trial) bool { return !t.workload.runsOn(sys) })
+	group = slices.DeleteFunc(slices.Clone(group), func(t trial) bool { return !t.runsOn(sys) })
 	if len(group) == 0 {
 		return nil, nil
 	}
@@ -133,7 +133,7 @@ type measurement struct {
 	queues  []system.Queue
 }
 
-// run measures one trial, which is one line of the report. Some workloads must follow another workload on
+// run measures one trial. Some workloads must follow another workload on
 // the same cluster (see [prerequisites]). For those, the argument first is the result of that earlier
 // workload.
 func (m *measurement) run(ctx context.Context, first sample) (s sample, err error) {

@@ -13,37 +13,39 @@ import (
 type report struct {
 	systems []system.System // the first is compared with the others
 	trials  []trial
-	rounds  map[trial][][]sample // indexed by round, then by the systems that run the trial
+	rounds  map[series][]sample
+}
+
+// series identifies the samples of one trial on one system.
+type series struct {
+	trial
+	system string
 }
 
 // add records one round of results. samples has one map for each system, from each trial to its sample.
 func (r *report) add(samples []map[trial]sample) {
-	round := map[trial][]sample{}
-	for _, of := range samples {
+	for i, of := range samples {
 		for t, s := range of {
-			round[t] = append(round[t], s)
+			key := series{t, r.systems[i].Name}
+			r.rounds[key] = append(r.rounds[key], s)
 		}
-	}
-	for t, all := range round {
-		r.rounds[t] = append(r.rounds[t], all)
 	}
 }
 
-// names returns the names of the systems that run the given workload.
-func (r *report) names(of workload) (names []string) {
+// measured returns the names of the systems that have samples of a trial.
+func (r *report) measured(t trial) (names []string) {
 	for _, s := range r.systems {
-		if of.runsOn(s) {
+		if len(r.rounds[series{t, s.Name}]) > 0 {
 			names = append(names, s.Name)
 		}
 	}
 	return names
 }
 
-// each returns one value for each round of trial t, which is one line of the report. It computes the value
-// by calling "figure" on the given system's result in that round.
-func (r *report) each(t trial, system int, figure func(sample) float64) (values []float64) {
-	for _, round := range r.rounds[t] {
-		values = append(values, figure(round[system]))
+// each returns one figure of each round's sample.
+func (r *report) each(of series, figure func(sample) float64) (values []float64) {
+	for _, s := range r.rounds[of] {
+		values = append(values, figure(s))
 	}
 	return values
 }
@@ -55,130 +57,93 @@ func median(values []float64) float64 {
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
 }
 
-// ratio computes a[i] / b[i] for each round i, and formats the median and the range of these ratios.
-func ratio(a, b []float64) string {
-	ratios := make([]float64, len(a))
-	for i := range a {
-		ratios[i] = a[i] / b[i]
+// spread formats the median and the range of values.
+func spread(format string, values []float64) string {
+	return fmt.Sprintf(format+" ("+format+" to "+format+")", median(values), slices.Min(values), slices.Max(values))
+}
+
+// ratio divides the rate of a by that of b in each round, and formats the spread of these ratios. It returns
+// "" if there is nothing to compare.
+func (r *report) ratio(a, b series) string {
+	ratios := r.each(a, perSecond)
+	if a == b || len(ratios) == 0 {
+		return ""
 	}
-	return fmt.Sprintf("%.2f (%.2f to %.2f)", median(ratios), slices.Min(ratios), slices.Max(ratios))
+	for i, rate := range r.each(b, perSecond) {
+		ratios[i] /= rate
+	}
+	return spread("%.2f", ratios)
+}
+
+type column struct {
+	heading string
+	cell    func(series) string
+}
+
+func (r *report) median(heading, format string, figure func(sample) float64) column {
+	return column{heading, func(of series) string { return fmt.Sprintf(format, median(r.each(of, figure))) }}
+}
+
+func (r *report) spread(heading, format string, figure func(sample) float64) column {
+	return column{heading, func(of series) string { return spread(format, r.each(of, figure)) }}
 }
 
 func (r *report) print(w io.Writer) {
-	r.rates(w, "Sends per second", send)
-	r.rates(w, "Cycles of send, receive and ack per second", cycle)
-	r.rates(w, "Messages per second while filling a queue", fill)
-	r.rates(w, "Messages per second while draining it", drain)
-	r.gaps(w, "Longest gap in sends after SIGKILL of the leader", kill)
-	r.gaps(w, "Longest gap in sends after SIGSTOP of the leader", freeze)
-	r.table(w, "Sends per second with all clients at the leader", atLeader, slices.Concat(r.rateColumns(atLeader), r.columns(atLeader, "gain")), func(t trial) []string {
-		cells := r.throughput(t)
-		for i := range r.names(atLeader) {
-			cells = append(cells, ratio(r.each(t, i, perSecond), r.each(t.as(send), i, perSecond)))
-		}
-		return cells
-	})
-	p50 := figure{"%.1f ms", func(s sample) float64 { return ms(s.P50) }}
-	p99 := figure{"%.1f ms", func(s sample) float64 { return ms(s.P99) }}
-	r.table(w, "Open-loop latency at half of each system's throughput", halfLoad,
-		r.columns(halfLoad, "sends/s", "p50", "p99"), r.medians(figure{"%.0f", perSecond}, p50, p99))
-	r.table(w, fmt.Sprintf("%d small sends per second beside large messages", smallRate), mixed,
-		r.columns(mixed, "large/s", "large alone", "small p99", "p99 ÷ alone"), r.medians(
-			figure{"%.0f", func(s sample) float64 { return s.saturating.PerSecond }},
-			figure{"%.1f ms", func(s sample) float64 { return ms(s.alone.P50) }},
-			p99,
-			figure{"%.1f", func(s sample) float64 { return ms(s.P99) / ms(s.alone.P50) }}))
+	first := r.systems[0].Name
+	rate := r.spread("Per second", "%.0f", perSecond)
+	ratio := column{first + " ÷ this", func(of series) string { return r.ratio(series{of.trial, first}, of) }}
+	gain := column{"Gain", func(of series) string { return r.ratio(of, series{of.as(send), of.system}) }}
+	gap := r.spread("Seconds", "%.2f", func(s sample) float64 { return s.gap.Seconds() })
+	p50 := r.median("p50, ms", "%.1f", func(s sample) float64 { return ms(s.P50) })
+	p99 := r.spread("p99, ms", "%.1f", func(s sample) float64 { return ms(s.P99) })
+	costs := []column{
+		r.median("CPU per message, µs", "%.1f", func(s sample) float64 { return s.cost.micros }),
+		r.median("Written per message", "%.0f", func(s sample) float64 { return s.cost.written }),
+		r.median("Snapshots", "%g", func(s sample) float64 { return float64(s.cost.snapshots) }),
+	}
+	throughput := append([]column{rate, ratio}, costs...)
+
+	r.table(w, "Sends", send, throughput...)
+	r.table(w, "Cycles of send, receive and ack", cycle, throughput...)
+	r.table(w, "Filling a queue", fill, throughput...)
+	r.table(w, "Draining it", drain, throughput...)
+	r.table(w, "Longest gap in sends after SIGKILL of the leader", kill, gap)
+	r.table(w, "Longest gap in sends after SIGSTOP of the leader", freeze, gap)
+	r.table(w, "Sends with all clients at the leader", atLeader, rate, ratio, gain)
+	r.table(w, "Open-loop latency at half of each system's throughput", halfLoad, rate, p50, p99)
+	r.table(w, fmt.Sprintf("%d small sends per second beside large messages", smallRate), mixed, p50, p99,
+		r.median("Large per second", "%.0f", func(s sample) float64 { return s.saturating.PerSecond }),
+		r.median("Large alone, ms", "%.1f", func(s sample) float64 { return ms(s.alone.P50) }),
+		r.median("p99 ÷ alone", "%.1f", func(s sample) float64 { return ms(s.P99) / ms(s.alone.P50) }))
 	for _, t := range r.trials {
-		for i, name := range r.names(t.workload) {
-			if failures := r.each(t, i, func(s sample) float64 { return float64(s.failures()) }); len(failures) > 0 && slices.Max(failures) > 0 {
+		for _, name := range r.measured(t) {
+			if failures := r.each(series{t, name}, func(s sample) float64 { return float64(s.failures()) }); slices.Max(failures) > 0 {
 				fmt.Fprintf(w, "- %s had failed operations (%s, %s, %d clients). By round: %v.\n", name, t.workload, t.conditions(), t.clients, failures)
 			}
 		}
 	}
 }
 
-// rates prints the throughput of a workload, and a second table with its cost.
-func (r *report) rates(w io.Writer, title string, of workload) {
-	r.table(w, title, of, r.rateColumns(of), r.throughput)
-	r.table(w, fmt.Sprintf("Cost of %s: CPU time and disk writes per message, and spoolraft's snapshots, on all nodes", of), of, r.names(of), func(t trial) (cells []string) {
-		for i := range r.names(of) {
-			cell := fmt.Sprintf("%.1f µs, %.0f B",
-				median(r.each(t, i, func(s sample) float64 { return s.cost.micros })),
-				median(r.each(t, i, func(s sample) float64 { return s.cost.written })))
-			if n := median(r.each(t, i, func(s sample) float64 { return float64(s.cost.snapshots) })); n > 0 {
-				cell += fmt.Sprintf(", %g snapshots", n)
-			}
-			cells = append(cells, cell)
-		}
-		return cells
-	})
-}
-
-func (r *report) gaps(w io.Writer, title string, of workload) {
-	r.table(w, title, of, r.names(of), func(t trial) (cells []string) {
-		for i := range r.names(of) {
-			gaps := r.each(t, i, func(s sample) float64 { return s.gap.Seconds() })
-			cells = append(cells, fmt.Sprintf("%.2f s (%.2f to %.2f)", median(gaps), slices.Min(gaps), slices.Max(gaps)))
-		}
-		return cells
-	})
-}
-
-// rateColumns returns the column headings for the cells that [report.throughput] returns.
-func (r *report) rateColumns(of workload) []string {
-	header := r.names(of)
-	for i, name := range r.names(of) {
-		if i > 0 {
-			header = append(header, "Ratio to "+name)
-		}
+// table prints a line for each measured trial of one workload and each system, if there are any.
+func (r *report) table(w io.Writer, title string, of workload, columns ...column) {
+	var header, lines strings.Builder
+	for _, c := range columns {
+		fmt.Fprintf(&header, " %s |", c.heading)
 	}
-	return header
-}
-
-func (r *report) throughput(t trial) []string {
-	cells := r.medians(figure{"%.0f", perSecond})(t)
-	for i := 1; i < len(r.names(t.workload)); i++ {
-		cells = append(cells, ratio(r.each(t, 0, perSecond), r.each(t, i, perSecond)))
-	}
-	return cells
-}
-
-type figure struct {
-	format string
-	of     func(sample) float64
-}
-
-// columns returns the column headings for the cells that [report.medians] returns.
-func (r *report) columns(of workload, names ...string) (header []string) {
-	for _, system := range r.names(of) {
-		for _, name := range names {
-			header = append(header, system+" "+name)
-		}
-	}
-	return header
-}
-
-func (r *report) medians(figures ...figure) func(trial) []string {
-	return func(t trial) (cells []string) {
-		for i := range r.names(t.workload) {
-			for _, f := range figures {
-				cells = append(cells, fmt.Sprintf(f.format, median(r.each(t, i, f.of))))
-			}
-		}
-		return cells
-	}
-}
-
-// table prints the measured trials of one workload, if there are any.
-func (r *report) table(w io.Writer, title string, of workload, header []string, cells func(trial) []string) {
-	var lines strings.Builder
 	for _, t := range r.trials {
-		if t.workload == of && len(r.rounds[t]) > 0 {
-			fmt.Fprintf(&lines, "| %s | %d | %s | %d |\n", t.conditions(), t.clients, strings.Join(cells(t), " | "), len(r.rounds[t]))
+		if t.workload != of {
+			continue
+		}
+		for _, name := range r.measured(t) {
+			fmt.Fprintf(&lines, "| %s | %d | %s |", t.conditions(), t.clients, name)
+			for _, c := range columns {
+				fmt.Fprintf(&lines, " %s |", c.cell(series{t, name}))
+			}
+			fmt.Fprintf(&lines, " %d |\n", len(r.rounds[series{t, name}]))
 		}
 	}
 	if lines.Len() > 0 {
-		fmt.Fprintf(w, "### %s\n\n| Conditions | Clients | %s | Rounds |\n%s|\n%s\n", title, strings.Join(header, " | "), strings.Repeat("|---", len(header)+3), &lines)
+		fmt.Fprintf(w, "### %s\n\n| Conditions | Clients | System |%s Rounds |\n%s|\n%s\n", title, &header, strings.Repeat("|---", len(columns)+4), &lines)
 	}
 }
 

@@ -33,9 +33,7 @@ var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain:
 
 func (w workload) batched() bool { return w == fill || w == drain }
 
-func (w workload) runsOn(s system.System) bool { return w == fill || !s.FillOnly }
-
-// trial is one line of the report.
+// trial is a workload with its parameters.
 type trial struct {
 	system.Setting
 	workload workload
@@ -44,6 +42,10 @@ type trial struct {
 	json     bool          // payloads are order events instead of random bytes
 	batch    int           // messages per operation, if the workload is batched
 	duration time.Duration // replaces defaultDuration, if not 0
+}
+
+func (t trial) runsOn(s system.System) bool {
+	return s.Omits == nil || !s.Omits(t.Setting, operations[t.workload])
 }
 
 // as returns the same trial with another workload.

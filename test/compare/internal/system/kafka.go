@@ -31,10 +31,8 @@ func CachedKafka() string {
 
 // Kafka runs brokers that are also controllers, from a directory of JAR files.
 func Kafka(name, java, jars string) System {
-	return System{Name: name, FillOnly: true, Start: func(ctx context.Context, s *Site) (Cluster, error) {
-		if s.TLS {
-			return nil, errors.New("the brokers are not set up for TLS; omit them with -systems")
-		}
+	omits := func(s Setting, o Operation) bool { return s.TLS || o != Fill }
+	return System{Name: name, Omits: omits, Start: func(ctx context.Context, s *Site) (Cluster, error) {
 		classes := filepath.Join(jars, "*")
 		var errs [Nodes]error
 		var wg sync.WaitGroup

@@ -145,11 +145,16 @@ func (s *Site) freeAddress() (string, error) {
 	return "", fmt.Errorf("no port from %d to %d is free", firstPort, lastPort)
 }
 
-// start runs a node until the site is closed or this program dies.
-func (s *Site) start(node int, binary string, args ...string) error {
-	log, err := os.Create(s.path(node, ".log"))
+func (s *Site) start(node int, binary string, args ...string) (err error) {
+	s.started[node], err = s.run(s.path(node, ".log"), binary, args...)
+	return err
+}
+
+// run starts a process, which runs until the site is closed or this program dies.
+func (s *Site) run(logPath, binary string, args ...string) (*os.Process, error) {
+	log, err := os.Create(logPath)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(s.running, binary, args...)
@@ -165,10 +170,10 @@ func (s *Site) start(node int, binary string, args ...string) error {
 			}
 		}
 		err := cmd.Start()
-		s.started[node] = cmd.Process
 		if started <- err; err == nil {
 			_ = cmd.Wait() // Ignore the error. Either this program killed the node, or the node's clients will report the failure.
 		}
 	})
-	return <-started
+	err = <-started
+	return cmd.Process, err
 }

@@ -17,7 +17,7 @@ const Nodes = 3
 const (
 	dedupWindow    = 2 * time.Minute // long enough that no key expires while a queue is filled and then drained
 	requestTimeout = 30 * time.Second
-	startTimeout   = time.Minute
+	startTimeout   = 3 * time.Minute
 )
 
 // Setting is the environment of a cluster.
@@ -31,9 +31,9 @@ type Setting struct {
 
 // System is a program to measure.
 type System struct {
-	Name     string
-	Start    func(context.Context, *Site) (Cluster, error)
-	FillOnly bool // whether the system's clients support only the Fill operation
+	Name  string
+	Start func(context.Context, *Site) (Cluster, error)
+	Omits func(Setting, Operation) bool // reports what cannot be measured on this system; may be nil
 }
 
 // Operation is what a client does with its key and payload.

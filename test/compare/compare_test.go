@@ -27,7 +27,7 @@ func TestCustomTrialsShareClusters(t *testing.T) {
 }
 
 func TestBatchesAndFailoversGetOwnClusters(t *testing.T) {
-	o, err := parse([]string{"-rows", "kill,cycle,batch100,freeze,batch1000"})
+	o, err := parse([]string{"-rows", "kill,cycle,batch1k,freeze,batch16k"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,9 +44,19 @@ func TestBatchesAndFailoversGetOwnClusters(t *testing.T) {
 	}
 }
 
+func TestClientsApplyToSingleSends(t *testing.T) {
+	o, err := parse([]string{"-rows", "loopback,kill", "-clients", "8,32"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := slices.Concat(trials(send, loopback, 256, 8, 32), trials(kill, loopback, 256, 2)); !slices.Equal(o.trials, want) {
+		t.Errorf("got %v, want %v", o.trials, want)
+	}
+}
+
 func TestMissingSystemsAreNoted(t *testing.T) {
 	t.Setenv("PATH", "")
-	if o, err := parse([]string{"-rows", "batch100", "-kafka", "jars"}); err != nil || len(o.systems) != 1 || !strings.Contains(o.note, "Kafka is omitted") || !strings.Contains(o.note, "RabbitMQ is omitted") {
+	if o, err := parse([]string{"-rows", "batch1k", "-kafka", "jars"}); err != nil || len(o.systems) != 1 || !strings.Contains(o.note, "Kafka is omitted") || !strings.Contains(o.note, "RabbitMQ is omitted") {
 		t.Errorf("got %+v, %v", o, err)
 	}
 	if _, err := parse([]string{"-systems", "spoolraft,kafka", "-kafka", "jars"}); err == nil {
@@ -55,7 +65,7 @@ func TestMissingSystemsAreNoted(t *testing.T) {
 }
 
 func TestBadSelections(t *testing.T) {
-	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "workload=fill", "workload=drain,batch=1001", "workload=fill,batch=65,size=1048576"} {
+	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "rate=10", "workload=paced,batch=1", "workload=fill", "workload=drain,batch=1001", "workload=fill,batch=65,size=1048576"} {
 		if _, err := parseTrial(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
@@ -93,19 +103,19 @@ func TestReport(t *testing.T) {
 	r := &report{systems: []system.System{{Name: "ours"}, {Name: "absent"}, {Name: "theirs"}}, trials: []trial{measured, unmeasured, failover}, rounds: map[series][]sample{}}
 	for i, rates := range [][2]float64{{100, 200}, {200, 800}, {300, 100}} {
 		r.add([]map[trial]sample{
-			{measured: {Result: load.Result{PerSecond: rates[0], Failures: i}, cost: cost{10, 50000, 3 * i}}, failover: {gap: time.Duration(i+1) * 100 * time.Millisecond}},
+			{measured: {Result: load.Result{PerSecond: rates[0], Slowest: 0.7, Duration: 30 * time.Second, Failures: i}, cost: cost{10, 0.5, 300, 3 * i}}, failover: {gap: time.Duration(i+1) * 100 * time.Millisecond}},
 			nil,
-			{measured: {Result: load.Result{PerSecond: rates[1]}, cost: cost{20, 90000, 0}}, failover: {gap: 5 * time.Second}},
+			{measured: {Result: load.Result{PerSecond: rates[1], Slowest: 0.8, Duration: 20 * time.Second}, cost: cost{20, 2, 100, 0}}, failover: {gap: 5 * time.Second}},
 		})
 	}
 	var got strings.Builder
 	r.print(&got)
 	const want = `### Sends
 
-| Conditions | Clients | System | Per second | ours ÷ this | CPU per message, µs | Written per message | Snapshots | Rounds |
-|---|---|---|---|---|---|---|---|---|
-| 16 KiB, 2 ms round trip | 256 | ours | 200 (100 to 300) |  | 10.0 | 50000 | 3 | 3 |
-| 16 KiB, 2 ms round trip | 256 | theirs | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 20.0 | 90000 | 0 | 3 |
+| Conditions | Clients | System | Per second | ours ÷ this | Slowest second ÷ mean | CPU per message, µs | Written per payload byte and node | Peak MiB | spoolraft's snapshots | Seconds | Rounds |
+|---|---|---|---|---|---|---|---|---|---|---|---|
+| 16 KiB, 2 ms round trip | 256 | ours | 200 (100 to 300) |  | 0.70 | 10.0 | 0.50 | 300 | 3 | 30 | 3 |
+| 16 KiB, 2 ms round trip | 256 | theirs | 200 (100 to 800) | 0.50 (0.25 to 3.00) | 0.80 | 20.0 | 2.00 | 100 | 0 | 20 | 3 |
 
 ### Longest gap in sends after SIGKILL of the leader
 

@@ -73,12 +73,22 @@ func parse(args []string) (*options, error) {
 	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,rabbitmq,kafka,baseline (default all that are available)")
 	names := f.String("rows", rowNames(), "`names` of the rows to measure")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds")
-	f.DurationVar(&o.plan.Duration, "duration", 0, "length of each measurement (default 6s, or 15s to 40s for the rows with batches)")
-	f.DurationVar(&o.plan.Warmup, "warmup", 2*time.Second, "time under load before each measurement")
-	f.Int64Var(&o.plan.MaxBytes, "max-bytes", 4<<30, "payload bytes after which a measurement ends early, to limit disk use")
+	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless the queue runs empty or the disk nearly full")
+	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
+	var clients []int
+	f.Func("clients", "`numbers` of clients for single sends and cycles, such as 1,16,256 (default each row's own)", func(text string) error {
+		for number := range strings.SplitSeq(text, ",") {
+			n, err := strconv.Atoi(number)
+			if err != nil || n < 1 {
+				return fmt.Errorf("%q is not a positive number", number)
+			}
+			clients = append(clients, n)
+		}
+		return nil
+	})
 	var custom []trial
-	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,memory=1GiB,lazy=true; repeatable", func(text string) error {
+	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,memory=1GiB,lazy=true or workload=paced,batch=1,rate=500; repeatable", func(text string) error {
 		t, err := parseTrial(text)
 		custom = append(custom, t)
 		return err
@@ -87,8 +97,8 @@ func parse(args []string) (*options, error) {
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q; see -help", f.Arg(0))
 	}
-	if o.rounds < 1 || o.plan.Duration < 0 || o.plan.Warmup < 0 || o.plan.MaxBytes < 1 {
-		return nil, errors.New("-rounds and -max-bytes must be positive, and -duration and -warmup must not be negative")
+	if o.rounds < 1 || o.plan.Duration <= 0 || o.plan.Warmup < 0 {
+		return nil, errors.New("-rounds and -duration must be positive, and -warmup must not be negative")
 	}
 	selected, err := selectRows(*names)
 	if err != nil {
@@ -97,7 +107,7 @@ func parse(args []string) (*options, error) {
 	if custom != nil {
 		selected = custom
 	}
-	o.trials = complete(selected)
+	o.trials = complete(withClients(selected, clients))
 	o.systems = []system.System{system.Spoolraft("spoolraft", o.spoolraft, strings.Fields(*serveFlags))}
 	if *nats != "" {
 		o.systems = append(o.systems, system.NATS("NATS", *nats))
@@ -146,6 +156,8 @@ func parseTrial(text string) (t trial, err error) {
 			t.clients, err = strconv.Atoi(value)
 		case "batch":
 			t.batch, err = strconv.Atoi(value)
+		case "rate":
+			t.rate, err = strconv.Atoi(value)
 		case "memory":
 			t.Memory = value
 		case "lazy":
@@ -169,7 +181,10 @@ func parseTrial(text string) (t trial, err error) {
 		return t, errors.New("rtt and fsync must not be negative, size must be 1 to 1048576, and clients at least 1")
 	}
 	if t.batch < 0 || t.batch > 1000 || t.workload.batched() != (t.batch > 0) {
-		return t, errors.New("the workloads fill and drain need a batch of 1 to 1000, and the others take none")
+		return t, errors.New("the workloads fill, drain and paced need a batch of 1 to 1000, and the others take none")
+	}
+	if t.rate < 0 || (t.workload == paced) != (t.rate > 0) {
+		return t, errors.New("the workload paced needs a positive rate, and the others take none")
 	}
 	if t.size*t.batch > load.PoolSize {
 		return t, fmt.Errorf("a batch must not exceed %d MiB", load.PoolSize>>20)

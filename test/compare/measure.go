@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,17 +16,19 @@ import (
 const (
 	smallRate       = 200 // sends per second in the mixed workload
 	openLoopClients = 256
+	minFreeDisk     = 3 << 30 // sending ends early below this, before spoolraft would reject messages
 )
 
 // faults holds the signal that the leader gets in a failover workload.
 var faults = map[workload]os.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGSTOP}
 
 // operations holds the operation of each workload that does not use system.Send.
-var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, drain: system.Drain, kill: system.Resend, freeze: system.Resend}
+var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, paced: system.Fill, drain: system.Drain, kill: system.Resend, freeze: system.Resend}
 
 // sample is the result of measuring one trial (a workload with its parameters) once on one system.
 type sample struct {
 	load.Result // PerSecond counts messages, and the other fields count operations
+	closedLoop  bool
 	cost        cost
 	gap         time.Duration // in a failover workload, the longest time without a successful send; such a workload has no other result
 	// In the mixed workload, Result describes the small sends, and these two fields describe the large sends:
@@ -35,10 +36,12 @@ type sample struct {
 	alone, saturating load.Result
 }
 
-// cost holds the resources that all nodes together used during a measurement and its warm-up.
+// cost holds the resources that the nodes used during a measurement and its warm-up.
 type cost struct {
-	micros, written float64 // CPU time and bytes written to disk, per message
-	snapshots       int
+	micros    float64 // CPU time per message, on all nodes together
+	written   float64 // bytes written to disk per payload byte and node; for a drain, including its fill
+	peakMiB   float64 // resident memory of the largest node, since the cluster started
+	snapshots int     // on all nodes together
 }
 
 func (s sample) failures() int { return s.Failures + s.alone.Failures + s.saturating.Failures }
@@ -47,9 +50,12 @@ func (s sample) String() string {
 	if s.gap > 0 {
 		return fmt.Sprintf("longest gap %.2f s", s.gap.Seconds())
 	}
-	text := fmt.Sprintf("%.0f/s, p50 %.2f ms, p99 %.2f ms", s.PerSecond, ms(s.P50), ms(s.P99))
+	text := fmt.Sprintf("%.0f/s for %.1f s, p50 %.2f ms, p99 %.2f ms", s.PerSecond, s.Duration.Seconds(), ms(s.P50), ms(s.P99))
+	if s.closedLoop {
+		text += fmt.Sprintf(", slowest second %.2f", s.Slowest)
+	}
 	if s.cost.micros > 0 {
-		text += fmt.Sprintf("; %.1f µs and %.0f B per message", s.cost.micros, s.cost.written)
+		text += fmt.Sprintf("; %.1f µs per message, %.2f written per byte, peak %.0f MiB", s.cost.micros, s.cost.written, s.cost.peakMiB)
 	}
 	if s.cost.snapshots > 0 {
 		text += fmt.Sprintf(", %d snapshots", s.cost.snapshots)
@@ -116,9 +122,17 @@ func (o *options) measureGroup(ctx context.Context, round int, sys system.System
 			return nil, err // Stop, because nobody reads the output any more.
 		}
 		if s.PerSecond == 0 && s.gap == 0 {
-			return nil, errors.New("no operation was measured; if none failed, raise -max-bytes or -duration")
+			return nil, errors.New("no operation was measured; if none failed, raise -duration or free some disk space")
 		}
 		samples[t] = s
+		if i == len(group)-1 {
+			break // The last queues go with the cluster, which is quicker.
+		}
+		for _, q := range m.queues {
+			if err := cluster.Delete(ctx, q); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return samples, site.Verify()
 }
@@ -140,11 +154,10 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	m.plan.Size, m.plan.JSON = m.size*max(m.batch, 1), m.json
-	m.plan.Duration = cmp.Or(m.plan.Duration, m.duration, defaultDuration)
 	switch m.workload {
 	case kill, freeze:
 		s, err = m.runFailover(ctx)
-	case fill, drain:
+	case fill, drain, paced:
 		s, err = m.runBatches(ctx, first)
 	default:
 		s, err = m.runSingle(ctx, first)
@@ -152,9 +165,8 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 	return s, errors.Join(err, ctx.Err())
 }
 
-// runSingle measures operations on single messages, and then deletes the measurement's queues. The
-// argument full is an earlier result at full load. Only the halfLoad workload uses full, to run at half of
-// that result's rate.
+// runSingle measures operations on single messages. The argument full is an earlier result at full load.
+// Only the halfLoad workload uses full, to run at half of that result's rate.
 func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err error) {
 	count := m.clients
 	if m.workload == halfLoad {
@@ -165,23 +177,20 @@ func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err
 		return s, err
 	}
 	if m.workload == mixed {
-		s, err = m.runMixed(ctx, clients)
-	} else {
-		s, err = m.runWithCost(ctx, clients)
+		return m.runMixed(ctx, clients)
 	}
-	for _, q := range m.queues {
-		if err == nil {
-			err = m.cluster.Delete(ctx, q)
-		}
-	}
-	return s, err
+	return m.runWithCost(ctx, clients)
 }
 
 // runBatches fills the cluster's only queue, or drains it until it is empty or the time is up.
 func (m *measurement) runBatches(ctx context.Context, filled sample) (s sample, err error) {
 	q := system.Queue{Name: "batches", Operation: operations[m.workload], Batch: m.batch}
+	if m.workload == paced {
+		m.plan.Rate = float64(m.rate) / float64(m.batch)
+		m.plan.Warmup *= 5 // Otherwise the p99 would measure how a cold JVM catches up.
+	}
 	if m.workload == drain {
-		m.plan.Warmup, m.plan.MaxBytes = 0, int64(filled.Succeeded)*int64(m.plan.Size)
+		m.plan.Warmup, m.plan.Limit = 0, filled.Succeeded
 	} else if _, err := m.cluster.Create(ctx, q); err != nil {
 		return s, err
 	}
@@ -189,7 +198,10 @@ func (m *measurement) runBatches(ctx context.Context, filled sample) (s sample, 
 	if err != nil {
 		return s, err
 	}
-	return m.runWithCost(ctx, clients)
+	if s, err = m.runWithCost(ctx, clients); m.workload == drain {
+		s.cost.written += filled.cost.written
+	}
+	return s, err
 }
 
 func (m *measurement) runFailover(ctx context.Context) (s sample, err error) {
@@ -211,14 +223,18 @@ func (m *measurement) runWithCost(ctx context.Context, clients []load.Client) (s
 	if err != nil {
 		return s, err
 	}
-	s.Result = load.Run(ctx, m.plan, clients)
+	if m.workload != drain {
+		ctx = m.site.WhileFree(ctx, minFreeDisk)
+	}
+	s.Result, s.closedLoop = load.Run(ctx, m.plan, clients), m.plan.Rate == 0
 	after, err := m.cluster.Usage()
 	batch := float64(max(m.batch, 1))
 	messages := float64(s.Succeeded) * batch
 	s.PerSecond *= batch
 	s.cost = cost{
 		micros:    float64((after.CPU - before.CPU).Microseconds()) / messages,
-		written:   float64(after.Written-before.Written) / messages,
+		written:   float64(after.Written-before.Written) / messages / float64(m.size) / system.Nodes,
+		peakMiB:   float64(after.Peak) / (1 << 20),
 		snapshots: after.Snapshots - before.Snapshots,
 	}
 	return s, err
@@ -260,17 +276,16 @@ func (m *measurement) runMixed(ctx context.Context, large []load.Client) (s samp
 	if err != nil {
 		return s, err
 	}
-	alone, saturating := m.plan, m.plan
-	alone.Duration /= 2
-	saturating.Duration *= 2 // A p99 needs several hundred samples.
-	trickle := saturating
+	ctx = m.site.WhileFree(ctx, minFreeDisk)
+	alone, trickle := m.plan, m.plan
+	alone.Duration /= 10
 	trickle.Size, trickle.Rate = smallPayload, smallRate
 
 	s.alone = load.Run(ctx, alone, large[:1])
 	saturated, done := context.WithCancel(ctx)
 	result := make(chan load.Result)
 	go func() { result <- load.Run(saturated, trickle, small) }()
-	s.saturating = load.Run(ctx, saturating, large)
+	s.saturating = load.Run(ctx, m.plan, large)
 	done()
 	s.Result = <-result
 	return s, nil

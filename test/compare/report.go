@@ -98,15 +98,19 @@ func (r *report) print(w io.Writer) {
 	p99 := r.spread("p99, ms", "%.1f", func(s sample) float64 { return ms(s.P99) })
 	costs := []column{
 		r.median("CPU per message, µs", "%.1f", func(s sample) float64 { return s.cost.micros }),
-		r.median("Written per message", "%.0f", func(s sample) float64 { return s.cost.written }),
-		r.median("Snapshots", "%g", func(s sample) float64 { return float64(s.cost.snapshots) }),
+		r.median("Written per payload byte and node", "%.2f", func(s sample) float64 { return s.cost.written }),
+		r.median("Peak MiB", "%.0f", func(s sample) float64 { return s.cost.peakMiB }),
+		r.median("spoolraft's snapshots", "%g", func(s sample) float64 { return float64(s.cost.snapshots) }),
+		r.median("Seconds", "%.0f", func(s sample) float64 { return s.Duration.Seconds() }),
 	}
-	throughput := append([]column{rate, ratio}, costs...)
+	slowest := r.median("Slowest second ÷ mean", "%.2f", func(s sample) float64 { return s.Slowest })
+	throughput := append([]column{rate, ratio, slowest}, costs...)
 
 	r.table(w, "Sends", send, throughput...)
 	r.table(w, "Cycles of send, receive and ack", cycle, throughput...)
 	r.table(w, "Filling a queue", fill, throughput...)
-	r.table(w, "Draining it", drain, throughput...)
+	r.table(w, "Draining it (writes and peak memory include the fill)", drain, throughput...)
+	r.table(w, "Open-loop latency at a fixed rate", paced, append([]column{p50, p99}, costs...)...)
 	r.table(w, "Longest gap in sends after SIGKILL of the leader", kill, gap)
 	r.table(w, "Longest gap in sends after SIGSTOP of the leader", freeze, gap)
 	r.table(w, "Sends with all clients at the leader", atLeader, rate, ratio, gain)
@@ -159,6 +163,9 @@ func (t trial) conditions() string {
 	}
 	if t.batch > 0 {
 		text += fmt.Sprintf(", batches of %d", t.batch)
+	}
+	if t.rate > 0 {
+		text += fmt.Sprintf(", %d per second", t.rate)
 	}
 	if t.Memory != "" {
 		text += ", --memory " + t.Memory

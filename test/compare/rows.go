@@ -20,18 +20,19 @@ const (
 	mixed    workload = "mixed"   // small sends, while other clients saturate the cluster with large ones
 	fill     workload = "fill"    // like send, with batches
 	drain    workload = "drain"   // batches of receives and acks, which empty the queue after fill
+	paced    workload = "paced"   // like fill, in an open loop at the same rate for all systems
 	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
 	freeze   workload = "freeze"  // like kill, but the leader gets SIGSTOP
 )
 
-var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, kill, freeze}
+var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, paced, kill, freeze}
 
 // prerequisites maps a workload to the workload that must be measured before it on the same cluster. For
 // example, halfLoad runs at half of the rate that send measured, and drain consumes the messages that fill
 // stored.
 var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain: fill}
 
-func (w workload) batched() bool { return w == fill || w == drain }
+func (w workload) batched() bool { return w == fill || w == drain || w == paced }
 
 // trial is a workload with its parameters.
 type trial struct {
@@ -39,12 +40,16 @@ type trial struct {
 	workload workload
 	size     int
 	clients  int
-	json     bool          // payloads are order events instead of random bytes
-	batch    int           // messages per operation, if the workload is batched
-	duration time.Duration // replaces defaultDuration, if not 0
+	json     bool // payloads are order events instead of random bytes
+	batch    int  // messages per operation, if the workload is batched
+	rate     int  // messages per second, if the workload is paced
+	onlyOurs bool // for other systems, the trial would repeat another one
 }
 
 func (t trial) runsOn(s system.System) bool {
+	if t.onlyOurs {
+		return s.Ours
+	}
 	return s.Omits == nil || !s.Omits(t.Setting, operations[t.workload])
 }
 
@@ -66,39 +71,40 @@ type row struct {
 	trials []trial
 }
 
-const (
-	smallPayload    = 256
-	defaultDuration = 6 * time.Second
-)
+const smallPayload = 256
 
 var (
 	loopback = system.Setting{}
 	near     = system.Setting{RoundTrip: 2 * time.Millisecond}
 	far      = system.Setting{RoundTrip: 10 * time.Millisecond}
 	lazy     = system.Setting{Lazy: true}
+	roomy    = system.Setting{Memory: "2GiB"}
+	tight    = system.Setting{Memory: "512MiB"}
+)
+
+// The chart shows these trials and their fills.
+var (
+	batch1k  = trial{Setting: roomy, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100}
+	batch16k = trial{Setting: roomy, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10}
 )
 
 var rows = []row{
-	{"loopback", trials(send, loopback, smallPayload, 1, 16, 64, 256)},
-	{"2ms", trials(send, near, smallPayload, 16, 64, 256)},
-	{"10ms", trials(send, far, smallPayload, 64, 256)},
-	{"4k", trials(send, loopback, 4<<10, 64)},
-	{"16k", trials(send, near, 16<<10, 256)},
-	{"64k", trials(send, loopback, 64<<10, 64)},
-	{"16k-json", []trial{{Setting: near, workload: send, size: 16 << 10, clients: 256, json: true}}},
-	{"64k-json", []trial{{workload: send, size: 64 << 10, clients: 64, json: true}}},
+	{"batch1k", []trial{batch1k}},
+	{"batch16k", []trial{batch16k}},
+	{"batch1k-512m", []trial{{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, onlyOurs: true}}},
+	{"batch1k-random", []trial{{Setting: roomy, workload: drain, size: 1 << 10, clients: 16, batch: 100}}},
+	// In 30 seconds, this sends about as many incompressible bytes as a node has memory, which forces snapshots and spills.
+	{"paced", []trial{{Setting: tight, workload: paced, size: 16 << 10, clients: 32, batch: 10, rate: 1000}}},
+	{"64k", []trial{{Setting: roomy, workload: send, size: 64 << 10, json: true, clients: 64}}},
+	{"64k-random", trials(send, roomy, 64<<10, 64)},
+	{"loopback", trials(send, loopback, smallPayload, 1, 64)},
+	{"2ms", trials(send, near, smallPayload, 64)},
+	{"10ms", trials(send, far, smallPayload, 64)},
 	{"tls", trials(send, system.Setting{TLS: true}, smallPayload, 64)},
 	{"fsync", trials(send, system.Setting{Fsync: 2 * time.Millisecond}, smallPayload, 64)},
 	{"cycle", trials(cycle, loopback, smallPayload, 64)},
-	{"cycle-2ms", trials(cycle, near, smallPayload, 16, 64)},
-	{"lazy", trials(send, lazy, smallPayload, 1, 64, 256)},
-	{"latency", slices.Concat(trials(halfLoad, loopback, smallPayload, 64), trials(halfLoad, near, smallPayload, 64))},
-	{"leader", slices.Concat(trials(atLeader, near, smallPayload, 64), trials(atLeader, far, smallPayload, 64))},
-	{"mixed", trials(mixed, loopback, 1<<20, 16)},
-	{"batch100", []trial{{workload: drain, size: smallPayload, clients: 16, batch: 100, duration: 15 * time.Second}}},
-	{"batch100-lazy", []trial{{Setting: lazy, workload: fill, size: smallPayload, clients: 16, batch: 100, duration: 15 * time.Second}}},
-	{"batch1000", []trial{{workload: drain, size: smallPayload, clients: 8, batch: 1000, duration: 40 * time.Second}}},
-	{"batch16k", []trial{{Setting: system.Setting{Memory: "1GiB"}, workload: drain, size: 16 << 10, clients: 16, batch: 10, duration: 20 * time.Second}}},
+	{"lazy", trials(send, lazy, smallPayload, 1, 64)},
+	{"mixed", trials(mixed, roomy, 1<<20, 16)},
 	{"kill", trials(kill, loopback, smallPayload, 2)},
 	{"freeze", trials(freeze, loopback, smallPayload, 2)},
 }
@@ -120,6 +126,20 @@ func selectRows(names string) (selected []trial, err error) {
 		selected = append(selected, rows[i].trials...)
 	}
 	return selected, nil
+}
+
+// withClients repeats each trial of sends or cycles for each number of clients, if any are given.
+func withClients(selected []trial, counts []int) (all []trial) {
+	for _, t := range selected {
+		if counts == nil || t.workload != send && t.workload != cycle {
+			all = append(all, t)
+			continue
+		}
+		for _, t.clients = range counts {
+			all = append(all, t)
+		}
+	}
+	return all
 }
 
 // complete returns the selected trials (benchmark cases) without duplicates. If a trial's workload needs

@@ -20,7 +20,7 @@ type Plan struct {
 	JSON     bool          // payloads are order events instead of random bytes
 	Warmup   time.Duration // the initial period, which is not measured
 	Duration time.Duration
-	MaxBytes int64 // the measurement ends early once it has sent this much payload
+	Limit    int // if not 0, the measurement ends early after this many operations
 
 	// Rate is the number of operations per second in an open loop. In an open loop, latency is measured from
 	// the time at which an operation was due, so a stall adds to the latency of every operation that it
@@ -32,8 +32,10 @@ type Plan struct {
 // Result holds the throughput and latency of the operations that succeeded, and the number of operations
 // that failed.
 type Result struct {
-	Succeeded int // includes the operations of the warm-up
+	Succeeded int           // includes the operations of the warm-up
+	Duration  time.Duration // the measured time, which is less than planned if the run ended early
 	PerSecond float64
+	Slowest   float64 // in a closed loop, the operations of the slowest whole second, divided by PerSecond
 	P50, P99  time.Duration
 	Failures  int
 	Failure   error // the error of the first failed operation
@@ -83,7 +85,7 @@ func (r *run) drive(ctx context.Context, client Client) (samples []sample) {
 			return samples
 		}
 		time.Sleep(time.Until(due))
-		if ctx.Err() != nil || (n+1)*int64(r.Size) > r.MaxBytes {
+		if ctx.Err() != nil || r.Limit > 0 && n >= int64(r.Limit) {
 			r.endEarly()
 			return samples
 		}
@@ -118,15 +120,21 @@ func (r *run) fail(err error) {
 
 func (r *run) summarize(samples []sample) Result {
 	r.result.Succeeded = len(samples)
+	measured := max(r.until.Sub(r.from), 0)
+	seconds := make([]int, measured/time.Second+1) // the last one is incomplete
 	var latencies []time.Duration
 	for _, s := range samples {
 		if !s.at.Before(r.from) && s.at.Before(r.until) {
 			latencies = append(latencies, s.latency)
+			seconds[s.at.Sub(r.from)/time.Second]++
 		}
 	}
 	if n := len(latencies); n > 0 {
 		slices.Sort(latencies)
-		r.result.PerSecond = float64(n) / r.until.Sub(r.from).Seconds()
+		r.result.Duration, r.result.PerSecond = measured, float64(n)/measured.Seconds()
+		if whole := seconds[:len(seconds)-1]; len(whole) > 0 && r.Rate == 0 {
+			r.result.Slowest = float64(slices.Min(whole)) / r.result.PerSecond
+		}
 		r.result.P50, r.result.P99 = latencies[(n-1)/2], latencies[(n-1)*99/100]
 	}
 	return r.result

@@ -17,18 +17,22 @@ func taking(d time.Duration) Client {
 }
 
 func TestClosedLoop(t *testing.T) {
-	for name, maxBytes := range map[string]int64{"whole duration": 1 << 30, "ended by the byte limit": 4000} {
+	for name, limit := range map[string]int{"whole duration": 0, "ended by the limit": 400} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const each = 10 * time.Millisecond
 				start := time.Now()
-				got := Run(t.Context(), Plan{Size: 10, Warmup: time.Second, Duration: 5 * time.Second, MaxBytes: maxBytes}, []Client{taking(each), taking(each)})
-				// Unless MaxBytes ends the run early, it lasts 6 s including the warmup. Each of the two clients completes
+				got := Run(t.Context(), Plan{Size: 10, Warmup: time.Second, Duration: 5 * time.Second, Limit: limit}, []Client{taking(each), taking(each)})
+				// Unless Limit ends the run early, it lasts 6 s including the warmup. Each of the two clients completes
 				// 600 operations of 10 ms, and starts one more at the last instant. That makes 1202.
-				if want := (Result{Succeeded: min(1202, int(maxBytes/10)), PerSecond: 200, P50: each, P99: each}); got != want {
+				want := Result{Succeeded: 1202, Duration: 5 * time.Second, PerSecond: 200, Slowest: 1, P50: each, P99: each}
+				if limit > 0 {
+					want.Succeeded, want.Duration = limit, time.Second
+				}
+				if got != want {
 					t.Errorf("got %+v, want %+v", got, want)
 				}
-				if early := time.Since(start) == 2*time.Second; early != (maxBytes == 4000) {
+				if early := time.Since(start) == 2*time.Second; early != (limit > 0) {
 					t.Errorf("the run took %v", time.Since(start))
 				}
 			})
@@ -36,10 +40,27 @@ func TestClosedLoop(t *testing.T) {
 	}
 }
 
+func TestSlowestSecondShowsStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := 0
+		got := Run(t.Context(), Plan{Warmup: time.Second, Duration: 3125 * time.Millisecond}, []Client{func(string, []byte) error {
+			if calls++; calls == 450 {
+				time.Sleep(625 * time.Millisecond)
+			}
+			time.Sleep(5 * time.Millisecond)
+			return nil
+		}})
+		// The final eighth of a second has even fewer operations, but does not count.
+		if got.PerSecond != 160 || got.Slowest != 75.0/160 {
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
 func TestOpenLoopChargesStallToDelayedOperations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := map[string]bool{}
-		got := Run(t.Context(), Plan{Size: 1, Duration: time.Second, MaxBytes: 1 << 30, Rate: 128}, []Client{func(key string, _ []byte) error {
+		got := Run(t.Context(), Plan{Size: 1, Duration: time.Second, Rate: 128}, []Client{func(key string, _ []byte) error {
 			if keys[key] = true; len(keys) == 1 {
 				time.Sleep(2 * time.Second)
 			}
@@ -54,7 +75,7 @@ func TestOpenLoopChargesStallToDelayedOperations(t *testing.T) {
 func TestFailuresAreNotThroughput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rejected := errors.New("rejected")
-		got := Run(t.Context(), Plan{Size: 1, Duration: time.Second, MaxBytes: 5}, []Client{func(string, []byte) error { return rejected }})
+		got := Run(t.Context(), Plan{Size: 1, Duration: time.Second, Limit: 5}, []Client{func(string, []byte) error { return rejected }})
 		if want := (Result{Failures: 5, Failure: rejected}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

@@ -143,6 +143,6 @@ func (c kafka) Connect(ctx context.Context, q Queue, node int) (load.Client, err
 	}, nil
 }
 
-// Delete is not implemented. Kafka runs only the fill workload (batched sends), which gets a cluster of
-// its own and so never needs to delete its topic.
+// Delete is not implemented. Kafka runs only batched sends, which get a cluster of their own and so
+// never need to delete their topic.
 func (c kafka) Delete(context.Context, Queue) error { return errors.ErrUnsupported }

@@ -16,7 +16,7 @@ import (
 
 // Spoolraft runs a spoolraft binary with its default settings and any further flags.
 func Spoolraft(name, binary string, flags []string) System {
-	return System{Name: name, Start: func(ctx context.Context, s *Site) (Cluster, error) {
+	return System{Name: name, Ours: true, Start: func(ctx context.Context, s *Site) (Cluster, error) {
 		c := &spoolraft{site: s, http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
 		var seeds []string
 		for _, a := range s.nodes {

@@ -32,6 +32,7 @@ type Setting struct {
 // System is a program to measure.
 type System struct {
 	Name  string
+	Ours  bool // whether the system is a spoolraft binary
 	Start func(context.Context, *Site) (Cluster, error)
 	Omits func(Setting, Operation) bool // reports what cannot be measured on this system; may be nil
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"encoding/xml"
+	"fmt"
 	"os"
 	"os/signal"
 	"reflect"
@@ -92,6 +94,24 @@ func TestABrokenPipeIsNoInterruption(t *testing.T) {
 	<-ctx.Done()
 	if cause := context.Cause(ctx).Error(); !strings.Contains(cause, syscall.SIGTERM.String()) {
 		t.Errorf("the comparison ended with %q, want SIGTERM", cause)
+	}
+}
+
+func TestChartScalesEachPanel(t *testing.T) {
+	at := func(rate float64) sample { return sample{Result: load.Result{PerSecond: rate}} }
+	r := &report{systems: []system.System{{Name: "ours"}, {Name: "theirs"}}, rounds: map[series][]sample{}}
+	r.add([]map[trial]sample{{batch1k.as(fill): at(61_728), batch16k: at(950)}, {batch1k.as(fill): at(123_456)}})
+	var got struct {
+		Labels []string `xml:"g>g>text"`
+		Bars   []struct {
+			Width int `xml:"width,attr"`
+		} `xml:"g>g>rect"`
+	}
+	if err := xml.Unmarshal(r.chart(), &got); err != nil {
+		t.Fatal(err)
+	}
+	if want := "{[ours 61,700 theirs 123,000 ours 950] [{100} {200} {200}]}"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }
 

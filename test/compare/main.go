@@ -29,6 +29,7 @@ type options struct {
 	rounds    int
 	plan      load.Plan
 	dir       string
+	chart     string
 	note      string // the first paragraphs of the output, if any
 }
 
@@ -46,6 +47,9 @@ func main() {
 	}
 	stop()
 	r.print(os.Stdout)
+	if o.chart != "" && r.measured(batch1k.as(fill)) != nil && r.measured(batch16k.as(fill)) != nil {
+		err = errors.Join(err, os.WriteFile(o.chart, r.chart(), 0o644))
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "compare: the results are incomplete:", err)
 		os.Exit(1)
@@ -76,6 +80,7 @@ func parse(args []string) (*options, error) {
 	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless the queue runs empty or the disk nearly full")
 	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
+	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the rows batch1k and batch16k")
 	var clients []int
 	f.Func("clients", "`numbers` of clients for single sends and cycles, such as 1,16,256 (default each row's own)", func(text string) error {
 		for number := range strings.SplitSeq(text, ",") {
@@ -108,6 +113,9 @@ func parse(args []string) (*options, error) {
 		selected = custom
 	}
 	o.trials = complete(withClients(selected, clients))
+	if o.chart != "" && !(slices.Contains(o.trials, batch1k) && slices.Contains(o.trials, batch16k)) {
+		return nil, errors.New("-chart needs the rows batch1k and batch16k")
+	}
 	o.systems = []system.System{system.Spoolraft("spoolraft", o.spoolraft, strings.Fields(*serveFlags))}
 	if *nats != "" {
 		o.systems = append(o.systems, system.NATS("NATS", *nats))

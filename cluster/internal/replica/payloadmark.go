@@ -13,13 +13,14 @@ type PayloadMark struct {
 	inMemory int64
 	applied  int64 // the total bytes of the payloads applied so far
 	copies   int64 // see [fsm.Machine.CopyBytes]
+	written  int64 // see [backlog.Store.Written]
 }
 
 // PayloadMark returns the counters as they are now.
 func (r *Replica) PayloadMark() PayloadMark {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return PayloadMark{int64(r.m.PayloadSizes().InMemory), r.payloadBytes.Load(), r.m.CopyBytes()}
+	return PayloadMark{int64(r.m.PayloadSizes().InMemory), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written()}
 }
 
 // SnapshotBytes estimates the size of a snapshot at m, from the size of the one at earlier and the growth of
@@ -47,6 +48,12 @@ func (m PayloadMark) RewrittenSince(earlier PayloadMark) int64 {
 		return bytes
 	}
 	return 0
+}
+
+// SpilledSince estimates how many payload bytes were appended to the log between earlier and m, and have moved
+// to payload files.
+func (m PayloadMark) SpilledSince(earlier PayloadMark) int64 {
+	return min(m.written-earlier.written, m.applied-earlier.applied-m.RewrittenSince(earlier))
 }
 
 func payloadBytes(b *fsm.Batch) (bytes int64) {

@@ -95,53 +95,6 @@ type Growth struct {
 	Any   bool  // a snapshot would free something, however little
 }
 
-// idleDetector notices that the log has stopped growing. It uses fixed thresholds. With thresholds
-// relative to the size of the state, a node under a light but steady load would count as idle, take early
-// snapshots, and write more bytes for each send.
-type idleDetector struct {
-	bytes  int64 // the bytes that a snapshot would have freed at the previous check
-	checks int   // the number of consecutive checks at which the log had hardly grown
-}
-
-const (
-	restBytes  = 512 // the log is idle if it grows by fewer bytes than this between two checks
-	restChecks = 30
-)
-
-// due reports whether the node is idle and its log is long enough for an early snapshot. An idle node can
-// afford such a snapshot, which shortens the replay at its next start. Call due once for each periodic
-// check.
-func (r *idleDetector) due(g Growth, minBytes int64) bool {
-	if r.checks++; g.Bytes-r.bytes >= restBytes {
-		r.checks = 0
-	}
-	r.bytes = g.Bytes
-	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
-}
-
-// drainDetector notices when payloads leave memory faster than the log grows. A snapshot contains the
-// payloads that are in memory, so postponing it then pays off: the combined size of the log and the next
-// snapshot keeps shrinking.
-type drainDetector struct {
-	inMemory, logBytes int64 // the bytes of payloads in memory and the log's size, at the previous check
-	gained             int64 // how much their sum has shrunk during the drain
-	paused             int   // the number of consecutive checks at which it has not shrunk
-}
-
-// check reports whether, since the previous call, the payloads in memory have shrunk by more bytes than
-// the Raft log has grown. While many payloads remain, a drain outlasts a pause of up to restChecks calls,
-// unless sends undo what it has gained.
-func (d *drainDetector) check(inMemory, logBytes int64) bool {
-	gain := d.inMemory - inMemory - (logBytes - d.logBytes)
-	d.inMemory, d.logBytes, d.gained = inMemory, logBytes, max(d.gained+gain, 0)
-	if d.paused++; gain > 0 {
-		d.paused = 0
-	} else if d.paused > restChecks || inMemory < replica.MinRewriteBytes {
-		d.gained = 0
-	}
-	return d.gained > 0
-}
-
 // Run takes a snapshot whenever one is due. If the disk is low on space, a snapshot is due as soon as it
 // would free anything.
 func (s *Scheduler) Run(stop <-chan struct{}) {
@@ -149,7 +102,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 	again := time.Now() // the earliest time for another snapshot that would free only a little disk space
 	free := 0           // consecutive checks at which a snapshot was due and no peer was writing a snapshot
 	var idle idleDetector
-	var drain drainDetector
+	var drain drains
 	for wait := snapshotCheckInterval; ; {
 		needed := false
 		select {
@@ -175,7 +128,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 		if idle.due(g, s.cfg.MinBytes) && time.Now().After(again) {
 			g.Limit = min(g.Limit, g.Bytes)
 		}
-		draining := drain.check(int64(s.cfg.Replica.Shared().PayloadSizes().InMemory), s.cfg.Store.Log.Bytes.Load())
+		draining := drain.postpones(s.cfg.Replica.Shared().PayloadSizes(), s.cfg.Store.Log.Bytes.Load(), g.Bytes, s.slack())
 		if (g.Bytes < g.Limit || s.replaying()) && !needed {
 			free = 0
 			continue
@@ -183,7 +136,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 		if free++; s.peerSaving() {
 			free = 0
 		}
-		if !needed && (draining || !snapshotTurn(free, s.rank(), g.Bytes, g.Limit)) {
+		if !needed && (draining || !snapshotTurn(free, s.rank(), g.Bytes, g.Limit, s.slack())) {
 			continue
 		}
 		begun := time.Now()
@@ -192,7 +145,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			s.cfg.Replica.SpillBeforeSnapshot()
 		}
 		err := s.Compact()
-		drain = drainDetector{}
+		drain = drains{}
 		again = time.Now().Add(snapshotRetry + snapshotRests*time.Since(begun))
 		if err != nil {
 			s.cfg.Failures.Inc()
@@ -213,7 +166,8 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 //
 // A snapshot writes every payload that is in memory. For a payload that arrived since the last snapshot,
 // this only moves the bytes from the log to the snapshot, which frees nothing. A snapshot is therefore due
-// only if it frees at least as many bytes as it moves in this way.
+// only if it frees at least as many bytes as it moves in this way. A payload that has moved to a file counts
+// for a quarter of its size, because a restart replays it much faster than as many bytes of commands.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -234,6 +188,7 @@ func (s *Scheduler) Measure() Growth {
 	}
 	rewritten := payloads.RewrittenSince(s.last.payloads)
 	g := Growth{Bytes: grown - rewritten, Limit: max(s.limit(), rewritten), Any: grown+waste > 0}
+	g.Bytes -= min(payloads.SpilledSince(s.last.payloads)/4*3, s.slack())
 	if s.cfg.Disk.Tight() || waste >= placed/4 {
 		g.Bytes = max(g.Bytes, waste)
 	}
@@ -245,6 +200,9 @@ func (s *Scheduler) Measure() Growth {
 	}
 	return g
 }
+
+// slack returns how much disk space each reason for postponing a snapshot may cost.
+func (s *Scheduler) slack() int64 { return max(s.cfg.Disk.Spare(), 0) / 8 }
 
 // entryHeaderBytes is the approximate size of a log entry without its commands.
 const entryHeaderBytes = 72
@@ -411,9 +369,10 @@ func (s *Scheduler) peerLags(bytes int64) bool {
 // The parameter free counts the consecutive checks at which a snapshot was due and no peer was writing
 // one, and rank is the number of members with a lower id. A node waits two such checks for each of those
 // members, which gives them time to report that they have begun. The wait ends early once the log's growth
-// (grown) reaches 1.5 times the growth at which a snapshot is due (limit).
-func snapshotTurn(free, rank int, grown, limit int64) bool {
-	return free > 2*rank || grown >= limit+limit/2
+// (grown) reaches 1.5 times the growth at which a snapshot is due (limit), or up to three times if the
+// disk has that much slack.
+func snapshotTurn(free, rank int, grown, limit, slack int64) bool {
+	return free > 2*rank || grown >= min(limit+limit/2+slack, 3*limit)
 }
 
 // rank returns the number of members whose id is lower than this node's. The members take their snapshots

@@ -1,6 +1,10 @@
 package snapshotter
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 func TestSnapshotTurn(t *testing.T) {
 	const limit = 100
@@ -15,8 +19,31 @@ func TestSnapshotTurn(t *testing.T) {
 		"one at a time":                {0, 0, limit, false},
 		"unless the log grows too far": {0, 2, limit + limit/2, true},
 	} {
-		if got := snapshotTurn(c.free, c.rank, c.grown, limit); got != c.want {
+		if got := snapshotTurn(c.free, c.rank, c.grown, limit, 0); got != c.want {
 			t.Errorf("%s: %v", name, got)
+		}
+	}
+	for slack, end := range map[int64]int64{10: 160, 1 << 30: 300} {
+		if snapshotTurn(0, 0, end-1, limit, slack) || !snapshotTurn(0, 0, end, limit, slack) {
+			t.Errorf("with a slack of %d, the wait does not end at %d", slack, end)
+		}
+	}
+}
+
+func TestADrainFromDiskPostponesASnapshotWithinBounds(t *testing.T) {
+	for name, c := range map[string]struct {
+		left, slack int64
+		want        bool
+	}{
+		"half is consumed":       {500, 5000, true},
+		"nothing is consumed":    {1000, 5000, false},
+		"most of it is consumed": {250, 5000, false},
+		"the disk lacks slack":   {500, 500, false},
+	} {
+		var d drains
+		d.postpones(fsm.PayloadSizes{Placed: 1000}, 0, 0, c.slack)
+		if got := d.postpones(fsm.PayloadSizes{Placed: uint64(c.left)}, 10, 1000-c.left, c.slack); got != c.want {
+			t.Errorf("%s: the snapshot waits: %t", name, got)
 		}
 	}
 }

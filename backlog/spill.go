@@ -15,7 +15,17 @@ type LiveMachine interface {
 
 // Full reports whether the payloads that the state machine m holds in memory exceed the store's limit, so
 // that some should be moved to disk.
-func (s *Store) Full(m Machine) bool { return m.PayloadSizes().InMemory > s.most }
+func (s *Store) Full(m Machine) bool { return s.excess(m) > 0 }
+
+// workingBytes is how many bytes of payloads stay in memory beside a large backlog, so that the messages of
+// queues whose consumers keep up are not written to files.
+const workingBytes = 64 << 20
+
+// limit returns how many bytes of payloads may be in memory. Memory speeds up a burst that fits into it, but
+// not a backlog that reaches the disk anyway. So every two bytes on disk lower the limit by one.
+func (s *Store) limit(sizes fsm.PayloadSizes) uint64 {
+	return max(s.most-min(s.most, sizes.Placed/2), min(s.most, workingBytes))
+}
 
 // Swamped reports whether the payloads that m holds in memory exceed the hard limit of 1.5 times the
 // memory limit, so that some must be moved to disk before m continues. This happens if payloads arrive
@@ -32,8 +42,8 @@ func (s *Store) Overflowed() bool { return s.overflowed.Swap(false) }
 // excess returns how many bytes to spill. If m is over the limit, that leaves three quarters of the limit
 // in memory, so that the next spill is not due at once.
 func (s *Store) excess(m Machine) int {
-	if size := m.PayloadSizes().InMemory; size > s.most {
-		return int(size - s.most/4*3)
+	if sizes := m.PayloadSizes(); sizes.InMemory > s.limit(sizes) {
+		return int(sizes.InMemory - s.limit(sizes)/4*3)
 	}
 	return 0
 }

@@ -55,3 +55,23 @@ func TestASpillIsSmallAndLeavesOutWhatWasAcked(t *testing.T) {
 		t.Errorf("%d more bytes were written, of which %d are needed: %v", s.Written()-fileBytes, placed, err)
 	}
 }
+
+type sized struct {
+	Machine
+	sizes fsm.PayloadSizes
+}
+
+func (m sized) PayloadSizes() fsm.PayloadSizes { return m.sizes }
+
+func TestABacklogOnDiskGivesMemoryBack(t *testing.T) {
+	for _, mib := range []struct{ share, onDisk, limit uint64 }{{1000, 0, 1000}, {1000, 600, 700}, {1000, 1 << 20, 64}, {10, 1 << 20, 10}} {
+		s, m := newStore(t.TempDir(), mib.share<<20), sized{sizes: fsm.PayloadSizes{InMemory: mib.limit << 20, Placed: mib.onDisk << 20}}
+		atLimit := s.Full(m)
+		if m.sizes.InMemory++; atLimit || !s.Full(m) {
+			t.Errorf("%+v: the store spills at another size", mib)
+		}
+		if m.sizes.InMemory = mib.share << 20; s.Swamped(m) {
+			t.Errorf("%+v: applying waits for the disk within the share", mib)
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -24,7 +24,7 @@ func inMemory(bytes int64) func(string, *Config) {
 	}
 }
 
-func payloadOf(i int) string { return strings.Repeat(fmt.Sprintf("payload %06d ", i), 64) }
+func payloadOf(i int) string { return filler.Pad(fmt.Sprintf("payload %06d ", i), 960) }
 
 // stockBacklog sends messages and waits until every node has moved at least half of them to disk.
 func stockBacklog(t *testing.T, c *testCluster, count int) {

@@ -3,18 +3,18 @@ package cluster
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // orderedBatch returns keyed sends to the queue "q" of a quarter of a MiB each.
 func orderedBatch(count int) fsm.Command {
-	sends, payload := make([]fsm.Command, count), strings.Repeat("x", 250_000)
+	sends, payload := make([]fsm.Command, count), filler.Text(250_000)
 	for i := range sends {
 		sends[i] = keyed("q", key(i), payload)
 	}
@@ -78,7 +78,7 @@ func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 			})
 			n := c.leader()
 			makeQueue(t, n, "q")
-			request, fit := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: strings.Repeat("x", 1_000_000)}, 3
+			request, fit := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: filler.Text(1_000_000)}, 3
 			if on == fsm.OnMemory {
 				u.set("b", 44)
 				mustDo(t, n, fsm.Command{Op: fsm.OpCreateTopic, Topic: "t"})

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"testing"
 
@@ -11,13 +10,14 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // attempt submits a command once, without waiting for a leader or retrying.
 func (n *Node) attempt(ctx context.Context, cmd *fsm.Command) (fsm.Result, error) {
 	out := propose.NewDispatcher(propose.DispatcherConfig{
-		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1,
+		Raft: n.raft, Requests: lifecycle.New(n.log, nil).Requests(), LeaderWait: -1, Rules: n.replica.Rules,
 		Offer: n.offer, Explain: func(err error) error { return err },
 	}).Do(ctx, cmd, nil)
 	return out.Result, out.Err
@@ -86,7 +86,7 @@ func TestCallOfManyEntries(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		makeQueue(t, c.nodes["a"], "q")
-		payload := strings.Repeat("x", propose.MaxBatchBytes/3)
+		payload := filler.Text(propose.MaxBatchBytes / 3)
 		for _, n := range c.others() {
 			var cs []fsm.Command
 			for i := range 20 {

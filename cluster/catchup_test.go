@@ -3,13 +3,13 @@ package cluster
 import (
 	"io"
 	"math"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // A follower must catch up even if it has missed more data than its network can carry within one request
@@ -21,7 +21,7 @@ func TestCatchUpWithLargeEntries(t *testing.T) {
 		away := c.otherNames(name(c.leader()))[0]
 		c.stop(away)
 		const entries = 8
-		payload := strings.Repeat("x", peer.MaxAppendBytes)
+		payload := filler.Text(peer.MaxAppendBytes)
 		for i := range entries {
 			retryUntilKnown(t, c.leader(away), keyed("q", key(i), payload))
 		}

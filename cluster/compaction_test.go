@@ -3,12 +3,12 @@ package cluster
 import (
 	"fmt"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -43,7 +43,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			makeQueue(t, n, "q")
 			makeQueue(t, n, "logs")
 			const sends = 200
-			payload := strings.Repeat("q", tc.kept)
+			payload := filler.Pad("q", tc.kept)
 			send := func(queue, payload string) {
 				mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: queue, Payload: payload})
 				// Move the payloads to disk now, while no send is in progress. A concurrent send would leave an unused
@@ -54,7 +54,7 @@ func TestDeletingAQueueOnALowDisk(t *testing.T) {
 			}
 			for range sends {
 				send("q", payload)
-				send("logs", strings.Repeat("l", tc.deleted))
+				send("logs", filler.Pad("l", tc.deleted))
 			}
 			dir := n.cfg.DataDir
 			size.Store(25 << 20) // The payloads alone leave less free space than the node tries to keep free.
@@ -111,7 +111,7 @@ func TestALowDiskCutsTheLogOfAnAbsentMember(t *testing.T) {
 		makeQueue(t, c.leader(), "q")
 		c.stop(c.otherNames(name(c.leader()))[0])
 		for i := range 100 {
-			retryUntilKnown(t, c.leader(), keyed("q", key(i), strings.Repeat("x", 100_000)))
+			retryUntilKnown(t, c.leader(), keyed("q", key(i), filler.Text(100_000)))
 		}
 		n := c.leader()
 		if err := n.snapshots.Compact(); err != nil {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -192,7 +192,7 @@ func crashedLife(t *testing.T, d *recordedDisk, dir string) (said []applied) {
 	sent := 0
 	send := func(at *Node) {
 		for range 10 {
-			retryUntilKnown(t, at, keyed("q", key(sent), strings.Repeat("x", 700)))
+			retryUntilKnown(t, at, keyed("q", key(sent), filler.Text(700)))
 			sent++
 		}
 	}
@@ -320,7 +320,7 @@ func TestCrashPointsOfALoneNode(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		payload := func(i int) string { return strings.Repeat(key(i), 60<<10/len(key(i))) }
+		payload := func(i int) string { return filler.Pad(key(i), 60<<10) }
 		var answered []int // for each key, the number of disk operations when its send was acknowledged
 		for range 2 {
 			n := start(filepath.Join(dir, "a"), "at first")

@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -190,9 +191,9 @@ func TestADeleteNeedsNoSpaceForAWholeSegment(t *testing.T) {
 		makeQueue(t, c.leader(), "q")
 		makeQueue(t, c.leader(), "old")
 		disk.full.Store(true)
-		mustDo(t, c.leader(), keyed("old", "fills the segment", strings.Repeat("x", 1<<20)))
+		mustDo(t, c.leader(), keyed("old", "fills the segment", filler.Text(1<<20)))
 		mustDo(t, c.leader(), fsm.Command{Op: fsm.OpDeleteQueue, Queue: "old"})
-		mustDo(t, c.leader(), keyed("q", "extends the short segment", strings.Repeat("x", 400<<10)))
+		mustDo(t, c.leader(), keyed("q", "extends the short segment", filler.Text(400<<10)))
 		c.stop("a")
 		c.start("a")
 		if s := stats(t, c.leader(), "q"); s.Total != 1 || disk.refused.Load() == 0 {
@@ -214,7 +215,7 @@ func TestNoSpaceForAnotherSegment(t *testing.T) {
 		disk := disks[c.otherNames(name(leader))[0]]
 		disk.full.Store(true)
 		await.Until(t, "a write finds no segment", func() bool {
-			mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strings.Repeat("x", 4000)})
+			mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: filler.Text(4000)})
 			return disk.refused.Load() > 1
 		})
 		disk.full.Store(false)

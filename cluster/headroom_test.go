@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -32,7 +32,7 @@ func TestAFollowerKeepsSpaceForASnapshot(t *testing.T) {
 			others := c.otherNames(leader.cfg.NodeID)
 			small := c.nodes[others[0]]
 			makeQueue(t, leader, "q")
-			mustDo(t, leader, keyed("q", "backlog", strings.Repeat(".", backlogBytes)))
+			mustDo(t, leader, keyed("q", "backlog", filler.Text(backlogBytes)))
 			c.settled()
 			await.Until(t, "the follower knows the size of its next snapshot", func() bool { return small.disk.NextSnapshotBytes() > backlogBytes })
 			// size resizes the disk so that its free space stays the same, whatever the follower has written.

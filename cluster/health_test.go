@@ -14,6 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // ailingDisk is a log whose writes can be slow or exceed a quota.
@@ -65,7 +66,7 @@ func newAilingCluster(t *testing.T, changes ...func(string, *Config)) *ailingClu
 func (c *ailingCluster) send(through string, bytes int, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
-	_, err := c.nodes[through].Do(ctx, &fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: strings.Repeat("x", bytes)})
+	_, err := c.nodes[through].Do(ctx, &fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: filler.Text(bytes)})
 	return err
 }
 

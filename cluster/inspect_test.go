@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // tree returns the digest of every file in a directory.
@@ -66,7 +67,7 @@ func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 			makeQueue(t, n, "q")
 			var want []string
 			for i := range 40 {
-				want = append(want, strings.Repeat("x", 500)+key(i))
+				want = append(want, filler.Text(500)+key(i))
 				mustDo(t, n, keyed("q", key(i), want[i]))
 			}
 			if r := mustDo(t, n, keyed("q", key(3), "again")); r.Code != fsm.CodeDuplicate {

@@ -22,6 +22,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -87,7 +88,7 @@ func TestNewNodeJoins(t *testing.T) {
 		c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 64 << 10 })
 		makeQueue(t, c.nodes["a"], "q")
 		for i := range 50 {
-			mustDo(t, c.nodes["b"], keyed("q", key(i), strings.Repeat("x", 4000)))
+			mustDo(t, c.nodes["b"], keyed("q", key(i), filler.Text(4000)))
 		}
 		n := c.add("d")
 		c.votersAre(c.ids()...)

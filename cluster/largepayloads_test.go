@@ -1,12 +1,12 @@
 package cluster
 
 import (
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // A snapshot has to write out every payload that is in memory. For large payloads, it would thus use as
@@ -18,7 +18,7 @@ func TestLargePayloadsInMemoryPostponeASnapshot(t *testing.T) {
 		c := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 1<<40, 32<<20 })
 		n := c.nodes["a"]
 		makeQueue(t, n, "q")
-		payload := strings.Repeat("x", 1<<20)
+		payload := filler.Text(1 << 20)
 		for range sent >> 20 {
 			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
 		}
@@ -43,7 +43,7 @@ func TestAPurgeOnALowDiskMakesASnapshotWorthwhile(t *testing.T) {
 			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return free.Load(), 8 << 30, nil }
 		}).leader()
 		makeQueue(t, n, "q")
-		mustDo(t, n, keyed("q", "k", strings.Repeat("x", 1<<20)))
+		mustDo(t, n, keyed("q", "k", filler.Text(1<<20)))
 		if err := n.snapshots.Compact(); err != nil {
 			t.Fatal(err)
 		}

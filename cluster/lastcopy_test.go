@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/snapshot"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -113,7 +114,7 @@ func TestAStartKeepsTheLastCopyBeforeDamagedEntries(t *testing.T) {
 			n := c.leader()
 			makeQueue(t, n, "other")
 			for i, size := range []int{n.cfg.tuning.Segment, n.cfg.tuning.Segment, 1} {
-				mustDo(t, n, keyed("other", key(i), strings.Repeat("x", size)))
+				mustDo(t, n, keyed("other", key(i), filler.Text(size)))
 			}
 			if err := n.snapshots.Take(0, snapshotter.MaxTrailing); err != nil {
 				t.Fatal(err)

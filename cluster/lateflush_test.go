@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -184,7 +184,7 @@ func TestDeletingOldLogFilesBlocksNoSend(t *testing.T) {
 		t.Cleanup(func() { close(held.letGo) })
 		n := c.nodes["a"]
 		makeQueue(t, n, "q")
-		send := func() { mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strings.Repeat("x", 4000)}) }
+		send := func() { mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: filler.Text(4000)}) }
 		for range 25 { // Fill only one file, because a second deletion would wait for a mutex.
 			send()
 		}
@@ -209,7 +209,7 @@ func TestAFailedFsyncOfAFullSegmentStopsTheNode(t *testing.T) {
 		makeQueue(t, n, "q")
 		before := n.raft.Instance().LastIndex()
 		<-disk.gate
-		cmd := keyed("q", "k", strings.Repeat("x", segment))
+		cmd := keyed("q", "k", filler.Text(segment))
 		go n.attempt(within(t), &cmd)
 		await.Until(t, "the segment is full", func() bool { return n.raft.Instance().LastIndex() > before })
 		disk.gate <- syscall.EIO

@@ -99,7 +99,7 @@ func (c stateCollector) queues(nowMs int64, ch series) {
 		s.report(ch)
 	}
 	reportTopics(topics, maxTopicsReported, ch)
-	reportSubscribers(topics, queues, spools, c.n.capacity.Resources(), ch)
+	reportSubscribers(topics, queues, spools, c.n.capacity.Resources(), image.PayloadSizes(), ch)
 	shown, leads := selectQueues(queues, maxQueuesReported), c.n.raft.Serving()
 	for _, q := range shown {
 		q.report(nowMs, ch)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -290,7 +290,7 @@ func TestReceiveMany(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		makeQueue(t, c.nodes["a"], "q")
 		leader := c.leader()
-		large := strings.Repeat("x", peer.ChunkBytes)
+		large := filler.Text(peer.ChunkBytes)
 		for _, n := range c.others() {
 			for i, payload := range []string{"small", large, large, "last"} {
 				mustDo(t, leader, keyed("q", name(n)+key(i), payload))

@@ -13,6 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -53,7 +54,7 @@ func TestRecover(t *testing.T) {
 			makeQueue(t, c.nodes["a"], "q")
 			ids := make(map[int]fsm.MessageID)
 			for i := range 60 {
-				ids[i] = retryUntilKnown(t, c.nodes["a"], keyed("q", key(i), strings.Repeat("x", 4000))).ID
+				ids[i] = retryUntilKnown(t, c.nodes["a"], keyed("q", key(i), filler.Text(4000))).ID
 			}
 			lease := retryUntilKnown(t, c.nodes["a"], fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"})
 			c.settled()

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"os"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -47,7 +47,7 @@ func TestReplicationResumesAfterARejection(t *testing.T) {
 		follower := c.nodes[c.otherNames(name(leader))[0]]
 		disk, sent := disks[name(follower)], 0
 		send := func() {
-			mustDo(t, leader, keyed("q", key(sent), strings.Repeat("x", 1000)))
+			mustDo(t, leader, keyed("q", key(sent), filler.Text(1000)))
 			sent++
 		}
 		for range 3 {

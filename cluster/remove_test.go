@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -295,7 +295,7 @@ func TestChangeNamesItsConfiguration(t *testing.T) {
 		c.stop(late)
 		makeQueue(t, leader, "q")
 		for i := range 60 {
-			mustDo(t, leader, keyed("q", key(i), strings.Repeat("x", 4000)))
+			mustDo(t, leader, keyed("q", key(i), filler.Text(4000)))
 		}
 		c.start(late)
 		for _, n := range c.others() {

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestARunningNodeReplacesItsDamagedFiles(t *testing.T) {
 	t.Parallel()
 	const segmentBytes, segments, snapshots = 16 << 10, "log/*.wal", storage.SnapshotsDir + "/*/state.bin"
-	inSealed := "in a sealed segment" + strings.Repeat(".", segmentBytes)
+	inSealed := "in a sealed segment" + filler.Text(segmentBytes)
 	flip := func(at func(data []byte, text int) int) func(string, []byte, int) error {
 		return func(path string, data []byte, text int) error {
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)

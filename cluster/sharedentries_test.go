@@ -5,11 +5,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -25,7 +25,7 @@ func TestPayloadsAreRarelyCopied(t *testing.T) {
 		overTCP(name, cfg) // The simulated network would add a copy.
 	})
 	makeQueue(t, c.nodes["a"], "warm")
-	payload := func(n int) string { return strings.Repeat(fmt.Sprintf("%08d", n), size/8) }
+	payload := func(n int) string { return filler.Pad(fmt.Sprintf("%08d", n), size) }
 	// Send only a few messages at a time. If a follower fell behind the log cache, the leader would
 	// read entries from disk, which allocates more copies.
 	const step = 5
@@ -76,7 +76,7 @@ func TestPayloadsAreRarelyCopied(t *testing.T) {
 				t.Fatalf("after %d different messages: code %d, %v", len(seen), r.Code, err)
 			}
 			for _, d := range r.Deliveries {
-				if seen[d.Payload[:8]] = true; d.Payload != strings.Repeat(d.Payload[:8], size/8) {
+				if seen[d.Payload[:8]] = true; d.Payload != filler.Pad(d.Payload[:8], size) {
 					t.Fatalf("the payload of message %s has changed", d.Payload[:8])
 				}
 			}

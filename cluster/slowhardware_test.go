@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -200,7 +200,7 @@ func TestEverythingWorksAtAllLimitsOfTheHardware(t *testing.T) {
 				n := c.others()[i%3]
 				time.Sleep(time.Duration(i) * 450 * time.Millisecond)
 				for j := range 4 {
-					send := keyed("q", key(10*i+j), strings.Repeat("x", 256<<10))
+					send := keyed("q", key(10*i+j), filler.Text(256<<10))
 					_, sendErr := n.Do(t.Context(), &send)
 					_, readErr := n.Read(t.Context(), fsm.Query{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool})
 					if o := n.Overview(t.Context()); sendErr != nil || readErr != nil || o.MayFail != 1 || len(o.Warnings) > 0 {
@@ -264,7 +264,7 @@ func TestOverloadedHardwareStillCompletesSends(t *testing.T) {
 			}
 			var stored atomic.Int64
 			var clients sync.WaitGroup
-			send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: strings.Repeat("x", 1e6)}
+			send := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q", Payload: filler.Text(1e6)}
 			for range 20 {
 				clients.Go(func() {
 					for begun, send := time.Now(), send; time.Since(begun) < 30*time.Second; time.Sleep(time.Second / 2) {

@@ -8,6 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // schedulerWithoutMinimum returns a snapshot scheduler with no minimum for how much the log must grow
@@ -28,7 +29,7 @@ func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
 				cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 1 << 40, nil }
 			}).leader()
 			makeQueue(t, n, "q")
-			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strings.Repeat(".", snapshotBytes)})
+			mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: filler.Text(snapshotBytes)})
 			s := schedulerWithoutMinimum(n)
 			if err := s.Compact(); err != nil {
 				t.Fatal(err)

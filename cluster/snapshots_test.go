@@ -18,6 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/snapshot"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -32,7 +33,7 @@ func leaveBehind(t *testing.T, c *testCluster) (leader *Node, behind string, sen
 	c.settled()
 	last := c.nodes[behind].Status().LastIndex
 	c.stop(behind)
-	payload := strings.Repeat("x", 2000)
+	payload := filler.Text(2000)
 	await.Until(t, "the log has been cut behind the follower", func() bool {
 		for range 20 {
 			mustDo(t, leader, keyed("q", key(sent), payload))
@@ -96,7 +97,7 @@ func TestALeaderWithADamagedSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range metas {
-			flip(t, filepath.Join(leader.store.Snapshots.Dir, m.ID, "state.bin"), []byte("xxxx"))
+			flip(t, filepath.Join(leader.store.Snapshots.Dir, m.ID, "state.bin"), []byte(filler.Text(16)))
 		}
 		c.start(behind)
 		c.leader()
@@ -237,7 +238,7 @@ func TestSnapshotsBoundTheLog(t *testing.T) {
 		handle := func(r fsm.Result) fsm.Token {
 			return fsm.Token{Sort: fsm.Handle, Queue: r.ID.Queue, Message: r.ID.Message, Moves: r.Moves}
 		}
-		payload := strings.Repeat("x", 4000)
+		payload := filler.Text(4000)
 		await.Until(t, "the log is cut twice", func() bool {
 			r := mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: payload})
 			mustDo(t, n, fsm.Command{Op: fsm.OpDiscard, Token: handle(r)})

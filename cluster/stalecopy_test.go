@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -221,7 +222,7 @@ func TestOnlyCopyRetiresAfterCompaction(t *testing.T) {
 		for i := range snapshotter.MinTrailing + 20 {
 			payload := ""
 			if i < 15 { // Use large payloads to fill segments, because the log is removed only in whole segments.
-				payload = strings.Repeat("x", 100<<10)
+				payload = filler.Text(100 << 10)
 			}
 			mustDo(t, leader, keyed("q", key(i), payload))
 		}

@@ -109,8 +109,9 @@ const copyMemoryBytes = 120
 // reportSubscribers reports each subscribed queue that uses at least a tenth of its spool's quota, or of
 // the node's memory or disk. If a spool exceeds its quota, the threshold is a tenth of the spool's actual
 // usage instead. At most ten queues of a spool can reach the threshold for one quota, which bounds the
-// number of metric series.
-func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, ch series) {
+// number of metric series. A queue counts its payloads as they were sent, so the estimate for the disk is
+// limited to what the node stores after compression.
+func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[string]*spoolSample, node mesh.Resources, stored fsm.PayloadSizes, ch series) {
 	subscribed := make(map[[2]string]bool)
 	for _, t := range topics {
 		for i := range t.Subscriptions {
@@ -130,6 +131,6 @@ func reportSubscribers(topics []*topicSample, queues []*queueSample, spools map[
 		report(descSubscriberUsed, "messages", q.stats.Total, s.stats.Total, s.Caps.MaxMessages)
 		report(descSubscriberUsed, "data_bytes", q.stats.DataBytes, s.stats.DataBytes, s.Caps.MaxDataBytes)
 		report(descSubscriberNode, fsm.OnMemory, q.stats.Total*copyMemoryBytes, 0, uint64(node.Memory))
-		report(descSubscriberNode, fsm.OnDisk, q.stats.DataBytes, 0, node.Disk)
+		report(descSubscriberNode, fsm.OnDisk, min(q.stats.DataBytes, stored.InMemory+stored.Placed), 0, node.Disk)
 	}
 }

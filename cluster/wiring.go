@@ -121,7 +121,7 @@ func (n *Node) wireRequests() {
 	})
 	n.dispatcher = propose.NewDispatcher(propose.DispatcherConfig{
 		Raft: n.raft, Requests: n.life.Requests(), LeaderWait: t.leaderWait, Offer: n.offer, Explain: n.explain,
-		MayBundle: func() bool { return n.replica.Rules() >= fsm.Bundles },
+		Rules:     n.replica.Rules,
 		CopyBytes: func(c *fsm.Command) int { return n.admission.CopyBytes(c) },
 	})
 	n.admission = admission.New(admission.Config{

@@ -103,6 +103,9 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	if q == nil || q.topic != nil {
 		return errNoQueue
 	}
+	if r.compressed != "" {
+		r.Payload, r.Saved = r.compressed, uint32(len(r.Payload)-len(r.compressed))
+	}
 	if r.Shares {
 		if r.Placed = b.sharedBy(&r); r.Placed == nil {
 			return fmt.Errorf("the shared payload of message %d of queue %d is missing", r.Number, q.number)
@@ -151,9 +154,9 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 
 func (b *Builder) storedOf(r *MessageRecord) stored {
 	if p := r.Placed; p != nil {
-		return storedAs(p.Bytes, p.Sum, r.Traced, r.Enveloped)
+		return storedAs(p.Bytes, p.Sum, r.Saved, r.Traced, r.Enveloped)
 	}
-	return storedAs(uint32(len(r.Payload)), b.m.checksum.of(r.Payload), r.Traced, r.Enveloped)
+	return storedAs(uint32(len(r.Payload)), b.m.checksum.of(r.Payload), r.Saved, r.Traced, r.Enveloped)
 }
 
 func (b *Builder) topicName(name string) *string {
@@ -184,7 +187,7 @@ func (r *MessageRecord) fits() bool {
 	if r.Traced {
 		bytes -= traceBytes
 	}
-	return bytes >= 0 && bytes <= MaxPayloadBytes
+	return bytes >= 0 && int64(bytes)+int64(r.Saved) <= MaxPayloadBytes
 }
 
 // AddClaim adds a deduplication key to the last queue or topic. Keys must come in the order in

@@ -67,7 +67,7 @@ func (c *Command) bundlesWith(first *Command) bool {
 	case c.Op != first.Op || c.Spool != first.Spool:
 		return false
 	case c.Op == OpSend:
-		return c.Queue == first.Queue && c.Topic == "" && !c.isAttempt() && c.Envelope.Group() == "" && c.Envelope.Tenant() == ""
+		return c.Queue == first.Queue && c.Topic == "" && c.saved == 0 && !c.isAttempt() && c.Envelope.Group() == "" && c.Envelope.Tenant() == ""
 	}
 	return c.Op == OpAck && c.Token.Queue == first.Token.Queue
 }
@@ -169,7 +169,8 @@ func (m *Machine) applyBundle(sp *spool, bundle *Command) (all Result) {
 			// Sends and acks without options skip the general validation in m.apply. Their spool and queue names come
 			// from the bundle and are already validated, and little else remains to check.
 			switch c := &commands[i]; {
-			case c.Op == OpSend && c.options() == 0 && c.DelaySeconds <= MaxDelaySeconds:
+			case c.Op == OpSend && c.options()&^optCompressed.when(m.rules >= Compression) == 0 &&
+				c.DelaySeconds <= MaxDelaySeconds && len(c.Payload)+int(c.saved) <= MaxPayloadBytes:
 				r = m.send(sp, c)
 			case c.Op == OpAck && c.options() == 0:
 				r = m.settle(sp, c)

@@ -17,11 +17,12 @@ type chunk struct {
 	// If epoch is older than the machine's epoch, a read-only copy of the state (an [Image]) may share the
 	// chunk, so the chunk must be copied before a change. See [Machine.own].
 	epoch          uint64
-	number         uint64 // the message number to which the offsets in the numbers slice are added
-	createdAtMs    int64  // the base for the offsets in the createdAfterMs column
-	dated          bool   // whether the messages have a firstVisibleMs, the time from which their retention counts
-	gone           int    // how many messages at the front have been removed
-	payloads       []stored
+	number         uint64      // the message number to which the offsets in the numbers slice are added
+	createdAtMs    int64       // the base for the offsets in the createdAfterMs column
+	dated          bool        // whether the messages have a firstVisibleMs, the time from which their retention counts
+	gone           int         // how many messages at the front have been removed
+	payloads       [][2]uint32 // stored.bytes and stored.sum
+	saved          []uint32    // stored.saved; nil until the chunk gets a compressed payload
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
@@ -49,7 +50,13 @@ func (k *chunk) push(number uint64, x *message) {
 	if k.len() == 0 {
 		k.number, k.createdAtMs, k.dated = number, x.createdAtMs, x.firstVisibleMs != 0
 	}
-	k.payloads = append(k.payloads, x.payload)
+	if k.saved == nil && x.payload.saved > 0 {
+		k.saved = make([]uint32, len(k.numbers), cap(k.numbers))
+	}
+	if k.saved != nil {
+		k.saved = append(k.saved, x.payload.saved)
+	}
+	k.payloads = append(k.payloads, [2]uint32{x.payload.bytes, x.payload.sum})
 	k.numbers = append(k.numbers, uint16(number-k.number))
 	k.createdAfterMs = append(k.createdAfterMs, uint32(x.createdAtMs-k.createdAtMs))
 	if x.group != nil {
@@ -86,9 +93,12 @@ func (k *chunk) fitting(epoch uint64) *chunk {
 // copy returns a chunk with the remaining messages of k and the given capacity.
 func (k *chunk) copy(epoch uint64, room int) *chunk {
 	c := &chunk{epoch: epoch, number: k.number, createdAtMs: k.createdAtMs, dated: k.dated}
-	c.payloads = append(make([]stored, 0, room), k.payloads[k.gone:]...)
+	c.payloads = append(make([][2]uint32, 0, room), k.payloads[k.gone:]...)
 	c.numbers = append(make([]uint16, 0, room), k.numbers[k.gone:]...)
 	c.createdAfterMs = append(make([]uint32, 0, room), k.createdAfterMs[k.gone:]...)
+	if k.saved != nil {
+		c.saved = append(make([]uint32, 0, room), k.saved[k.gone:]...)
+	}
 	if k.groups != nil {
 		c.groups = append(make([]*Fingerprint, 0, room), k.groups[k.gone:]...)
 	}
@@ -104,7 +114,6 @@ func (k *chunk) remove(i int) {
 		k.cut(0, len(k.numbers))
 		k.gone = 0
 	case i == k.gone:
-		k.payloads[i] = stored{}
 		k.gone++
 	default:
 		k.cut(i, i+1)
@@ -116,6 +125,9 @@ func (k *chunk) cut(from, to int) {
 	k.payloads = slices.Delete(k.payloads, from, to)
 	k.numbers = slices.Delete(k.numbers, from, to)
 	k.createdAfterMs = slices.Delete(k.createdAfterMs, from, to)
+	if k.saved != nil {
+		k.saved = slices.Delete(k.saved, from, to)
+	}
 	if k.groups != nil {
 		k.groups = slices.Delete(k.groups, from, to)
 	}
@@ -143,7 +155,10 @@ func (k *chunk) find(number uint64) (i int, ok bool) {
 func (k *chunk) at(i int) (uint64, message) {
 	i += k.gone
 	atMs := k.createdAtMs + int64(k.createdAfterMs[i])
-	x := message{payload: k.payloads[i], createdAtMs: atMs, dueMs: atMs, state: StateVisible}
+	x := message{payload: stored{bytes: k.payloads[i][0], sum: k.payloads[i][1]}, createdAtMs: atMs, dueMs: atMs, state: StateVisible}
+	if k.saved != nil {
+		x.payload.saved = k.saved[i]
+	}
 	if k.groups != nil {
 		x.group = k.groups[i]
 	}

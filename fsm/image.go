@@ -176,10 +176,10 @@ func (s SavedQueue) Len() int { return s.q.messages.len() }
 func (s SavedQueue) Messages() iter.Seq[MessageRecord] { return s.records(false) }
 
 // Records is like [SavedQueue.Messages], but sets [MessageRecord.Shares] in place of a payload that is among
-// [Image.SharedPayloads].
+// [Image.SharedPayloads], and leaves payloads compressed.
 func (s SavedQueue) Records() iter.Seq[MessageRecord] { return s.records(true) }
 
-func (s SavedQueue) records(sharing bool) iter.Seq[MessageRecord] {
+func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 	return func(yield func(MessageRecord) bool) {
 		s.q.messages.ascend(0, func(number uint64, x message) bool {
 			r := MessageRecord{
@@ -187,7 +187,7 @@ func (s SavedQueue) records(sharing bool) iter.Seq[MessageRecord] {
 				Retries: uint32(x.retries), LeaseMaxRetries: uint32(x.leaseMaxRetries), Traced: x.payload.front() > 0, Origin: s.q.origin(number),
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
 				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number), KeptID: s.q.keptID(number),
-				Publication: s.q.recordedPublication(number), Sheltered: x.sheltered, Suspicion: x.suspicion,
+				Publication: s.q.recordedPublication(number), Sheltered: x.sheltered, Suspicion: x.suspicion, Saved: x.payload.saved,
 			}
 			if x.group != nil {
 				r.Group = *x.group
@@ -199,10 +199,13 @@ func (s SavedQueue) records(sharing bool) iter.Seq[MessageRecord] {
 			if lease, ok := s.q.keyed.byNumber.Get(number); ok {
 				r.ReceiveKey, r.Position = lease.key, lease.position
 			}
-			if c, _ := s.q.copyOf(number); c.shares && sharing {
+			if c, _ := s.q.copyOf(number); c.shares && asStored {
 				r.Shares = true
 			} else {
 				r.Payload, r.Placed = s.shared.get(s.q, number, x.payload)
+			}
+			if r.Saved > 0 && r.Placed == nil && !asStored {
+				r.expand(x.payload)
 			}
 			return yield(r)
 		})

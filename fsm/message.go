@@ -27,7 +27,7 @@ type message struct {
 func (x message) digest(number uint64) uint64 {
 	d := digest(1).word(number).word(uint64(x.createdAtMs)).word(uint64(x.dueMs)).
 		word(uint64(x.moves)<<32 | uint64(x.payload.sum)).
-		word(uint64(x.payload.bytes)).
+		word(uint64(x.payload.saved)<<32 | uint64(x.payload.bytes)).
 		word(uint64(x.retries)<<32 | uint64(x.leaseMaxRetries)<<16 | uint64(x.state))
 	if x.firstVisibleMs != 0 {
 		d = d.word(uint64(x.firstVisibleMs))

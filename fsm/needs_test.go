@@ -69,6 +69,7 @@ func everyCargo() []cargo {
 		{"Since", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.Since = 29 }},
 		{"AnyQueue", 29, []fsm.Op{fsm.OpSubscribe}, func(c *fsm.Command) { c.AnyQueue = true }},
 		{"Subscribers", 29, []fsm.Op{fsm.OpCreateTopic}, func(c *fsm.Command) { c.Subscribers = &fsm.Subscribers{{}} }},
+		{"saved", 29, sends, func(c *fsm.Command) { c.Payload = repetitive; *c = *c.Compressed() }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},
 		{"AsOf", 27, jobs, func(c *fsm.Command) { c.AsOf.Changes = 1 }},

@@ -96,7 +96,7 @@ func (c *Command) validSends() bool {
 			return false
 		}
 	}
-	return len(sends) > 0 && len(sends) <= MaxOrderedSends && c.DataBytes() <= MaxPayloadBytes
+	return len(sends) > 0 && len(sends) <= MaxOrderedSends && c.sentBytes() <= MaxPayloadBytes
 }
 
 func (m *Machine) sendInOrder(sp *spool, c *Command) Result {

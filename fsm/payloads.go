@@ -6,11 +6,12 @@ import (
 )
 
 // stored holds the length and checksum of a message's stored text. The stored text is the payload,
-// preceded by any [TraceContext] and [Envelope]. The state hash includes only these two numbers, so the
+// preceded by any [TraceContext] and [Envelope]. The state hash includes only these numbers, so the
 // hash is the same whether the text is in memory or on disk.
 type stored struct {
 	bytes uint32 // the length of envelope and payload; also holds the flag bits [traced] and [enveloped]
 	sum   uint32 // the checksum of trace context, envelope and payload together
+	saved uint32 // how many bytes compression has taken off the payload, or 0 if it is not compressed
 }
 
 // These flags in stored.bytes say whether a trace context and an envelope precede the payload. The trace
@@ -23,18 +24,21 @@ const (
 // storedAs packs the length and checksum of a message's content into a [stored] value, with flags that say
 // whether a trace context and an [Envelope] precede the payload. The arguments bytes and sum cover all
 // three parts. The packed length leaves out the trace context.
-func storedAs(bytes, sum uint32, withTrace, withEnvelope bool) stored {
+func storedAs(bytes, sum, saved uint32, withTrace, withEnvelope bool) stored {
 	if withEnvelope {
 		bytes += enveloped
 	}
 	if withTrace {
 		bytes += traced - traceBytes
 	}
-	return stored{bytes, sum}
+	return stored{bytes, sum, saved}
 }
 
-// size returns the length of the envelope and payload, which is what quotas count.
-func (x stored) size() uint32 { return x.bytes &^ (traced | enveloped) }
+// size returns the length of the envelope and payload as they were sent, which is what quotas count.
+func (x stored) size() uint32 { return x.held() + x.saved }
+
+// held returns the length of the envelope and payload as they are stored.
+func (x stored) held() uint32 { return x.bytes &^ (traced | enveloped) }
 
 // front returns the length of the trace context that is stored in front of the payload, or 0 if there is
 // none.
@@ -46,7 +50,7 @@ func (x stored) front() uint32 {
 }
 
 // text returns the total length of what is stored for a message: its trace context, envelope and payload.
-func (x stored) text() uint32 { return x.front() + x.size() }
+func (x stored) text() uint32 { return x.front() + x.held() }
 
 // These constants limit a [run], a sequence of consecutive payloads that are stored together. A single
 // payload may exceed runBytes.
@@ -248,11 +252,15 @@ func (r *run) placed(i int, x stored) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }
 
-// read returns a message's trace context, envelope and payload if they are in memory. Otherwise it returns
-// only their location on disk.
+// read returns a message's trace context, envelope and payload if they are in memory and not compressed.
+// Otherwise it returns only their location.
 func (p *payloads) read(number uint64, x stored) (trace TraceContext, envelope Envelope, payload string, placed *Placed) {
 	text, placed := p.get(number, x)
-	if placed == nil {
+	switch {
+	case placed != nil:
+	case x.saved > 0:
+		placed = &Placed{In: &unexpanded{text}, Bytes: x.text(), Sum: x.sum, layout: x}
+	default:
 		trace, envelope, payload = x.split(text)
 	}
 	return trace, envelope, payload, placed

@@ -14,7 +14,7 @@ import (
 type plainPayloads map[uint64]string
 
 func stamped(text string) stored {
-	return stored{uint32(len(text)), new(checksummer).of(text)}
+	return stored{uint32(len(text)), new(checksummer).of(text), 0}
 }
 
 // differ fails the test unless p holds the same payloads as plain, the reference implementation.

@@ -97,12 +97,26 @@ func load(trace *TraceContext, envelope *Envelope, payload *string, from **Place
 	if p == nil {
 		return nil
 	}
-	text, err := p.text(readPlace(p.In, p.At, p.Bytes))
-	if err == nil {
-		*trace, *envelope, *payload = p.layout.split(text)
-		*from = nil
+	if held, ok := p.In.(*unexpanded); ok {
+		return fill(trace, envelope, payload, from, held.text)
 	}
-	return err
+	text, err := p.text(readPlace(p.In, p.At, p.Bytes))
+	if err != nil {
+		return err
+	}
+	return fill(trace, envelope, payload, from, text)
+}
+
+// fill completes [load] with a text that has passed its checks.
+func fill(trace *TraceContext, envelope *Envelope, payload *string, from **Placed, text string) error {
+	layout := (*from).layout
+	t, e, rest := layout.split(text)
+	rest, ok := expand(rest, layout.saved)
+	if !ok {
+		return &UnreadError{ErrBadCopy}
+	}
+	*trace, *envelope, *payload, *from = t, e, rest, nil
+	return nil
 }
 
 func readPlace(p Place, at int64, bytes uint32) ([]byte, error) {
@@ -121,7 +135,7 @@ func (r *Result) Loaded() bool {
 	return r.placed == nil
 }
 
-// Load reads the result's payloads that are not in memory. Those payloads are empty until Load is called.
+// Load reads the result's payloads that are on disk or compressed. They are empty until Load is called.
 // It blocks on the disk, and needs no lock. If some payloads cannot be read, Load still reads the rest,
 // and returns an [*UnreadError] for the first failure.
 func (r *Result) Load() error {
@@ -149,15 +163,18 @@ func loadTogether(all []Delivery) (n int, err error) {
 		}
 		bytes += next.Bytes
 	}
+	if d := &all[0]; n == 1 {
+		return 1, load(&d.Trace, &d.Envelope, &d.Payload, &d.placed)
+	}
 	b, readErr := readPlace(first.In, first.At, bytes)
 	for i := range all[:n] {
 		d := &all[i]
 		text, failure := d.placed.text(b, readErr)
 		b = b[min(len(b), int(d.placed.Bytes)):]
-		if err = cmp.Or(err, failure); failure == nil {
-			d.Trace, d.Envelope, d.Payload = d.placed.layout.split(text)
-			d.placed = nil
+		if failure == nil {
+			failure = fill(&d.Trace, &d.Envelope, &d.Payload, &d.placed, text)
 		}
+		err = cmp.Or(err, failure)
 	}
 	return n, err
 }
@@ -205,8 +222,7 @@ func (a *Answer) Supply(copies map[MessageID][]byte) {
 
 func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Placed, b []byte) {
 	if p := *from; p != nil && p.Matches(b) {
-		*trace, *envelope, *payload = p.layout.split(string(b))
-		*from = nil
+		_ = fill(trace, envelope, payload, from, string(b)) // After an error, the payload stays unread.
 	}
 }
 

@@ -138,7 +138,7 @@ func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 	switch {
 	case copies == 0 && t.topic.requireMatch:
 		return 0, Result{Code: CodeNoSubscription}
-	case copies*uint64(c.DataBytes()) > MaxCopiesBytes:
+	case copies*uint64(c.sentBytes()) > MaxCopiesBytes:
 		return 0, Result{Code: CodeCopiesTooLarge, Max: MaxCopiesBytes}
 	}
 	return copies, Result{}

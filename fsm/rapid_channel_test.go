@@ -75,7 +75,7 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 		c.MaxKeys = oneOf[uint32](t, "max keys", 1, 2, 3, 1_000, 1_000)
 	}
 	if c.Op == fsm.OpClaimAndSend {
-		c.Queue, c.DelaySeconds, c.Payload, c.Trace = queueName(t), delay(t), oneOf(t, "payload", "", "x", "yy"), traceContext(t)
+		c.Queue, c.DelaySeconds, c.Payload, c.Trace = queueName(t), delay(t), oneOf(t, "payload", "", "x", "yy", repetitive), traceContext(t)
 	}
 	if seldom(t, "odd bound", 40) {
 		breakClaimBound(t, &c)
@@ -90,7 +90,7 @@ func (a *author) markFields(t *rapid.T, c *fsm.Command) {
 	c.Source = oneOf(t, "source", keys[:2]...)
 	generation, next := a.preview.Mark(c.Name, c.Source)
 	if c.Op == fsm.OpMarkAndSend {
-		c.Queue, c.DelaySeconds, c.Payload, c.Trace = queueName(t), delay(t), oneOf(t, "payload", "", "x", "yy"), traceContext(t)
+		c.Queue, c.DelaySeconds, c.Payload, c.Trace = queueName(t), delay(t), oneOf(t, "payload", "", "x", "yy", repetitive), traceContext(t)
 	} else if generation == 0 || oneOf(t, "take over", true, false) {
 		return
 	}

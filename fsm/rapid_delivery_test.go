@@ -197,6 +197,9 @@ func (a *author) deliveryCommand(t *rapid.T) fsm.Command {
 
 func aSend(t *rapid.T, c fsm.Command) fsm.Command {
 	c.Op, c.Payload, c.Trace = fsm.OpSend, strconv.Itoa(rapid.IntRange(0, 999).Draw(t, "payload")), traceContext(t)
+	if strings.HasSuffix(c.Payload, "1") {
+		c.Payload += repetitive
+	}
 	if seldom(t, "delayed", 4) {
 		c.DelaySeconds = delay(t)
 	}

@@ -133,7 +133,7 @@ func (a *author) plainCommand(t *rapid.T) fsm.Command {
 		c.Drain = oneOf(t, "drain", true, true, false)
 		c.UID = a.uid(t)
 	case fsm.OpSend, fsm.OpAckAndSend:
-		c.Payload = oneOf(t, "payload", "", "x", "yy", "zzz")
+		c.Payload = oneOf(t, "payload", "", "x", "yy", "zzz", repetitive)
 		if oneOf(t, "keyed", true, true, false) {
 			c.Keyed, c.Key = true, oneOf(t, "key", keys...)
 		}

@@ -50,6 +50,9 @@ func (s *subject) take(m *fsm.Machine) {
 // apply applies a batch and returns its results. If s.wired is set, both are encoded and
 // decoded on the way.
 func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
+	if s.m.Rules() >= fsm.Compression && index%4 > 0 { // A request and its repeat may differ in this.
+		b = compressed(b)
+	}
 	if b.NowMs >= 0 && s.wired {
 		var err error
 		if b, err = fsm.DecodeBatch(fsm.AppendBatch(nil, b)); err != nil {

@@ -114,7 +114,7 @@ func (m *Machine) settleOnce(sp *spool, c *Command) Result {
 // The key leaves out the trace context and the [Route], because they can differ between attempts. It also
 // leaves out the failure reason, because the leader removes that text while the cluster is full.
 func (c *Command) receiptKey() Fingerprint {
-	request := *c
+	request := *c.Expanded() // Two nodes may compress the same payload differently.
 	request.Trace, request.Reason = TraceContext{}, ""
 	request.Route = nil
 	sum := sha256.Sum256(appendCommand(make([]byte, 0, 512), &request, 0))

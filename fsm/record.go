@@ -88,6 +88,8 @@ type MessageRecord struct {
 	Publication *Publication
 	// Shares says that the payload is saved under Publication.ID, so Payload and Placed are empty.
 	Shares bool
+	// Saved is how many bytes compression has taken off the payload, or 0 if it is not compressed.
+	Saved uint32
 
 	// Tenant is a copy of the tenant in the message's envelope, because the envelope is stored with the
 	// payload and may not be in memory.
@@ -102,6 +104,8 @@ type MessageRecord struct {
 
 	Sheltered bool  // see [ShelteredLeases]
 	Suspicion uint8 // 0, or one more than the postponements that remain; see [Suspects]
+
+	compressed string // the stored text, if Payload was expanded from it; a [Builder] needs it to reach the same hash
 }
 
 // ReceiptRecord is the saved form of a receipt, by which the machine recognizes the retry of a request

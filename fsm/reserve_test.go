@@ -66,11 +66,12 @@ func TestReserveCoversEveryState(t *testing.T) {
 		queues, groups, tenants int
 	}{
 		{"one queue", 1, 0, 0}, {"small queues", 128, 0, 0}, {"tiny queues", n / 4, 0, 0}, {"interleaved groups", 1, 100, 0}, {"a group each", 1, n, 0},
-		{"interleaved tenants", 1, 0, 100}, {"a tenant each", 1, 0, n}, {"tiny queues with tenants", n / 4, 0, n},
+		{"interleaved tenants", 1, 0, 100}, {"a tenant each", 1, 0, n}, {"tiny queues with tenants", n / 4, 0, n}, {"compressed", 1, 0, 0},
 	} {
 		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), tokens: make([]fsm.Token, 0, n)}
 		c.stepMs = yearMs / 20 / int64(n/50+tt.queues)
-		if tt.tenants > 0 {
+		latest := tt.tenants > 0 || tt.name == "compressed"
+		if latest {
 			c.apply(fsm.AdoptRules(fsm.LastVersion, false))
 		}
 		for i := range tt.queues {
@@ -90,6 +91,9 @@ func TestReserveCoversEveryState(t *testing.T) {
 			}
 			if tt.tenants > 0 {
 				s = withTenant(s, tenantNumber(i%tt.tenants))
+			}
+			if latest {
+				s = *s.Compressed()
 			}
 			c.apply(s)
 		}

@@ -107,7 +107,7 @@ func (sp *spool) checkQuotas(c *Command, copies uint64, less freed) Result {
 	switch {
 	case copies > 0 && full(CapMessages, caps.MaxMessages, sp.messages-less.messages+copies):
 		return Result{Code: CodeSpoolFull, Cap: CapMessages, Max: caps.MaxMessages}
-	case copies > 0 && full(CapDataBytes, caps.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.DataBytes())):
+	case copies > 0 && full(CapDataBytes, caps.MaxDataBytes, sp.dataBytes-less.dataBytes+copies*uint64(c.sentBytes())):
 		return Result{Code: CodeSpoolFull, Cap: CapDataBytes, Max: caps.MaxDataBytes}
 	case c.Keyed && full(CapDedupKeys, caps.MaxDedupKeys, sp.keys+1):
 		return Result{Code: CodeSpoolFull, Cap: CapDedupKeys, Max: caps.MaxDedupKeys}
@@ -125,7 +125,7 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 	number := q.nextMessage
 	q.nextMessage++
 	text := c.storedText()
-	payload := storedAs(uint32(len(text)), m.checksum.of(text), c.Trace != TraceContext{}, c.Envelope.Len() > 0)
+	payload := storedAs(uint32(len(text)), m.checksum.of(text), c.saved, c.Trace != TraceContext{}, c.Envelope.Len() > 0)
 	var targets []uint64
 	if q.topic != nil {
 		targets = m.fanOut(q, c, number, text, payload)

@@ -30,7 +30,7 @@ type poolRow [4]uint64
 
 const poolTime, poolUsers = 2, 3
 
-func (r *poolRow) stored() stored { return stored{uint32(r[1] >> 32), uint32(r[1])} }
+func (r *poolRow) stored() stored { return stored{bytes: uint32(r[1] >> 32), sum: uint32(r[1])} }
 
 type droppedCopies struct {
 	copies
@@ -196,7 +196,7 @@ func (m *Machine) IsShared(id MessageID) bool { return m.shared.pool(id.Queue) !
 // AddSharedPayload adds one of [Image.SharedPayloads], before any message that uses it.
 func (b *Builder) AddSharedPayload(topic uint64, r MessageRecord) error {
 	id, x := MessageID{topic, r.Number}, b.storedOf(&r)
-	if b.m.rules < SharedPayloads || id.Compare(b.lastShared) <= 0 || topic >= b.m.nextQueue || r.CreatedAtMs > b.m.nowMs {
+	if b.m.rules < SharedPayloads || id.Compare(b.lastShared) <= 0 || topic >= b.m.nextQueue || r.CreatedAtMs > b.m.nowMs || r.Saved > 0 {
 		return fmt.Errorf("the payload of publish %s is invalid or out of order", id)
 	}
 	b.lastShared = id

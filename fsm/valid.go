@@ -13,7 +13,7 @@ func (c *Command) valid() bool {
 		has&hasTopicPatch != 0 && !c.TopicPatch.apply(TopicSettings{}).valid(),
 		has&hasSubscription != 0 && (!c.Subscription.validFor(c.Queue) || c.Metadata != nil && !validSubscriptionMetadata(c.Metadata.Text)),
 		has&hasDelay != 0 && c.DelaySeconds > MaxDelaySeconds,
-		has&hasPayload != 0 && c.DataBytes() > MaxPayloadBytes,
+		has&hasPayload != 0 && c.sentBytes() > MaxPayloadBytes,
 		has&hasPatch != 0 && !c.Patch.Valid(),
 		has&hasRules != 0 && (c.Rules <= BaseVersion || c.Patch.Set&^baseFields != 0), // An upgrade command can set new defaults for queue settings, but only for the settings of the first release.
 		has&hasTime != 0 && c.AtMs < 0,

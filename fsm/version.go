@@ -51,6 +51,9 @@ const (
 	// SharedPayloads stores the payload of a publish once, however many queues get a copy.
 	SharedPayloads Version = 29
 
+	// Compression adds the commands that [Command.Compressed] returns.
+	Compression Version = 29
+
 	// SubscriptionOptions adds [Subscription.DeadLetterQueue], [Subscription.Unordered], [Command.AnyQueue],
 	// [Command.Subscribers], [Publication.Subscription] and the listing of a queue's topics. A subscription whose
 	// queue is missing can be changed, and gives way to a new one if the topic is full.
@@ -175,6 +178,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&(optSubscription|optAnyQueue|optSubscribers) != 0 {
 		v = max(v, SubscriptionOptions)
+	}
+	if options&optCompressed != 0 {
+		v = max(v, Compression)
 	}
 	if c.publishes() {
 		v = max(v, Topics)

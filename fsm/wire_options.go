@@ -33,6 +33,7 @@ const (
 	optSubscription // Subscription.DeadLetterQueue, Subscription.Unordered
 	optAnyQueue
 	optSubscribers
+	optCompressed
 
 	allOptions = 1<<iota - 1
 )
@@ -49,7 +50,7 @@ func (o optionSet) when(used bool) optionSet {
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
-		return optEnvelope.when(c.Envelope.Len() > 0) | optAttempt.when(c.isAttempt()) | optTopic.when(c.Topic != "")
+		return c.messageOptions() | optAttempt.when(c.isAttempt())
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
 	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:
@@ -59,9 +60,9 @@ func (c *Command) options() optionSet {
 	case OpSubscribe:
 		return optMetadata.when(c.Metadata != nil) | optSubscription.when(c.Subscription.hasOptions()) | optAnyQueue.when(c.AnyQueue)
 	case OpClaimAndSend, OpMarkAndSend:
-		return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "")
+		return c.messageOptions()
 	case OpAckAndSend:
-		return optEnvelope.when(c.Envelope.Len() > 0) | optRepeatable.when(c.Repeatable) | optTopic.when(c.Topic != "")
+		return c.messageOptions() | optRepeatable.when(c.Repeatable)
 	case OpReceive, OpReceiveMany:
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
@@ -82,6 +83,11 @@ func (c *Command) options() optionSet {
 			optRange.when(c.JobOrder != nil && c.Range != IDRange{})
 	}
 	return 0
+}
+
+// messageOptions returns the options that all commands which store a message have in common.
+func (c *Command) messageOptions() optionSet {
+	return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "") | optCompressed.when(c.saved > 0)
 }
 
 func appendOptions(dst []byte, c *Command, set optionSet) []byte {
@@ -128,7 +134,11 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optRange != 0 {
 		dst = binary.AppendUvarint(appendID(dst, MessageID{c.Range.Queue, c.Range.First}), c.Range.Last)
 	}
-	return appendSubscriptionOptions(dst, c, set)
+	dst = appendSubscriptionOptions(dst, c, set)
+	if set&optCompressed != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.saved))
+	}
+	return dst
 }
 
 func (d *decoder) options(c *Command) {
@@ -183,6 +193,10 @@ func (d *decoder) options(c *Command) {
 		c.Range = IDRange{d.Uvarint(), d.Uvarint(), d.Uvarint()}
 	}
 	d.subscriptionOptions(c, set)
+	if set&optCompressed != 0 {
+		c.saved = d.Uint32()
+		d.expect(c.saved <= MaxPayloadBytes)
+	}
 	d.expect(set != 0 && set == c.options())
 }
 

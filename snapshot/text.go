@@ -11,15 +11,17 @@ import (
 const (
 	textPlain  = 0
 	textShared = 1 // The text is in the record of the message's publish.
+	// textCompressed is added to either form if the payload is compressed. The number of bytes saved follows.
+	textCompressed = 2
 )
 
 // appendText appends the stored text of a message or a publish, or says where it is.
 func appendText(dst []byte, m *fsm.MessageRecord, files *numbered, version uint32) []byte {
 	if m.Shares {
-		return append(dst, textShared)
+		return appendForm(dst, textShared, m.Saved)
 	}
 	if version >= 6 {
-		dst = append(dst, textPlain)
+		dst = appendForm(dst, textPlain, m.Saved)
 	}
 	if m.Placed != nil {
 		return files.append(dst, m.Placed)
@@ -27,10 +29,22 @@ func appendText(dst []byte, m *fsm.MessageRecord, files *numbered, version uint3
 	return appendString(dst, m.Payload)
 }
 
+func appendForm(dst []byte, form byte, saved uint32) []byte {
+	if saved == 0 {
+		return append(dst, form)
+	}
+	return appendUvarints(append(dst, form+textCompressed), uint64(saved))
+}
+
 func (d *decoder) text(m *fsm.MessageRecord, placed bool) {
 	form := byte(textPlain)
 	if d.version >= 6 {
 		form = d.Byte()
+	}
+	if form&textCompressed != 0 {
+		if m.Saved = d.Uint32(); m.Saved > 0 {
+			form -= textCompressed
+		}
 	}
 	switch {
 	case form == textShared && m.Publication != nil && !placed:

@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -29,6 +30,41 @@ func sharingMachine(t testing.TB) *fsm.Machine {
 
 func TestGoldenSharedPayloads(t *testing.T) {
 	checkGolden(t, "testdata/v6-shared.snapshot", sharingMachine(t))
+}
+
+// The golden file is only read, because the compressed bytes may differ between processors.
+func TestCompressedPayloadsStayCompressed(t *testing.T) {
+	payload := strings.Repeat("order ", 1000)
+	f := &feeder{t: t, m: sharingMachine(t)}
+	f.index = f.m.AppliedIndex()
+	f.do(*(&fsm.Command{Op: fsm.OpSend, Topic: "orders", Payload: payload}).Compressed())
+	f.do(*(&fsm.Command{Op: fsm.OpSend, Queue: "a", Payload: payload}).Compressed())
+	whole, files := write(t, f.m), shelved(f.m)
+	var inlined bytes.Buffer
+	if err := snapshot.Inline(&inlined, bytes.NewReader(writeReferring(t, f.m, files)), files); err != nil || !bytes.Equal(inlined.Bytes(), whole) {
+		t.Errorf("a transfer differs from a backup: %v", err)
+	}
+	recorded, err := os.ReadFile("testdata/v6-compressed.snapshot")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, data := range [][]byte{whole, recorded} {
+		m, err := snapshot.Read(bytes.NewReader(data))
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := 0
+		for q := range m.Image().Queues() {
+			for message := range q.Messages() {
+				if message.Payload == payload {
+					found++
+				}
+			}
+		}
+		if found != 3 || len(data) > len(payload)/2 {
+			t.Errorf("a snapshot of %d bytes has the payload in %d messages", len(data), found)
+		}
+	}
 }
 
 func TestASharedPayloadIsSavedOnce(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -47,8 +48,8 @@ func savedCluster(t *testing.T) (env []string, file string) {
 		{"queue", "create", "jobs", "--dedup-window", "1h"},
 		{"key", "create", "web-shop", "--scopes", "send", "--spools", "default"},
 		{"send", "jobs", "hello", "--dedup-key", "k"},
-		{"send", "jobs", strings.Repeat("x", 100<<10)}, {"send", "jobs", strings.Repeat("y", 100<<10)}, {"send", "jobs", strings.Repeat("z", 100<<10)},
-		{"send", "jobs", strings.Repeat("x", 100<<10)}, {"send", "jobs", strings.Repeat("y", 100<<10)}, {"send", "jobs", strings.Repeat("z", 100<<10)},
+		{"send", "jobs", filler.Pad("x", 100<<10)}, {"send", "jobs", filler.Pad("y", 100<<10)}, {"send", "jobs", filler.Pad("z", 100<<10)},
+		{"send", "jobs", filler.Pad("x", 100<<10)}, {"send", "jobs", filler.Pad("y", 100<<10)}, {"send", "jobs", filler.Pad("z", 100<<10)},
 	} {
 		if r := runCLI(t, env, args...); r.code != 0 {
 			t.Fatalf("%s: %+v", args[0], r)

@@ -55,6 +55,7 @@ func upgradeFrom(t *testing.T, from releases.Release) {
 		r.refusesToGoBack(old)
 	}
 	r.nothingLost()
+	r.keepsPayloads()
 }
 
 // rollout is a cluster whose nodes change their version under load.
@@ -126,7 +127,7 @@ func (r *rollout) load() {
 				}
 				key := fmt.Sprintf("%s-%d", m.id, n)
 				r.sending.RLock()
-				sent, err := c.Send(r.t.Context(), "orders", api.Message{Key: key, Payload: []byte(key)})
+				sent, err := c.Send(r.t.Context(), "orders", api.Message{Key: key, Payload: orderPayload(key)})
 				r.sending.RUnlock()
 				switch {
 				case r.t.Context().Err() != nil: // The test has already failed.
@@ -230,7 +231,7 @@ func (r *rollout) cycle(m *member, state string) {
 	known := maps.Clone(r.ids)
 	r.mu.Unlock()
 	for key, id := range known { // Pick any one key.
-		again, err := c.Send(ctx, "orders", api.Message{Key: key, Payload: []byte(key)})
+		again, err := c.Send(ctx, "orders", api.Message{Key: key, Payload: orderPayload(key)})
 		if err != nil || again.ID != id || !again.Duplicate {
 			r.t.Errorf("%s: %s again: %+v, %v; want %s", state, key, again, err, id)
 		}

@@ -93,8 +93,8 @@ var mayImport = map[string][]string{
 var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
-// TestMachineIsPure also forbids the state machine to import them, except for internal/decode.
-var libraries = []string{"internal/decode", "internal/filter", "internal/jsonscan", "internal/sleep", "internal/throttle", "internal/vfs"}
+// TestMachineIsPure also forbids the state machine to import them, except for internal/compress and internal/decode.
+var libraries = []string{"internal/compress", "internal/decode", "internal/filter", "internal/jsonscan", "internal/sleep", "internal/throttle", "internal/vfs"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -114,6 +114,9 @@ func TestImportDirections(t *testing.T) {
 				continue
 			}
 			if name == "internal/mutant" && p.name() == "fsm/internal/planted" { // This command only runs tests.
+				continue
+			}
+			if name == "internal/filler" && p.name() == "cluster/internal/sim" { // So does the simulator.
 				continue
 			}
 			if ours && slices.Contains(libraries, name) {
@@ -173,7 +176,8 @@ var onlyIn = []struct{ path, in, reason string }{
 	{module + "/client", "cmd", "the server calls no server, and the harness judges with a client of its own"},
 	{"github.com/anishathalye/porcupine", "jepsen", "the checkers belong to the harness"},
 	{module + "/fsm/model", "cluster/internal/sim", "the model is what tests compare the machine with"},
-	{"unsafe", "httpapi cluster internal/filter cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, and validated as JSON, without a copy, and a Windows system call takes a pointer"},
+	{"unsafe", "httpapi cluster internal/compress internal/filter cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and a Windows system call takes a pointer"},
+	{"github.com/klauspost/", "internal/compress", "the stored format of payloads is decided in one place"},
 	{"github.com/twmb/", "channel/kafka", "what an offset means is decided in one place"},
 	{"go.opentelemetry.io/otel/sdk", "cmd", "what becomes of spans is up to the program"},
 	{"go.opentelemetry.io/otel/exporters", "cmd", "the same"},
@@ -207,6 +211,7 @@ var pure = []string{
 	"cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
+	module + "/internal/compress", // Applying a command only expands payloads, which has one possible result.
 }
 
 // inMachine reports whether the package is part of the state machine.

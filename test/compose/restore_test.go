@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -37,7 +38,7 @@ func TestRestoreInImage(t *testing.T) {
 	})
 
 	const messageBytes = 64 << 10
-	line := append(bytes.Repeat([]byte("x"), messageBytes), '\n')
+	line := []byte(filler.Text(messageBytes) + "\n")
 	lines := make([]io.Reader, *backupMiB<<20/messageBytes)
 	for i := range lines {
 		lines[i] = bytes.NewReader(line)

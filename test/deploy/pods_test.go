@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -133,7 +133,7 @@ func TestPods(t *testing.T) {
 	if topic := in.run("topic get events"); !strings.Contains(topic, "audit:eu") {
 		t.Errorf("the declared subscription is missing: %s", topic)
 	}
-	payload := strings.Repeat(rand.Text(), 20_000) // large enough that rclone uploads the stream in parts
+	payload := filler.Text(520_000) // large enough that rclone uploads the stream in parts
 	output(t, withInput(payload, in.spoolraft("send", "orders", "--dedup-key", "before")))
 
 	in.run("key sqs")

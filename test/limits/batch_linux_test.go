@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -28,7 +29,7 @@ type message struct{ batch, item int }
 
 func (m message) payload(size int) string {
 	head := fmt.Sprintf("%d %d %d .", m.batch, m.item, size)
-	return strings.Repeat(head, size/len(head)+1)[:size]
+	return filler.Pad(head, size)
 }
 
 func (b batch) body() []byte {

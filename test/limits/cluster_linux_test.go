@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -106,7 +107,7 @@ func (c *cluster) deleteQueues(count int) {
 // awaitRoom waits until the cluster accepts a large message again, and every node is ready.
 func (c *cluster) awaitRoom() {
 	c.eventually("sends are accepted again", func() error {
-		_, err := c.api.Send(c.t.Context(), queueName(0), client.Message{Payload: make([]byte, mib)})
+		_, err := c.api.Send(c.t.Context(), queueName(0), client.Message{Payload: []byte(filler.Text(mib))})
 		return err
 	})
 	c.awaitReady()

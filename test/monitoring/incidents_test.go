@@ -28,6 +28,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -299,7 +300,7 @@ func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
 	must(t, err)
 	for range 40 {
-		_, err = c.Send(t.Context(), "orders", client.Message{Payload: make([]byte, 1<<20)})
+		_, err = c.Send(t.Context(), "orders", client.Message{Payload: []byte(filler.Text(1 << 20))})
 		must(t, err)
 	}
 	await.Until(t, "the status names the node and its error", func() bool {
@@ -330,7 +331,7 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
 	must(t, err)
-	payload := func(i int) []byte { return bytes.Repeat([]byte{byte('A' + i)}, 1<<20) }
+	payload := func(i int) []byte { return []byte(filler.Pad(fmt.Sprintf("<%d>", i), 1<<20)) }
 	for i := range 40 {
 		_, err = c.Send(t.Context(), "orders", client.Message{Payload: payload(i)})
 		must(t, err)

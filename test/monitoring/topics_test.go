@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -75,7 +76,7 @@ func fillDiskWithCopies(t *testing.T, nodes []*parts.Node, s server) {
 	_, err = c.Subscribe(t.Context(), "orders", "slow", client.SubscribeOptions{})
 	must(t, err)
 	for range 13 {
-		_, err = c.Publish(t.Context(), "orders", client.Message{Payload: make([]byte, 1<<20)})
+		_, err = c.Publish(t.Context(), "orders", client.Message{Payload: []byte(filler.Text(1 << 20))})
 		must(t, err)
 	}
 	s.awaitData(t, "an alert names the slow subscriber", `ALERTS{alertname="SpoolraftSubscriberFillsNode", queue="slow", resource="disk"}`)

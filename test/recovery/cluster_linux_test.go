@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -139,10 +140,10 @@ func metric(n *parts.Node, name string) (sum float64) {
 	return sum
 }
 
-// payload returns a payload that repeats the given number, so that a benchmark can find the payload in a
+// payload returns a payload that begins with the given number, so that a benchmark can find the payload in a
 // file and verify its content.
 func payload(number int64) []byte {
-	return bytes.Repeat(fmt.Appendf(nil, "<%014d>", number), *size/16)
+	return []byte(filler.Pad(fmt.Sprintf("<%014d>", number), *size/16*16))
 }
 
 // send sends a batch and returns how many of its messages were stored.

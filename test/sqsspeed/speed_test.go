@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -171,7 +172,7 @@ func sqsCycle(n node, queue, payload string) error {
 // rate runs work in a closed loop on a new queue, and returns the number of calls of work per second. The
 // queue is the only subscriber of a new topic.
 func rate(b *testing.B, nodes []node, work workload, d time.Duration) float64 {
-	queue, payload := newID(), strings.Repeat("x", *size)
+	queue, payload := newID(), filler.Text(*size)
 	_, err := nodes[0].callSQS("CreateQueue", `{"QueueName":"`+queue+`"}`)
 	must(b, err)
 	must(b, nodes[0].callSNS("CreateTopic", queue, "&Name="+queue))

@@ -72,7 +72,7 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 			controller.Accept(items...)
 		},
 		CopyBytes: controller.CopyBytes,
-		MayBundle: func() bool { return true },
+		Rules:     func() fsm.Version { return fsm.Bundles },
 	})
 	return &leader{n, t, dispatcher, func() {
 		free = 1 << 20

@@ -17,7 +17,7 @@ type DispatcherConfig struct {
 	Requests   *lifecycle.Requests
 	LeaderWait time.Duration // how long a command waits for a leader before it is refused
 
-	MayBundle func() bool            // reports whether the cluster has upgraded to log version [fsm.Bundles]
+	Rules     func() fsm.Version     // returns the log version that the cluster has adopted
 	CopyBytes func(*fsm.Command) int // estimates what the leader will pass to [Item.Charge] for a publish
 
 	// Offer hands items on to be proposed, or refuses them. On the leader they go to the admission package,
@@ -62,7 +62,7 @@ func (d *Dispatcher) doPart(ctx context.Context, cmds []fsm.Command) []fsm.Outco
 // the bundle was rejected as a whole, for example because one of its keys is in flight. None of the
 // commands has then been applied, and the caller must propose them separately.
 func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.Outcome, bool) {
-	if !d.cfg.MayBundle() {
+	if d.cfg.Rules() < fsm.Bundles {
 		return nil, false
 	}
 	bundle, ok := fsm.Bundled(cmds, MaxBatchBytes)
@@ -92,6 +92,11 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 // rest in further rounds.
 func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 	items := c.begin()
+	if d.cfg.Rules() >= fsm.Compression {
+		for _, i := range items {
+			i.cmd = i.cmd.Compressed()
+		}
+	}
 	again := raftview.NewBackoff()
 	for begun := time.Now(); len(items) > 0; {
 		if !d.cfg.Requests.Enter() {

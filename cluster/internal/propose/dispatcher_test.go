@@ -18,7 +18,7 @@ func TestOnlyACommandThatIsInNoLogIsOfferedAgain(t *testing.T) {
 	for first, want := range map[error]int{fsm.ErrNoLeader: 2, ErrBusy: 1, Unknown("the link broke"): 1} {
 		offers := 0
 		d := NewDispatcher(DispatcherConfig{
-			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour,
+			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
 			Offer: func(_ context.Context, items []*Item) {
 				if offers++; offers == 1 {
 					items[0].Refuse(first)
@@ -45,7 +45,7 @@ func TestABatchLargerThanTheQueueIsAppliedInOrder(t *testing.T) {
 		cmds, want = append(cmds, keyed("q", strconv.Itoa(i), strings.Repeat("x", size))), append(want, size)
 	}
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
 		Offer: func(_ context.Context, items []*Item) {
 			b.Submit(items...)
 			clear(items) // Offer may overwrite the slice.
@@ -103,7 +103,7 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 				errs := map[byte]error{'b': ErrBusy, 'n': fsm.ErrNoLeader, 'u': fsm.ErrUnknown}
 				d := NewDispatcher(DispatcherConfig{
 					Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: tc.leaderWait,
-					MayBundle: func() bool { return false }, Explain: func(err error) error { return err },
+					Rules: func() fsm.Version { return fsm.Bundles - 1 }, Explain: func(err error) error { return err },
 					Offer: func(_ context.Context, items []*Item) {
 						if len(rounds) == 0 || len(items) != len(rounds[0]) {
 							t.Fatalf("%d items were offered, and the remaining rounds are %q", len(items), rounds)
@@ -134,7 +134,7 @@ func TestTheRestOfALargeBatch(t *testing.T) {
 func TestAMalformedCommandDoesNotPreventARetry(t *testing.T) {
 	n, offers := parttest.New(t, nil), 0
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return false },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles - 1 },
 		Offer: func(_ context.Context, items []*Item) {
 			if offers++; offers == 1 {
 				RefuseAll(items, fsm.ErrNoLeader)
@@ -159,7 +159,7 @@ func TestABundleWithAKeyInFlightIsOfferedAsSingleSends(t *testing.T) {
 	inFlight := b.queue.take().items[0]
 	var proposed []fsm.Op
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
 		Offer: func(_ context.Context, items []*Item) {
 			b.Submit(items...)
 			for _, i := range b.queue.take().items {
@@ -207,7 +207,7 @@ func TestTheKeysOfABundleAreInFlight(t *testing.T) {
 func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
 	n, offers, broken := parttest.New(t, nil), 0, Unknown("the link broke")
 	d := NewDispatcher(DispatcherConfig{
-		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+		Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
 		Offer: func(_ context.Context, items []*Item) { offers++; RefuseAll(items, broken) },
 	})
 	outs := d.DoAll(t.Context(), []fsm.Command{keyed("q", "a", ""), keyed("q", "b", "")})

@@ -29,7 +29,7 @@ func TestAPieceOfAnOrderedSendFails(t *testing.T) {
 	} {
 		n, offers := parttest.New(t, nil), 0
 		d := NewDispatcher(DispatcherConfig{
-			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, MayBundle: func() bool { return true },
+			Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Hour, Rules: func() fsm.Version { return fsm.Bundles },
 			CopyBytes: func(c *fsm.Command) int { return 99 * c.DataBytes() },
 			Offer: func(_ context.Context, items []*Item) {
 				out := fsm.Outcome{Result: fsm.Result{Sent: make([]fsm.Sent, len(items[0].cmd.Sends()))}}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 var exploredQueues = []string{"a", "b", strings.Repeat("c", fsm.MaxNameBytes)}
@@ -58,10 +59,14 @@ func sometimes[T any](a *author, n int, value T) (zero T) {
 }
 
 // payload returns bytes that differ from all earlier ones, if size allows it. They are not valid UTF-8.
+// Short payloads are compressible, and so is every third long one.
 func (a *author) payload(size int) string {
 	a.payloads++
-	unit := fmt.Sprintf("%d\x00\xff", a.payloads)
-	return strings.Repeat(unit, size/len(unit)+1)[:size]
+	text := filler.Pad(fmt.Sprintf("%d\x00\xff", a.payloads), size)
+	if size < 1000 || a.payloads%3 == 0 {
+		return filler.Compressible(text)
+	}
+	return text
 }
 
 // commands draws one call.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // This file checks the cluster while its faults last.
@@ -65,7 +66,7 @@ func (r *run) serve(Step) {
 // probe writes through all nodes at once, and returns the first that succeeds, or nil. The write needs large
 // packets. It is a stale ack-and-send, because that enters the log even while a full disk stops sends.
 func (r *run) probe() *process {
-	write := fsm.Command{Op: fsm.OpAckAndSend, Spool: fsm.DefaultSpool, Queue: queues[0], Token: fsm.Token{Sort: fsm.Lease, Queue: 1}, Payload: string(make([]byte, simnet.MTU))}
+	write := fsm.Command{Op: fsm.OpAckAndSend, Spool: fsm.DefaultSpool, Queue: queues[0], Token: fsm.Token{Sort: fsm.Lease, Queue: 1}, Payload: filler.Text(simnet.MTU)}
 	all := r.processes()
 	results := make(chan *process, len(all))
 	for _, p := range all {

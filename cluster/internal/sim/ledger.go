@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // maxTimeError is how far log time, the clock that stamps log entries, may be from the true time while one
@@ -69,13 +70,23 @@ func newLedger(violate func(rule, string, ...any)) *ledger {
 	return &ledger{violate: violate, byName: map[string]*message{}, byID: map[fsm.MessageID]*message{}}
 }
 
-// newMessage returns a new message. Its payload begins with the message's name in angle brackets, and
-// continues with repetitions of the name.
+// payloadOf returns a message's name in angle brackets, followed by filler that takes about size bytes on a
+// node. Every other long payload is compressible, as long as the name is too short to repeat itself:
+// [messagesIn] must find it in the compressed bytes.
+func payloadOf(number int, name string, size int) string {
+	head := "<" + name + ">"
+	size = len(head) + size - size%len(name)
+	if size > 410 && number%2 == 1 && number < 11_111 { // A quarter more reaches the 512 bytes from which nodes compress.
+		return filler.Compressible(filler.Pad(head, size+size/4))
+	}
+	return filler.Pad(head, size)
+}
+
 func (l *ledger) newMessage(size int, keyed bool) *message {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := fmt.Sprintf("m%d", len(l.messages))
-	m := &message{name: name, payload: "<" + name + ">" + strings.Repeat(name, size/len(name)), keyed: keyed}
+	m := &message{name: name, payload: payloadOf(len(l.messages), name, size), keyed: keyed}
 	l.messages, l.byName[name] = append(l.messages, m), m
 	return m
 }

@@ -79,7 +79,7 @@ func (r *run) replay(e *raft.Log) uint64 {
 	f.model.Apply(fsm.Batch{NowMs: b.NowMs})
 	for i := range b.Commands {
 		if modeled(&b.Commands[i]) {
-			f.compare(&b.Commands[i], &results[i])
+			f.compare(b.Commands[i].Expanded(), &results[i])
 		}
 	}
 	if f.replayed > before {

@@ -161,6 +161,7 @@ func instantOf(t time.Time) *time.Time {
 // describeCommand returns the printed form of a command. It never includes the cluster's
 // secret.
 func describeCommand(c *fsm.Command, payloads bool) commandLine {
+	c = c.Expanded()
 	l := commandLine{
 		Op: opNames[c.Op], Spool: c.Spool, Queue: c.Queue, DelaySeconds: c.DelaySeconds, Max: c.Count, UID: c.UID, ClusterID: c.ClusterID, Version: c.Rules,
 		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Group: c.Envelope.Group(),

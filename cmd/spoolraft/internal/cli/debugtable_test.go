@@ -14,3 +14,11 @@ func TestDebugTableNamesTheTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestDebugLogShowsACompressedPayloadAsItWasSent(t *testing.T) {
+	send := &fsm.Command{Op: fsm.OpSend, Payload: string(make([]byte, 1000))}
+	got, want := describeCommand(send.Compressed(), true), describeCommand(send, true)
+	if string(got.Payload) != send.Payload || got.PayloadDigest != want.PayloadDigest {
+		t.Errorf("got %d bytes with the digest %s, want %s", len(got.Payload), got.PayloadDigest, want.PayloadDigest)
+	}
+}

@@ -254,3 +254,33 @@ func TestInterleavedUploads(t *testing.T) {
 		time.Sleep(time.Second) // This virtual time lets the writing goroutines finish.
 	})
 }
+
+// slowReads also blocks each query, and then fails it.
+type slowReads struct{ slowBroker }
+
+func (b *slowReads) Read(context.Context, fsm.Query) (fsm.Answer, error) {
+	b.begun <- struct{}{}
+	<-b.let
+	return fsm.Answer{}, fsm.ErrNoLeader
+}
+
+func TestInspectionsWaitForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, fit, requests = 10_000, 3, 5
+		b := &slowReads{slowBroker{&fakeBroker{}, make(chan struct{}, requests), make(chan struct{})}}
+		s := newTestServer(t, b, func(c *Config) {
+			c.MaxPayloadBytes = size
+			c.Memory = budget.New(fit*size*responsesDivisor, func() int64 { return 0 })
+		})
+		for range requests {
+			go do(s, http.MethodPost, spoolURL+"/inspect", "", headerHandle, sealed(fsm.Handle))
+		}
+		if synctest.Wait(); len(b.begun) != fit {
+			t.Errorf("%d reads are under way where there is room for %d", len(b.begun), fit)
+		}
+		close(b.let)
+		if synctest.Wait(); len(b.begun) != requests {
+			t.Errorf("only %d of %d reads got their turn", len(b.begun), requests)
+		}
+	})
+}

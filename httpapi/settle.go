@@ -37,7 +37,12 @@ func settle(c *request) *problem {
 }
 
 func inspect(c *request) *problem {
+	// Each request gets its own copy of a payload that is compressed or on disk.
+	if !c.responseMemory.Grow(c.s.maxPayloadBytes, c.s.maxPayloadBytes, memoryTimeout) {
+		return problemOfError(errNoMemory)
+	}
 	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token})
+	c.responseMemory.Set(int64(len(answer.Payload) + answer.Envelope.Len()))
 	if p != nil {
 		return p
 	}

@@ -124,6 +124,16 @@ func (c *Command) sentBytes() int {
 	return size
 }
 
+// outgrows reports whether the command's message needs more room than the one that it replaces. A message that
+// was sent no larger has a margin, because an edit can make it compress a little worse, or too short to be compressed.
+func (c *Command) outgrows(was stored) bool {
+	room := was.held()
+	if c.sentBytes() <= int(was.size()) {
+		room = max(room+room/8, compress.MinBytes+uint32(c.Envelope.Len()))
+	}
+	return c.DataBytes() > int(room)
+}
+
 // unexpanded is the [Place] of a stored text that is in memory, but whose payload is compressed. Every node
 // applies a receive, but only the one that loads its result has to expand the payloads.
 type unexpanded struct{ text string }

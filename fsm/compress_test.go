@@ -130,7 +130,7 @@ func TestAnAckAndSendGrowsByItsStoredSize(t *testing.T) {
 	r.ok(*new(send("q", repetitive)).Compressed())
 	step := withLease(fsm.OpAckAndSend, r.ok(recv("q")))
 	step.Spool, step.Queue = fsm.DefaultSpool, "q"
-	for payload, want := range map[string]bool{repetitive: false, noise(len(repetitive)): true} {
+	for payload, want := range map[string]bool{repetitive: false, repetitive[:400]: false, "done" + repetitive[7:]: false, repetitive + noise(20): true, noise(len(repetitive)): true} {
 		if step.Payload = payload; r.m.Grows(0, step.Compressed()) != want {
 			t.Errorf("whether %.8q grows the state is not %t", payload, want)
 		}

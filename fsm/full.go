@@ -119,7 +119,7 @@ func (m *Machine) Grows(nowMs int64, c *Command) bool {
 		}
 		x, ok := q.messages.get(c.Token.Message)
 		copies, to := m.receivers(c, nowMs)
-		return ok && (copies > 1 || copies == 1 && m.shared.multiplies(q, c.Token.Message, to) || c.DataBytes() > int(x.payload.held()) || c.Keyed && m.addsKey(nowMs, c))
+		return ok && (copies > 1 || copies == 1 && m.shared.multiplies(q, c.Token.Message, to) || c.outgrows(x.payload) || c.Keyed && m.addsKey(nowMs, c))
 	case OpClaim, OpClaimAndSend:
 		ch, ok := m.channels.Get(c.Name)
 		if !ok {

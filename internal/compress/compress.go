@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// minBytes is the size of the shortest payload that is compressed. Shorter ones rarely repeat themselves.
-	minBytes = 512
+	// MinBytes is the size of the shortest payload that is compressed. Shorter ones rarely repeat themselves.
+	MinBytes = 512
 	// maxBytes bounds the memory that a request needs for compression, which no budget counts.
 	maxBytes = 1 << 20
 )
@@ -21,7 +21,7 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 // Try calls use with the compressed payload, if that is at least an eighth shorter. The string is valid only
 // during the call. Its content may differ between processors and releases.
 func Try(payload string, use func(compressed string)) {
-	if len(payload) < minBytes || len(payload) > maxBytes {
+	if len(payload) < MinBytes || len(payload) > maxBytes {
 		return
 	}
 	buffer := buffers.Get().(*[]byte)

@@ -56,6 +56,11 @@ func onDisk(t *testing.T, c *testCluster, least int) {
 // drain receives and acks messages through each node in turn.
 func drain(t *testing.T, c *testCluster, from, to int) {
 	t.Helper()
+	drainExpecting(t, c, from, to, payloadOf)
+}
+
+func drainExpecting(t *testing.T, c *testCluster, from, to int, payloadOf func(int) string) {
+	t.Helper()
 	nodes := []*Node{c.leader()}
 	nodes = append(nodes, c.others()...)
 	for i, turn := from, 0; i < to; turn++ {
@@ -105,6 +110,7 @@ func TestTheBacklogIsOnTheDisk(t *testing.T) {
 				// so little does not justify another snapshot.
 				return diskTaken(filepath.Join(n.cfg.DataDir, storage.BacklogDir)) < 2<<20
 			})
+			time.Sleep(time.Millisecond) // Raft names a snapshot by its index and millisecond, and the scheduler's took no virtual time.
 			if err := n.snapshots.Take(1, 1); err != nil {
 				t.Fatal(err)
 			}

@@ -76,7 +76,7 @@ func (d releasedData) open(t *testing.T, dir, store string) *Node {
 		if s := stats(t, n, "q"); s.Visible != releasedBacklog || s.DedupKeys != releasedBacklog {
 			t.Fatalf("the backlog has %+v", s)
 		}
-		drain(t, c, 0, releasedBacklog)
+		drainExpecting(t, c, 0, releasedBacklog, func(i int) string { return strings.Repeat(fmt.Sprintf("payload %06d ", i), 64) })
 	}
 	if d.version >= fsm.Topics {
 		checkNews(t, n)

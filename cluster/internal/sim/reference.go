@@ -107,6 +107,7 @@ func (f *reference) checkResume(e *raft.Log, b fsm.Batch, term uint64) {
 // compare applies a command of the log to the model, and requires the result that the state machine got.
 func (f *reference) compare(c *fsm.Command, got *fsm.Result) {
 	f.replayed++
+	err := got.Load()
 	if q := f.requests[identity(c)]; q != nil {
 		c = f.logged(q, c, got)
 	} else if c.Token != (fsm.Token{}) {
@@ -121,7 +122,7 @@ func (f *reference) compare(c *fsm.Command, got *fsm.Result) {
 		want.Topic.UID = got.Topic.UID
 		f.model.LearnTopicUID(got.Topic.Number, got.Topic.UID)
 	}
-	if err := got.Load(); err != nil || !reflect.DeepEqual(*got, want) {
+	if err != nil || !reflect.DeepEqual(*got, want) {
 		f.violate(ruleModel, "%s has the result %s, but %s in the model (error: %v)", show(c), show(got), show(want), err)
 	}
 }

@@ -299,7 +299,7 @@ func (s *Scheduler) keep() (bytes int64, entries uint64) {
 	bytes = s.limit()
 	if s.peerLags(bytes) {
 		// Keep extra log for the lagging member, but leave twice s.limit() of disk space free, because the log can
-		// grow by 1.5 times s.limit() before the next snapshot (see snapshotTurn).
+		// grow by 1.5 times s.limit() before the next snapshot, even without slack (see snapshotTurn).
 		bytes = max(bytes, min(bytes+s.placed(), s.cfg.Disk.LogBytes()+s.cfg.Disk.Spare()-2*bytes))
 	}
 	if s.cfg.Disk.Spare() < 0 {

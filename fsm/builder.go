@@ -103,9 +103,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	if q == nil || q.topic != nil {
 		return errNoQueue
 	}
-	if r.compressed != "" {
-		r.Payload, r.Saved = r.compressed, uint32(len(r.Payload)-len(r.compressed))
-	}
+	r.unexpand()
 	if r.Shares {
 		if r.Placed = b.sharedBy(&r); r.Placed == nil {
 			return fmt.Errorf("the shared payload of message %d of queue %d is missing", r.Number, q.number)

@@ -8,8 +8,8 @@ import (
 )
 
 // A payload is compressed once, before it is proposed. The log, the state, snapshots and payload files all
-// hold those bytes, and only [Result.Load] and [Answer.Load] expand them. The machine remembers how many
-// bytes were saved, because quotas and limits count what the client sent.
+// hold those bytes. The machine remembers how many bytes were saved, because quotas and limits count what
+// the client sent.
 
 // Compressed returns a command with the same effect, whose payloads are compressed where that pays. It
 // returns c itself if none is, and never changes c. The cluster must have adopted the log version [Compression],
@@ -50,11 +50,31 @@ func expand(payload string, saved uint32) (string, bool) {
 	return compress.Expand(payload, len(payload)+int(saved))
 }
 
-// expand replaces the compressed payload in the record's text, unless it is malformed.
+// expand returns a stored text with its payload as it was sent.
+func (x stored) expand(text string) (string, error) {
+	trace, envelope, payload := x.split(text)
+	payload, ok := expand(payload, x.saved)
+	if !ok {
+		return "", &UnreadError{ErrBadCopy}
+	}
+	return trace.binary + envelope.binary + payload, nil
+}
+
+// expand makes the record give its payload as it was sent, unless that is malformed.
 func (r *MessageRecord) expand(x stored) {
-	trace, envelope, payload := x.split(r.Payload)
-	if payload, ok := expand(payload, r.Saved); ok {
-		r.compressed, r.Payload, r.Saved = r.Payload, trace.binary+envelope.binary+payload, 0
+	if r.Placed != nil {
+		r.Placed.expands, r.Saved = true, 0
+	} else if text, err := x.expand(r.Payload); err == nil {
+		r.compressed, r.expanded, r.Payload, r.Saved = r.Payload, text, text, 0
+	}
+}
+
+// unexpand reverses [MessageRecord.expand], unless the caller has replaced the payload.
+func (r *MessageRecord) unexpand() {
+	if r.Placed != nil && r.Placed.expands {
+		r.Saved = r.Placed.layout.saved
+	} else if r.compressed != "" && r.Payload == r.expanded {
+		r.Payload, r.Saved = r.compressed, uint32(len(r.expanded)-len(r.compressed))
 	}
 }
 
@@ -134,8 +154,32 @@ func (c *Command) outgrows(was stored) bool {
 	return c.DataBytes() > int(room)
 }
 
-// unexpanded is the [Place] of a stored text that is in memory, but whose payload is compressed. Every node
-// applies a receive, but only the one that loads its result has to expand the payloads.
+// DeferExpansion leaves compressed payloads to [Result.Load] and [Answer.Load], even if they are in memory.
+// Every node applies a receive, but only the one that responds has to expand its payloads.
+func (m *Machine) DeferExpansion() { m.defersExpansion = true }
+
+func expandResults(results []Result) {
+	for i := range results {
+		r := &results[i]
+		expandHeld(&r.Trace, &r.Envelope, &r.Payload, &r.placed)
+		for j := range r.Deliveries {
+			d := &r.Deliveries[j]
+			expandHeld(&d.Trace, &d.Envelope, &d.Payload, &d.placed)
+		}
+	}
+}
+
+// expandHeld is like [load], but only for a text that is in memory.
+func expandHeld(trace *TraceContext, envelope *Envelope, payload *string, from **Placed) {
+	if *from == nil {
+		return
+	}
+	if held, ok := (*from).In.(*unexpanded); ok {
+		_ = fill(trace, envelope, payload, from, held.text) // After an error, the payload stays unread, and Load reports it.
+	}
+}
+
+// unexpanded is the [Place] of a stored text that is in memory, but whose payload is compressed.
 type unexpanded struct{ text string }
 
 func (u *unexpanded) ReadAt(p []byte, offset int64) (int, error) {

@@ -138,12 +138,53 @@ func TestAnAckAndSendGrowsByItsStoredSize(t *testing.T) {
 }
 
 func TestExpandedRecordsRebuildTheSameState(t *testing.T) {
-	r := compressingRig(t)
-	r.ok(*new(send("q", repetitive)).Compressed())
-	image := r.m.Image()
-	b := fsm.NewBuilder(image.Header())
-	fill(t, b, image)
-	if m, err := b.Finish(); err != nil || m.Hash() != r.m.Hash() {
-		t.Errorf("the copy differs: %v", err)
+	for _, onDisk := range []bool{false, true} {
+		r := compressingRig(t)
+		r.ok(*new(send("q", repetitive)).Compressed())
+		if onDisk {
+			moveOut(r.m, 1000)
+		}
+		r.restore() // This compares the hashes.
+		image := r.m.Image()
+		q := slices.Collect(image.Queues())[0]
+		record := slices.Collect(q.Messages())[0]
+		if onDisk {
+			record.Payload, _ = new(fsm.PlaceReader).Read(record.Placed)
+		}
+		if record.Payload != repetitive {
+			t.Errorf("on disk %t: the payload is %.20q", onDisk, record.Payload)
+		}
+
+		record.Payload, record.Placed = strings.ToUpper(record.Payload), nil
+		b := fsm.NewBuilder(image.Header())
+		added := errors.Join(b.AddSpool(slices.Collect(image.Spools())[0]), b.AddQueue(q.Record()), b.AddMessage(record))
+		if _, err := b.Finish(); added != nil || err == nil {
+			t.Errorf("on disk %t: an edited payload gives the errors %v and %v, want a different hash", onDisk, added, err)
+		}
+	}
+}
+
+func TestOnlyADeferringMachineNeedsLoadForPayloadsInMemory(t *testing.T) {
+	for deferred, want := range map[bool]string{false: repetitive, true: ""} {
+		r := compressingRig(t)
+		if deferred {
+			r.m.DeferExpansion()
+		}
+		r.ok(*new(mustBundle(send("q", repetitive), send("q", repetitive))).Compressed())
+		one := r.ok(recv("q"))
+		many := r.ok(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 1, MaxBytes: fsm.MaxPayloadBytes})
+		handle := fsm.Token{Sort: fsm.Handle, Queue: one.ID.Queue, Message: one.ID.Message, Moves: one.Moves}
+		seen := r.m.Read(0, fsm.Query{Kind: fsm.QueryInspect, Spool: fsm.DefaultSpool, Token: handle})
+		check := func(want string) {
+			t.Helper()
+			if got := [...]string{one.Payload, many.Deliveries[0].Payload, seen.Payload}; got != [...]string{want, want, want} {
+				t.Errorf("deferred %t: the payloads are %.20q, want %.20q", deferred, got, want)
+			}
+		}
+		check(want)
+		if err := errors.Join(one.Load(), many.Load(), seen.Load()); err != nil {
+			t.Fatal(err)
+		}
+		check(repetitive)
 	}
 }

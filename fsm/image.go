@@ -172,7 +172,7 @@ func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
 func (s SavedQueue) Len() int { return s.q.messages.len() }
 
 // Messages yields the queue's messages in the order of their numbers, without the payloads
-// that are not in memory.
+// that are not in memory. [PlaceReader.Read] returns those.
 func (s SavedQueue) Messages() iter.Seq[MessageRecord] { return s.records(false) }
 
 // Records is like [SavedQueue.Messages], but sets [MessageRecord.Shares] in place of a payload that is among
@@ -204,7 +204,7 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 			} else {
 				r.Payload, r.Placed = s.shared.get(s.q, number, x.payload)
 			}
-			if r.Saved > 0 && r.Placed == nil && !asStored {
+			if r.Saved > 0 && !asStored {
 				r.expand(x.payload)
 			}
 			return yield(r)

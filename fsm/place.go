@@ -54,7 +54,8 @@ type Placed struct {
 	Bytes uint32
 	Sum   uint32 // its checksum, CRC-32C
 
-	layout stored // says whether a trace context or an [Envelope] precedes the payload
+	layout  stored // says whether a trace context or an [Envelope] precedes the payload
+	expands bool   // set by [SavedQueue.Messages] if the payload is compressed
 }
 
 // Matches reports whether b has the length and checksum of the payload.
@@ -135,7 +136,7 @@ func (r *Result) Loaded() bool {
 	return r.placed == nil
 }
 
-// Load reads the result's payloads that are on disk or compressed. They are empty until Load is called.
+// Load reads the result's payloads that are on disk, or left by [Machine.DeferExpansion]. They are empty until then.
 // It blocks on the disk, and needs no lock. If some payloads cannot be read, Load still reads the rest,
 // and returns an [*UnreadError] for the first failure.
 func (r *Result) Load() error {
@@ -271,10 +272,17 @@ type PlaceReader struct {
 	data []byte // the buffered bytes, which were read from "in" starting at offset "at"
 }
 
-// Read returns a payload. The error is an [*UnreadError].
-func (r *PlaceReader) Read(p *Placed) (string, error) { return p.text(r.from(p)) }
+// Read returns a payload: as it was sent if p is from [SavedQueue.Messages], and otherwise as it is stored.
+// The error is an [*UnreadError].
+func (r *PlaceReader) Read(p *Placed) (string, error) {
+	text, err := p.text(r.from(p))
+	if err != nil || !p.expands {
+		return text, err
+	}
+	return p.layout.expand(text)
+}
 
-// Check returns a payload's bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
+// Check returns a payload's stored bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
 // not report a failed read to the [Place] that holds the payload.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)

@@ -259,6 +259,9 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 	}
 	a.Messages, a.StableID = []MessageInfo{found.describe(q.Token.Message, x, nowMs)}, found.stableID(q.Token.Message, &x)
 	a.Trace, a.Envelope, a.Payload, a.placed = m.shared.read(found, q.Token.Message, x.payload)
+	if !m.defersExpansion {
+		expandHeld(&a.Trace, &a.Envelope, &a.Payload, &a.placed)
+	}
 }
 
 func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {

@@ -105,7 +105,7 @@ type MessageRecord struct {
 	Sheltered bool  // see [ShelteredLeases]
 	Suspicion uint8 // 0, or one more than the postponements that remain; see [Suspects]
 
-	compressed string // the stored text, if Payload was expanded from it; a [Builder] needs it to reach the same hash
+	compressed, expanded string // set if Payload was expanded; a [Builder] needs the stored text to reach the same hash
 }
 
 // ReceiptRecord is the saved form of a receipt, by which the machine recognizes the retry of a request

@@ -67,8 +67,10 @@ type Replica struct {
 
 // New returns a replica with an empty state.
 func New(cfg Config) *Replica {
+	m := fsm.New()
+	m.DeferExpansion()
 	return &Replica{
-		cfg: cfg, m: fsm.New(), toDisk: make(chan struct{}, 1),
+		cfg: cfg, m: m, toDisk: make(chan struct{}, 1),
 		entries: sharedEntries{limit: cfg.Memory.Share(sharedPart, maxSharedBytes)},
 	}
 }
@@ -209,6 +211,7 @@ func (r *Replica) swap(m *fsm.Machine) error {
 		return r.failed
 	}
 	r.m = m
+	r.m.DeferExpansion()
 	r.restored.Add(1)
 	r.hashes.clear()
 	r.index.Store(m.AppliedIndex())

@@ -33,7 +33,11 @@ type file struct {
 // garbage collected.
 func (s *Store) file(path string, bytes int64) *file {
 	f := &file{path: path, bytes: bytes, store: s}
-	runtime.AddCleanup(f, s.remove, path)
+	if bytes < pieceBytes {
+		runtime.AddCleanup(f, s.remove, path)
+	} else {
+		runtime.AddCleanup(f, func(path string) { go s.pacer.Delete(s.dir, func() { s.remove(path) }) }, path)
+	}
 	return f
 }
 

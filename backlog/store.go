@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
 
@@ -42,6 +43,7 @@ type Store struct {
 	surveying sync.Mutex    // held while [Store.Health] is recomputed, so that a result for an old state cannot overwrite one for a newer state
 	health    atomic.Pointer[Health]
 
+	pacer    diskspace.Pacer
 	removing sync.Mutex
 	closed   bool // once set, no file is removed
 }

@@ -3,14 +3,3 @@ package storage
 import "golang.org/x/sys/windows"
 
 const diskFull = windows.ERROR_DISK_FULL
-
-// DiskSpace returns the bytes available to this user, and the total size of the file system at
-// path.
-func DiskSpace(path string) (free, size uint64, err error) {
-	name, err := windows.UTF16PtrFromString(path)
-	if err != nil {
-		return 0, 0, err
-	}
-	err = windows.GetDiskFreeSpaceEx(name, &free, &size, nil)
-	return free, size, err
-}

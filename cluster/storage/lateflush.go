@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 )
 
 // lateFlush lets a leader fsync an entry while its followers store it, instead of before it replicates the
@@ -28,6 +29,7 @@ type lateFlush struct {
 
 	current  atomic.Pointer[flush] // nil if everything written is fsynced
 	removals sync.WaitGroup
+	pacer    diskspace.Pacer
 
 	noSegment atomic.Pointer[error] // why creating a segment failed; the WAL does not report it
 }
@@ -125,6 +127,7 @@ func (l *lateFlush) Close() {
 	if !l.Ended(l.current.Load()) {
 		return
 	}
+	l.pacer.Hurry()
 	removed := make(chan struct{})
 	go func() {
 		l.removals.Wait()
@@ -178,8 +181,6 @@ type lateFS struct {
 	types.VFS
 	late *lateFlush
 	log  hclog.Logger
-
-	removing sync.Mutex
 }
 
 // Delete implements types.VFS by deleting the file in the background. The WAL blocks appends while it
@@ -188,11 +189,11 @@ type lateFS struct {
 // its next start.
 func (s *lateFS) Delete(dir, name string) error {
 	s.late.removals.Go(func() {
-		s.removing.Lock()
-		defer s.removing.Unlock()
-		if err := s.VFS.Delete(dir, name); err != nil && !errors.Is(err, os.ErrNotExist) {
-			s.log.Warn("a file of old log entries was not removed; the next start tries again", "file", name, "error", err)
-		}
+		s.late.pacer.Delete(dir, func() {
+			if err := s.VFS.Delete(dir, name); err != nil && !errors.Is(err, os.ErrNotExist) {
+				s.log.Warn("a file of old log entries was not removed; the next start tries again", "file", name, "error", err)
+			}
+		})
 	})
 	return nil
 }

@@ -16,7 +16,7 @@ func perSecond(n, burst uint64) fsm.RateLimit {
 	return fsm.RateLimit{IntervalMicros: 1_000_000 / n, Burst: burst}
 }
 
-// TestOverload offers more work than the workers can do, for three times the retention. Jobs have mixed
+// TestOverload offers more work than the workers can do, for six times the retention. Jobs have mixed
 // lengths, workers crash, and the machine is restored from snapshots.
 func TestOverload(t *testing.T) {
 	worstPassed, worstWaitMs, worstShare := 0, int64(0), 1.0
@@ -33,7 +33,7 @@ func TestOverload(t *testing.T) {
 		p.addBusy(400, "a", "b", "c", "")
 		p.addBusy(60, "quick")
 		p.addBusy(3000, "slow")
-		for second := range 180 {
+		for second := range 360 {
 			for range 3 {
 				p.ok(sendAs("a"))
 				p.ok(sendAs("slow"))

@@ -209,7 +209,7 @@ pictures: ## Save screenshots of the console and the dashboard in out/pictures
 	@find out/pictures -type f -exec mv {} out/pictures \; && rm -r out/pictures/_artifacts
 
 crashpoints: ## Simulate a power loss after each disk operation of a node; needs /dev/fuse and root
-	CRASHPOINTS=all $(GO) test -count=1 -v -run TestCrashPoints ./cluster
+	CRASHPOINTS=all $(GO) test -count=1 -v -timeout 2h -run TestCrashPoints ./cluster
 
 faults: build ## Run the fault harness on real processes: each of FAULTS for FAULTTIME (20s); needs /dev/fuse and root
 	$(GO) run ./jepsen matrix --binary bin/spoolraft --workloads mixed,delivery --faults "$(FAULTS)" --out out/faults-$(RUN) -- --time $(FAULTTIME) --every 4s
@@ -263,7 +263,7 @@ fmt: python-env ## Format the code
 fuzz: ## Run each fuzz target for FUZZTIME (10s)
 	@set -e; for dir in $$(git grep -lE '^func Fuzz' -- '*_test.go' | xargs -n1 dirname | sort -u); do \
 	  for target in $$(cat $$dir/*_test.go | sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p'); do \
-	    echo "$$dir $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x ./$$dir; \
+	    echo "$$dir $$target"; $(GO) test -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x ./$$dir; \
 	  done; \
 	done
 

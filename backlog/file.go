@@ -33,12 +33,17 @@ type file struct {
 // garbage collected.
 func (s *Store) file(path string, bytes int64) *file {
 	f := &file{path: path, bytes: bytes, store: s}
-	if bytes < pieceBytes {
-		runtime.AddCleanup(f, s.remove, path)
-	} else {
-		runtime.AddCleanup(f, func(path string) { go s.pacer.Delete(s.dir, func() { s.remove(path) }) }, path)
-	}
+	runtime.AddCleanup(f, s.removeUnused, path)
 	return f
+}
+
+// removeUnused deletes a small file at once, and a large one in its turn.
+func (s *Store) removeUnused(path string) {
+	if info, err := os.Stat(path); err == nil && info.Size() >= pieceBytes {
+		go s.pacer.Delete(s.dir, func() { s.remove(path) })
+	} else {
+		s.remove(path)
+	}
 }
 
 // remove deletes a file. It does nothing after Close, because another store may own the file by

@@ -2,7 +2,7 @@
 //
 // Invariants:
 //
-//   - Pauses never keep space from a disk that needs it, and never let deletions fall behind for good.
+//   - Pauses delay a deletion by about 30 seconds at most, and not at all while less than 4 GiB are free.
 package diskspace
 
 import (

@@ -110,6 +110,35 @@ func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 	}
 }
 
+func TestInspectExpandsPayloadsUnlessToldNotTo(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		n, sent := c.leader(), compressibleOf(1, "red")
+		makeQueue(t, n, "q")
+		c.settled()
+		mustDo(t, n, fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: sent})
+		mustDo(t, n, fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 1})
+		if err := n.snapshots.Compact(); err != nil { // The replay must reach this snapshot's hash.
+			t.Fatal(err)
+		}
+		c.stop(name(n))
+		i := inspect(t, n.cfg.DataDir)
+		for _, i.KeepCompressed = range []bool{false, true} {
+			replayed, received := slices.Collect(i.Replay(0, math.MaxUint64)), false
+			for _, e := range replayed {
+				for _, r := range e.Results {
+					received = received || len(r.Deliveries) == 1 && r.Deliveries[0].Payload == sent
+				}
+			}
+			read := slices.Collect(i.Entries(0, math.MaxUint64))
+			expanded := []bool{slices.Contains(payloads(read), sent), slices.Contains(payloads(replayed), sent), received}
+			if slices.Contains(expanded, i.KeepCompressed) || len(i.Damages()) > 0 {
+				t.Errorf("KeepCompressed %t: expanded in the entry, its replay and the receive: %v; damages: %v", i.KeepCompressed, expanded, i.Damages())
+			}
+		}
+	})
+}
+
 func mapsEqual(a, b map[string]string) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 
 // The test replays a log whose first entries have been replaced by a snapshot.

@@ -46,6 +46,22 @@ type LogEntry struct {
 // EntryDamaged, and is added to [Inspection.Damages]. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
+		i.storedEntries(from, to)(func(e LogEntry) bool { return yield(i.expanded(e)) })
+	}
+}
+
+// expanded gives the entry's commands the payloads that were sent. They can no longer be replayed after that.
+func (i *Inspection) expanded(e LogEntry) LogEntry {
+	if !i.KeepCompressed {
+		for n := range e.Batch.Commands {
+			e.Batch.Commands[n] = *e.Batch.Commands[n].Expanded()
+		}
+	}
+	return e
+}
+
+func (i *Inspection) storedEntries(from, to uint64) iter.Seq[LogEntry] {
+	return func(yield func(LogEntry) bool) {
 		if i.log == nil {
 			return
 		}
@@ -114,11 +130,11 @@ func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		first, last := i.Bounds()
 		from := max(from, first)
-		s := &state{relieve: forget}
+		s := &state{relieve: forget, expands: !i.KeepCompressed}
 		s.begin(i, from)
-		for e := range i.Entries(min(from, s.index+1), to) {
+		for e := range i.storedEntries(min(from, s.index+1), to) {
 			s.apply(i, &e)
-			if e.Index >= from && !yield(e) {
+			if e.Index >= from && !yield(i.expanded(e)) {
 				return
 			}
 		}
@@ -141,6 +157,8 @@ func forget(m *fsm.Machine) error {
 type state struct {
 	m     *fsm.Machine // nil if there is no starting state, or if the replay of the log found damage
 	index uint64
+
+	expands bool // results get their compressed payloads without [fsm.Result.Load]
 
 	relieve func(*fsm.Machine) error // takes payloads out of memory
 	err     error                    // the error from relieve, which ends the replay
@@ -225,6 +243,9 @@ func (s *state) apply(i *Inspection, e *LogEntry) {
 		s.m = nil
 		return
 	case e.Kind == EntryBatch:
+		if !s.expands {
+			s.m.DeferExpansion()
+		}
 		e.Results = s.m.Apply(e.Index, e.Batch)
 		if s.err = s.relieve(s.m); s.err != nil {
 			s.m = nil

@@ -41,7 +41,10 @@ for arch in amd64 arm64; do
 done
 
 helm=$(need helm)
-[ -z "$helm" ] || "$helm" package deploy/helm --destination dist
+if [ -n "$helm" ]; then
+  "$helm" package deploy/helm --destination dist
+  mv dist/spoolraft-*.tgz "dist/spoolraft-chart-$version.tgz" # npm gives the TypeScript package the same name as Helm.
+fi
 need python3 -- sh -c 'make -s python-env && out/python/venv/bin/python -m build --outdir dist clients/python'
 need python3 -- python3 clients/server/pack.py "$package_version" dist
 need node npm -- sh -c 'make -s typescript && npm pack --silent ./clients/typescript --pack-destination dist'

@@ -202,6 +202,11 @@ func TestEverythingWorksAtAllLimitsOfTheHardware(t *testing.T) {
 				for j := range 4 {
 					send := keyed("q", key(10*i+j), filler.Text(256<<10))
 					_, sendErr := n.Do(t.Context(), &send)
+					// Sends take up to seven seconds under this load, so the leader may refuse some until others are done.
+					for retries := 0; errors.Is(sendErr, propose.ErrBusy) && retries < 60; retries++ {
+						time.Sleep(time.Second)
+						_, sendErr = n.Do(t.Context(), &send)
+					}
 					_, readErr := n.Read(t.Context(), fsm.Query{Kind: fsm.QueryQueues, Spool: fsm.DefaultSpool})
 					if o := n.Overview(t.Context()); sendErr != nil || readErr != nil || o.MayFail != 1 || len(o.Warnings) > 0 {
 						t.Errorf("%s: send: %v; read: %v; status: %+v", name(n), sendErr, readErr, o)

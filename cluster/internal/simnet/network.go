@@ -320,13 +320,17 @@ func (c *conn) send(s segment) {
 // packetBytes is how much a connection transmits in one turn on a link with limited bandwidth.
 const packetBytes = 4 << 10
 
+// alertBytes is the size of the alert that closes a TLS connection. So small a write takes no bandwidth,
+// because Raft closes connections under a mutex, and virtual time stops while a goroutine waits for one.
+const alertBytes = 24
+
 func (c *conn) Write(b []byte) (written int, err error) {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for written < len(b) {
 		packet := b[written:]
-		if l := n.link(c.host.name, c.peer.host.name); l.rate > 0 {
+		if l := n.link(c.host.name, c.peer.host.name); l.rate > 0 && len(b) > alertBytes {
 			packet = packet[:min(len(packet), packetBytes)]
 			wait := max(time.Until(l.busyUntil), 0) + time.Duration(len(packet))*time.Second/time.Duration(l.rate)
 			l.busyUntil = time.Now().Add(wait)

@@ -39,6 +39,10 @@ func TestDelayAndBandwidthOfALink(t *testing.T) {
 		rival, _ := connect()
 		go rival.Write(make([]byte, 3*rate))
 		transfer("a transfer beside a larger one", a, b, 5*time.Second)
+		begun := time.Now()
+		if _, err := a.Write(make([]byte, alertBytes)); err != nil || time.Since(begun) > 0 {
+			t.Errorf("a TLS alert on a busy link took %v: %v", time.Since(begun), err)
+		}
 		a.SetDeadline(time.Now().Add(time.Second / 2))
 		if _, err := a.Write(make([]byte, rate)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("a write that outlasts its deadline returns %v", err)

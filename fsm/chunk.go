@@ -140,16 +140,17 @@ func (k *chunk) cut(from, to int) {
 // returns the index of the first message with a higher number, and false.
 func (k *chunk) find(number uint64) (i int, ok bool) {
 	left := k.numbers[k.gone:]
-	switch distance := number - k.number; {
+	distance := number - k.number
+	switch {
 	case number < k.number, len(left) == 0:
 		return 0, false
 	case distance > math.MaxUint16:
 		return len(left), false
-	case left[0] == uint16(distance):
-		return 0, true // the usual case
-	default:
-		return slices.BinarySearch(left, uint16(distance))
 	}
+	if i := int(uint16(distance) - left[0]); i < len(left) && left[i] == uint16(distance) {
+		return i, true // Usually the numbers have no gaps.
+	}
+	return slices.BinarySearch(left, uint16(distance))
 }
 
 func (k *chunk) at(i int) (uint64, message) {

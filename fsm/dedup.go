@@ -85,15 +85,40 @@ func (c *claims) index(windowMs int64) bool {
 // pop forgets the oldest recorded use of a deduplication key, and returns it.
 func (c *claims) pop() claim {
 	x := c.log.at(c.log.head)
-	if c.places != nil {
-		c.places.remove(x.key, c.log.head, &c.log)
-	}
+	c.forget(x)
 	c.log.pop()
 	if c.len() > 0 {
 		c.oldestMs = c.log.at(c.log.head).atMs
 	}
-	c.content -= x.digest()
 	return x
+}
+
+// popSimultaneous forgets the oldest key, and following ones of the same time and chunk, up to limit in all.
+// It returns their number. That costs less than as many pops, because their cache misses overlap.
+func (c *claims) popSimultaneous(limit int) int {
+	k, end := c.log.span(c.log.head)
+	from, to := c.log.head-k.place, end-k.place
+	keys, millis, n := k.keys[from:to], k.millis[from:to], 1
+	for n < min(limit, len(keys)) && millis[n] == millis[0] {
+		n++
+	}
+	if c.places != nil {
+		c.places.prefetch(keys[:n]...)
+	}
+	for range n - 1 {
+		c.forget(k.at(c.log.head))
+		c.log.head++
+	}
+	c.pop()
+	return n
+}
+
+// forget takes x, the claim at the log's head, out of the index and the digest.
+func (c *claims) forget(x claim) {
+	if c.places != nil {
+		c.places.remove(x.key, c.log.head, &c.log)
+	}
+	c.content -= x.digest()
 }
 
 // restamp sets the recorded time to toMs for every deduplication key that was used at fromMs or later. The

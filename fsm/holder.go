@@ -6,6 +6,10 @@ package fsm
 type holder interface {
 	held() *payloads
 	storedAt(number uint64) (stored, bool)
+	// walk yields each payload of r that exists, with its index in r and the time at which it was added.
+	walk(r *run, yield func(i int, x stored, addedMs int64) bool) bool
+	// bornHere reports whether every payload was first sent when it was added.
+	bornHere() bool
 	// birthAt returns the birth of a payload that exists.
 	birthAt(id MessageID) Birth
 	// addedBefore reports whether the first payload from the given number on was added before a time.
@@ -63,6 +67,27 @@ func (q *queue) storedAt(number uint64) (stored, bool) {
 	return x.payload, ok
 }
 
+func (q *queue) walk(r *run, yield func(int, stored, int64) bool) bool {
+	near := noChunk // In a backlog, the chunk of one message usually holds the next one too.
+	for i, after := range r.after {
+		number := r.first + uint64(after)
+		var x message
+		at, ok := near.find(number)
+		if ok {
+			_, x = near.at(at)
+		} else {
+			x, ok = q.messages.get(number)
+			near = q.messages.untouched.chunk(number)
+		}
+		if ok && !yield(i, x.payload, x.createdAtMs) {
+			return false
+		}
+	}
+	return true
+}
+
+func (q *queue) bornHere() bool { return q.origins.Len() == 0 && q.births.Len() == 0 }
+
 func (q *queue) birthAt(id MessageID) Birth {
 	x, _ := q.messages.get(id.Message)
 	return q.birth(id.Message, &x)
@@ -82,6 +107,17 @@ func (p *pool) storedAt(number uint64) (stored, bool) {
 	r, ok := p.row(number)
 	return r.stored(), ok
 }
+
+func (p *pool) walk(r *run, yield func(int, stored, int64) bool) bool {
+	for i, after := range r.after {
+		if row, ok := p.row(r.first + uint64(after)); ok && !yield(i, row.stored(), int64(row[poolTime])) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *pool) bornHere() bool { return true }
 
 func (p *pool) birthAt(id MessageID) Birth {
 	r, _ := p.row(id.Message)

@@ -67,7 +67,7 @@ func (s *shard) probe(part uint32) (found *slot, i int) {
 	return nil, 0
 }
 
-// prefetch warms the processor's cache with the slots of keys that the caller is about to add. The reads
+// prefetch warms the processor's cache with the slots of keys that the caller is about to add or remove. The reads
 // do not depend on each other, so their cache misses overlap.
 func (p *places) prefetch(keys ...Fingerprint) {
 	for i := range keys {

@@ -52,3 +52,46 @@ func TestClaimsAreLikeAMap(t *testing.T) {
 		t.Errorf("%d keys had no slot, and %d of them remain", crowded, len(c.places.others))
 	}
 }
+
+// Nodes of earlier releases pop one key at a time, and must reach the same state.
+func TestPopSimultaneousIsLikeSinglePops(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	together, singly := newClaims(), newClaims()
+	var next claim
+	most := 0
+	for range 500 {
+		for range random.IntN(400) {
+			binary.BigEndian.PutUint64(next.key[:], random.Uint64())
+			if next.message++; random.IntN(100) == 0 {
+				next.atMs++
+			}
+			together.add(next)
+			singly.add(next)
+		}
+		if random.IntN(5) == 0 {
+			next.atMs++
+			together.restamp(next.atMs-2, next.atMs)
+			singly.restamp(next.atMs-2, next.atMs)
+		}
+		for pops := random.IntN(10); pops > 0 && singly.len() > 0; pops-- {
+			limit, oldestMs := 1+random.IntN(300), singly.oldestMs
+			n := together.popSimultaneous(limit)
+			most = max(most, n)
+			for range n {
+				x := singly.pop()
+				if _, kept := together.get(x.key); kept || x.atMs != oldestMs {
+					t.Fatalf("among the keys of time %d, one has time %d; still indexed: %v", oldestMs, x.atMs, kept)
+				}
+			}
+			if n > limit || together.len() != singly.len() || together.content != singly.content || together.oldestMs != singly.oldestMs {
+				t.Fatalf("after %d of at most %d pops, the keys are %+v, want %+v", n, limit, together, singly)
+			}
+			if got, want := together.log.chunks.Len(), singly.log.chunks.Len(); got > want+1 {
+				t.Fatalf("%d chunks remain, want about %d", got, want)
+			}
+		}
+	}
+	if most != chunkClaims {
+		t.Errorf("at most %d keys went together, want a whole chunk", most)
+	}
+}

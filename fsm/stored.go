@@ -93,8 +93,15 @@ func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 			// fromMs, because its other messages were created no later. A message was first sent (its birth time) when
 			// it was created, or earlier if it was moved from another queue. All messages of r were therefore first
 			// sent before fromMs.
-			return r.addedBefore(r.first+uint64(r.after[len(r.after)-1]), fromMs) || r.each(func(s Stored) bool {
-				bornMs := r.birthAt(s.ID).AtMs
+			if r.addedBefore(r.first+uint64(r.after[len(r.after)-1]), fromMs) {
+				return true
+			}
+			bornHere := r.bornHere()
+			return r.walk(r.run, func(n int, x stored, bornMs int64) bool {
+				s := r.stored(n, x)
+				if !bornHere {
+					bornMs = r.birthAt(s.ID).AtMs
+				}
 				return bornMs < fromMs || bornMs > toMs || yield(s, bornMs)
 			})
 		})
@@ -137,13 +144,11 @@ func (m *Machine) placedRuns(from MessageID, yield func(heldRun) bool) {
 }
 
 func (r heldRun) each(yield func(Stored) bool) bool {
-	for i, after := range r.after {
-		number := r.first + uint64(after)
-		if x, ok := r.storedAt(number); ok && !yield(Stored{MessageID{r.number, number}, r.placed(i, x)}) {
-			return false
-		}
-	}
-	return true
+	return r.walk(r.run, func(i int, x stored, _ int64) bool { return yield(r.stored(i, x)) })
+}
+
+func (r heldRun) stored(i int, x stored) Stored {
+	return Stored{MessageID{r.number, r.first + uint64(r.after[i])}, r.placed(i, x)}
 }
 
 // Payload returns the stored text of a message, which is its payload with any trace context and envelope.

@@ -59,7 +59,7 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 				q.expireLease(first.number, x)
 			}
 		case windowEnds:
-			q.claims.pop()
+			done += q.claims.popSimultaneous(limit-done) - 1
 		case attemptWindowEnds:
 			q.invocations.pop()
 		}

@@ -4,11 +4,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // schedulerWithoutMinimum returns a snapshot scheduler with no minimum for how much the log must grow
@@ -45,5 +47,49 @@ func TestSingleSendsCostNoMoreSnapshotsThanBatches(t *testing.T) {
 		if single < batched*9/10 {
 			t.Errorf("a snapshot is due after %d single sends, but after %d in batches", single, batched)
 		}
+	})
+}
+
+// Otherwise the log would stay long, and each restart would write the removed payloads to files again.
+func TestSpilledPayloadsPostponeASnapshotOnlyUntilTheyAreRemoved(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		const sent, size = 4 << 20, 64 << 10
+		n := newCluster(t, 1, func(name string, cfg *Config) {
+			inMemory(size)(name, cfg)
+			cfg.tuning.snapshotBytes = 1 << 40
+			cfg.tuning.diskSpace = func(string) (uint64, uint64, error) { return 1 << 40, 1 << 40, nil }
+		}).leader()
+		makeQueue(t, n, "q")
+		for i := range sent / size {
+			retryUntilKnown(t, n, keyed("q", key(i), filler.Text(size)))
+		}
+		await.Until(t, "the backlog counts for under half of its size", func() bool { return n.snapshots.Measure().Bytes < sent/2 })
+		mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+		if g := n.snapshots.Measure(); g.Bytes < sent {
+			t.Errorf("with all payloads gone, a snapshot is expected to free %d of %d bytes", g.Bytes, sent)
+		}
+	})
+}
+
+// Raft cannot take a snapshot before it has applied an entry, so an attempt would only raise an alert.
+func TestASnapshotThatIsDueAtAStartWaitsForALeader(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		minBytes := int64(1 << 40)
+		c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = minBytes })
+		makeQueue(t, c.leader(), "q")
+		mustDo(t, c.leader(), keyed("q", "k", filler.Text(1<<20)))
+		c.settled()
+		c.stopAll()
+		minBytes = 64 << 10
+		n := c.start("a")
+		time.Sleep(time.Minute)
+		if failures := counterValue(t, n.metrics.snapshotFailures); failures > 0 {
+			t.Errorf("%v snapshots failed without a leader", failures)
+		}
+		c.start("b")
+		await.Until(t, "the node takes its snapshot", func() bool {
+			taken, _ := n.store.Snapshots.List()
+			return len(taken) > 0
+		})
 	})
 }

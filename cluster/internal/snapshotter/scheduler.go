@@ -166,7 +166,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 //
 // A snapshot writes every payload that is in memory. For a payload that arrived since the last snapshot,
 // this only moves the bytes from the log to the snapshot, which frees nothing. A snapshot is therefore due
-// only if it frees at least as many bytes as it moves in this way. A payload that has moved to a file counts
+// only if it frees at least as many bytes as it moves in this way. A payload that waits in a file counts
 // for a quarter of its size, because a restart replays it much faster than as many bytes of commands.
 func (s *Scheduler) Measure() Growth {
 	s.mu.Lock()
@@ -188,7 +188,7 @@ func (s *Scheduler) Measure() Growth {
 	}
 	rewritten := payloads.RewrittenSince(s.last.payloads)
 	g := Growth{Bytes: grown - rewritten, Limit: max(s.limit(), rewritten), Any: grown+waste > 0}
-	g.Bytes -= min(payloads.SpilledSince(s.last.payloads)/4*3, s.slack())
+	g.Bytes -= min(min(payloads.SpilledSince(s.last.payloads), placed)/4*3, s.slack())
 	if s.cfg.Disk.Tight() || waste >= placed/4 {
 		g.Bytes = max(g.Bytes, waste)
 	}
@@ -214,11 +214,12 @@ func withHeaders(snapshot, entries int64) int64 {
 	return snapshot + min(entries*entryHeaderBytes, snapshot/2)
 }
 
-// replaying reports whether the node is still applying the log that it started with. A snapshot taken
-// now would cover only a part of that log, but the scheduler would treat the whole log as covered.
+// replaying reports whether the node is still applying the log that it started with, or waits for a leader
+// to say how much of it is committed. A snapshot taken now would cover only a part of that log, but the
+// scheduler would treat the whole log as covered.
 func (s *Scheduler) replaying() bool {
-	applied := s.cfg.Replica.AppliedIndex()
-	return applied+MinTrailing < min(s.cfg.Store.Held, s.cfg.Raft.CommitIndex())
+	committed := s.cfg.Raft.CommitIndex()
+	return committed == 0 || s.cfg.Replica.AppliedIndex()+MinTrailing < min(s.cfg.Store.Held, committed)
 }
 
 func (s *Scheduler) limit() int64 { return max(s.cfg.MinBytes, s.last.size) }

@@ -71,7 +71,7 @@ func TestSpilledPayloadsPostponeASnapshotOnlyUntilTheyAreRemoved(t *testing.T) {
 	})
 }
 
-// Raft cannot take a snapshot before it has applied an entry, so an attempt would only raise an alert.
+// Raft cannot take a snapshot before it has applied an entry, so an attempt would only count as a failure.
 func TestASnapshotThatIsDueAtAStartWaitsForALeader(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		minBytes := int64(1 << 40)

@@ -29,6 +29,11 @@ func payloadOf(i int) string { return filler.Pad(fmt.Sprintf("payload %06d ", i)
 // stockBacklog sends messages and waits until every node has moved at least half of them to disk.
 func stockBacklog(t *testing.T, c *testCluster, count int) {
 	t.Helper()
+	stockBacklogWith(t, c, count, payloadOf)
+}
+
+func stockBacklogWith(t *testing.T, c *testCluster, count int, payloadOf func(int) string) {
+	t.Helper()
 	makeQueue(t, c.leader(), "q")
 	for first := 0; first < count; first += 100 {
 		cmds := make([]fsm.Command, min(100, count-first))

@@ -73,7 +73,7 @@ func writeReleaseData(t *testing.T, to, store string) {
 	mustDo(t, n, fsm.Command{Op: fsm.OpSubscribe, Topic: "news", Queue: "fair", Subscription: &fsm.Subscription{}})
 	publishNews(t, n, "acme", "1")
 	publishNews(t, n, "acme", "2")
-	stockBacklog(t, c, releasedBacklog)
+	stockBacklogWith(t, c, releasedBacklog, releasedData{version: fsm.LastVersion}.payloadOf)
 	if err := n.snapshots.Take(0, snapshotter.MaxTrailing); err != nil { // A replay needs the whole log.
 		t.Fatal(err)
 	}

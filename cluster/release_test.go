@@ -16,6 +16,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/snapshot"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -62,6 +63,19 @@ func unpacked(t *testing.T, r releases.Release) releasedData {
 	return releasedData{dir, fsm.Version(r.LogVersion), time.UnixMilli(backup.NowMs()), backup}
 }
 
+// payloadOf returns a payload of the backlog. A release that compresses payloads stores every second one
+// compressed. The payloads resemble each other, which keeps the archive small.
+func (d releasedData) payloadOf(i int) string {
+	head := fmt.Sprintf("payload %06d ", i)
+	switch {
+	case d.version < 29:
+		return strings.Repeat(head, 64)
+	case i%2 == 1:
+		return filler.Compressible(head + filler.Text(1200))
+	}
+	return head + filler.Text(945)
+}
+
 // open runs a node on dir, and checks that it has the release's messages. The node's clock is set back to
 // the time at which the data was written, so that nothing has expired.
 func (d releasedData) open(t *testing.T, dir, store string) *Node {
@@ -76,7 +90,7 @@ func (d releasedData) open(t *testing.T, dir, store string) *Node {
 		if s := stats(t, n, "q"); s.Visible != releasedBacklog || s.DedupKeys != releasedBacklog {
 			t.Fatalf("the backlog has %+v", s)
 		}
-		drainExpecting(t, c, 0, releasedBacklog, func(i int) string { return strings.Repeat(fmt.Sprintf("payload %06d ", i), 64) })
+		drainExpecting(t, c, 0, releasedBacklog, d.payloadOf)
 	}
 	if d.version >= fsm.Topics {
 		checkNews(t, n)

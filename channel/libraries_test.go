@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -33,9 +34,7 @@ type library struct {
 }
 
 func newLibrary(t *testing.T, form, secret string) *library {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	python := testtool.Need(t, testtool.Python)
 	requirements, err := os.ReadFile("testdata/requirements.txt")
 	if err != nil {

@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // TestReleasedServer runs the client against a real node of an earlier release, [parts.SecondRelease].
 func TestReleasedServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
+	testtier.Need(t, testtier.All, "starts a process")
 	t.Parallel()
 	parts.NeedRelease(t)
 	binary, err := parts.BuildCommit(parts.SecondRelease, t.TempDir())

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // TestMain fails if a test leaves a node's goroutine running.
@@ -48,10 +49,8 @@ func leftovers() (left string) {
 	return left
 }
 
-// long skips a test in short mode. Use it if the test needs seconds of real time.
+// long leaves a test out of the quick tier. Use it if the test needs seconds of real time.
 func long(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("takes long")
-	}
+	testtier.Need(t, testtier.All, "takes long")
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/jepsen/internal/runner"
 )
 
@@ -73,9 +74,7 @@ func TestFakeBugsCanBePlanted(t *testing.T) {
 
 // Unlike TestRealServer, this run of the harness also takes place under the race detector.
 func TestRunAndCheckAgain(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a server and starts processes")
-	}
+	testtier.Need(t, testtier.All, "builds a server and starts processes")
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "new", "run")
 	args := []string{"run", "--deploy", "fake", "--workload", "mixed", "--faults", "kill-leader,partition", "--every", "1s", "--time", "3s", "--patience", "3m", "--seed", "5", "--out", dir}

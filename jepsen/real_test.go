@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/internal/mutant"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/checker"
 	"github.com/spoolraft/spoolraft/jepsen/internal/nemesis"
@@ -37,9 +38,7 @@ const parallelRuns = 3
 // must find no violation. It also verifies that the harness or the simulator detects each planted bug that
 // is quick to find, and nothing while those bugs are off.
 func TestRealServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds servers and starts processes")
-	}
+	testtier.Need(t, testtier.All, "builds servers and starts processes")
 	t.Parallel()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "spoolraft")

@@ -22,6 +22,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/kafka/kafkatest"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -47,7 +48,7 @@ type world struct {
 // Kafka, it uses an in-process fake.
 func newWorld(t *testing.T, partitions int32) *world {
 	t.Parallel()
-	if testing.Short() || kafkatest.Missing() != nil {
+	if !testtier.Runs(testtier.All) || kafkatest.Missing() != nil {
 		return newTopic(t, partitions, newFake(t).ListenAddrs())
 	}
 	return newTopic(t, partitions, []string{kafkatest.Shared(t).Plain})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -17,6 +18,9 @@ var releaseBuilds sync.Map
 func programOf(t *testing.T, r releases.Release) string {
 	t.Helper()
 	needsProcesses(t)
+	if r != releases.Latest() {
+		testtier.Need(t, testtier.Nightly, "builds an older release")
+	}
 	r.Need(t)
 	build, _ := releaseBuilds.LoadOrStore(r, sync.OnceValues(func() (string, error) {
 		return parts.BuildCommit(r.Commit, filepath.Join(filepath.Dir(binary), r.Commit))

@@ -2,45 +2,42 @@ package main
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
-// binary is the program under test, built once.
+// binary is the program under test. The first call of needsProcesses builds it.
 var binary string
 
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if testing.Short() {
-		os.Exit(m.Run())
-	}
 	dir, err := os.MkdirTemp("", "spoolraft-e2e-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	defer os.RemoveAll(dir)
 	binary = filepath.Join(dir, "spoolraft")
-	build := exec.Command("go", append(append([]string{"build"}, buildFlags...), "-o", binary, ".")...)
-	build.Stderr = os.Stderr
-	code := 1
-	if err := build.Run(); err != nil {
-		fmt.Fprintln(os.Stderr, "the binary does not build:", err)
-	} else {
-		code = m.Run()
-	}
-	os.RemoveAll(dir)
-	os.Exit(code)
+	m.Run()
 }
+
+// buildBinary uses go run, which unlike go build caches the linked program.
+var buildBinary = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, buildFlags, []string{".", binary})...).CombinedOutput()
+})
 
 func needsProcesses(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts real processes")
+	testtier.Need(t, testtier.All, "starts real processes")
+	if out, err := buildBinary(); err != nil {
+		t.Fatalf("the binary does not build: %v\n%s", err, out)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -24,9 +25,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts the binary")
-	}
+	testtier.Need(t, testtier.All, "starts the binary")
 	w := &world{t: t, bin: t.TempDir()}
 	build := exec.Command("go", "build", "-o", w.bin, "./cmd/spoolraft", "./docs/examples/producer-right", "./docs/examples/producer-wrong")
 	build.Dir = root

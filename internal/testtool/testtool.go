@@ -1,12 +1,11 @@
 // Package testtool provides tests with external programs that a machine may lack. Every test must request
 // such programs through this package.
 //
-// A test that requests an unavailable tool is skipped, with a reason that says how to get the tool. If the
-// test runs as root on Debian, this package first tries to install the tool. Tools that Debian lacks come
-// from conda-forge, if micromamba is available. Shell and Python tests request tools through the command
-// in ./need.
+// A test that requests a tool is not part of the quick tier (see internal/testtier). If the tool is
+// unavailable, the test is skipped, with a reason that says how to get the tool. This package installs
+// nothing. Shell and Python tests request tools through the command in ./need.
 //
-// "make test" runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C compiler
+// The Makefile runs the tests through tools/hide-tools.sh, which leaves only Go, Git, make, the C compiler
 // and the standard utilities in PATH. A test that uses another program without requesting it therefore
 // fails on every machine, and not only on machines that lack the program.
 package testtool
@@ -18,25 +17,32 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // Tool is a program that tests need. It can also stand for a permission that tests use through a program,
 // such as mounting FUSE. The file tools.go lists all tools.
 type Tool struct {
 	Name   string // the program's usual name
-	Debian string // the Debian package to install when the test runs as root, if any
+	Debian string // the Debian package that has it, if any
 
-	conda     string                            // the conda-forge package that micromamba installs, if any
+	conda     string                            // the conda-forge packages that provide it, if any
 	elsewhere []string                          // other names of the program, or glob patterns of absolute paths
-	advice    string                            // how to get a tool that is never installed automatically
+	advice    string                            // how to get a tool that no package provides
+	quick     bool                              // nearly every machine has it, so a quick test may request it
 	check     func(path string) (string, error) // tries the program, and returns the path to use
 }
 
 // Need returns the path of a tool. It skips the test if the tool is unavailable.
 func Need(t testing.TB, tool Tool) string {
 	t.Helper()
+	if !tool.quick {
+		testtier.Need(t, testtier.All, "runs "+tool.Name)
+	}
 	path, err := Find(tool)
 	if err != nil {
 		t.Skip(err)
@@ -102,66 +108,39 @@ func (tool Tool) find() (string, error) {
 	switch {
 	case err == nil:
 		return path, nil
-	case tool.conda != "" && lookPath(Micromamba.Name) != "":
-		return tool.fromConda()
+	case tool.InstallCommand() != "":
+		return "", fmt.Errorf("%w: install it, for example with: %s", err, tool.InstallCommand())
+	}
+	return "", fmt.Errorf("%w: %s", err, tool.advice)
+}
+
+// InstallCommand returns the shell command that installs the tool on Debian, or "" if it needs more than a
+// package.
+func (tool Tool) InstallCommand() string {
+	switch {
+	case tool.Debian != "":
+		return "apt-get install --yes --no-install-recommends " + tool.Debian
 	case tool.conda != "":
-		return "", fmt.Errorf("%w: install it, or install micromamba, with which the tests get it from conda-forge", err)
-	case tool.Debian == "":
-		return "", fmt.Errorf("%w: %s", err, tool.advice)
-	case os.Getuid() != 0 || lookPath("apt-get") == "":
-		return "", fmt.Errorf("%w: install it (on Debian: apt-get install %s)", err, tool.Debian)
+		return fmt.Sprintf("micromamba create --yes --prefix %q --override-channels --channel conda-forge %s", tool.condaPrefix(), tool.conda)
 	}
-	// The lock is needed because the tests of other packages may install tools at the same
-	// time.
-	lock := filepath.Join(os.TempDir(), "spoolraft-test-install.lock")
-	if out, failed := command(lookPath("flock"), lock, "sh", "-c", installScript, "sh", tool.Debian).CombinedOutput(); failed != nil {
-		return "", fmt.Errorf("%w, and installing %s failed: %v\n%s", err, tool.Debian, failed, out)
-	}
-	return tool.locate()
+	return ""
 }
 
-// fromConda returns the tool's path in the user's cache, after installing it there if necessary.
-func (tool Tool) fromConda() (string, error) {
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	prefix := filepath.Join(cache, "spoolraft-test-tools", tool.conda)
-	path := filepath.Join(prefix, "bin", tool.Name)
-	if lookPath(path) != "" {
-		return path, nil
-	}
-	out, err := command(lookPath(Micromamba.Name), "create", "--yes", "--quiet", "--prefix", prefix, "--override-channels", "--channel", "conda-forge", tool.conda).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%s is missing, and installing %s failed: %v\n%s", tool.Name, tool.conda, err, out)
-	}
-	return path, nil
+// condaPrefix returns the directory for the tool's conda-forge packages, which need not be in PATH.
+func (tool Tool) condaPrefix() string {
+	cache, _ := os.UserCacheDir() // Without a cache, the path is relative, and lookPath ignores it.
+	return filepath.Join(cache, "spoolraft-test-tools", strings.NewReplacer(" ", "-", "=", "-").Replace(tool.conda))
 }
-
-// installScript installs a Debian package. A policy-rc.d that exits with 101 prevents the
-// package from starting its service, and removing its new links keeps systemd from starting it at the next
-// boot. A second argument replaces the root directory of those files.
-const installScript = `export DEBIAN_FRONTEND=noninteractive
-policy=$2/usr/sbin/policy-rc.d
-if ! [ -e $policy ]; then
-	trap "rm -f $policy" EXIT
-	printf '#!/bin/sh\nexit 101\n' > $policy && chmod +x $policy
-fi
-get() { apt-get -q -y --no-install-recommends install "$1"; }
-wants=$2/etc/systemd/system/multi-user.target.wants
-before=$(echo "$wants"/*)
-get "$1" || { apt-get -q update && get "$1"; }
-status=$?
-for link in "$wants"/*; do
-	case " $before " in *" $link "*) ;; *) rm -f "$link" ;; esac
-done
-exit $status`
 
 func (tool Tool) locate() (string, error) {
 	if tool.Name == FUSE.Name && os.Geteuid() == 0 {
 		return tool.check("") // Root can mount a FUSE file system without fusermount3.
 	}
-	for _, name := range slices.Concat([]string{tool.Name}, tool.elsewhere) {
+	names := slices.Concat([]string{tool.Name}, tool.elsewhere)
+	if tool.conda != "" {
+		names = slices.Insert(names, 0, filepath.Join(tool.condaPrefix(), "bin", tool.Name))
+	}
+	for _, name := range names {
 		if path := lookPath(name); path != "" && tool.check != nil {
 			return tool.check(path)
 		} else if path != "" {

@@ -26,6 +26,8 @@ func machineWith(t *testing.T, scripts map[string]string) (dir string) {
 		}
 	}
 	t.Setenv("TESTTOOL_PATH", dir)
+	t.Setenv("XDG_CACHE_HOME", dir)
+	t.Setenv("TEST_TIER", "all")
 	return dir
 }
 
@@ -43,13 +45,27 @@ func TestMissingToolsSkip(t *testing.T) {
 	}
 }
 
-func TestAnInstallationEnablesNoService(t *testing.T) {
-	const wants = "etc/systemd/system/multi-user.target.wants/"
-	dir := machineWith(t, map[string]string{"apt-get": "touch " + wants + "new.service", "install": installScript})
-	cmd := exec.Command("sh", "-ec", "mkdir -p usr/sbin $0; touch $0/old.service; ./install package .; ls $0", wants)
-	cmd.Dir, cmd.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
-	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "old.service\n" {
-		t.Errorf("got %v and the enabled services %q", err, out)
+func TestAMissingToolIsNotInstalled(t *testing.T) {
+	const record = `: > "$0.ran"`
+	dir := machineWith(t, map[string]string{"apt-get": record, "micromamba": record, "flock": record})
+	for want, tool := range map[string]Tool{"apt-get install ": Redis, "micromamba create ": Helm} {
+		if _, err := Find(tool); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: want the advice %q, got %v", tool.Name, want, err)
+		}
+	}
+	if ran, _ := filepath.Glob(filepath.Join(dir, "*.ran")); len(ran) > 0 {
+		t.Errorf("installers ran: %v", ran)
+	}
+}
+
+func TestTheQuickTierLeavesToolsAlone(t *testing.T) {
+	machineWith(t, map[string]string{"redis-server": ""})
+	for tier, want := range map[string]string{"": "needs TEST_TIER=all: runs redis-server", "all": "", "nightly": ""} {
+		t.Setenv("TEST_TIER", tier)
+		r := &skipRecorder{TB: t}
+		if Need(r, Redis); r.reason != want {
+			t.Errorf("TEST_TIER=%s: got the skip %q, want %q", tier, r.reason, want)
+		}
 	}
 }
 

@@ -9,15 +9,14 @@ import (
 
 // These are the tools that tests use. Add each new tool to [All] as well.
 var (
-	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later"}
+	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later, for example with: rustup default stable"}
 	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
-	Curl           = Tool{Name: "curl", Debian: "curl"}
+	Curl           = Tool{Name: "curl", Debian: "curl", quick: true}
 	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
 	HAProxy        = Tool{Name: "haproxy", Debian: "haproxy", elsewhere: []string{"/usr/sbin/haproxy"}}
 	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
 	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
 	Maven          = Tool{Name: "mvn", Debian: "maven"}
-	Micromamba     = Tool{Name: "micromamba", advice: "install micromamba, which installs programs from conda-forge"}
 	Nginx          = Tool{Name: "nginx", Debian: "nginx", elsewhere: []string{"/usr/sbin/nginx"}}
 	Node           = Tool{Name: "node", Debian: "nodejs"}
 	NPM            = Tool{Name: "npm", Debian: "npm"}
@@ -26,13 +25,14 @@ var (
 	Promtool       = Tool{Name: "promtool", Debian: "prometheus"}
 	Redis          = Tool{Name: "redis-server", Debian: "redis-server"}
 	ShellCheck     = Tool{Name: "shellcheck", Debian: "shellcheck"}
-	SystemdAnalyze = Tool{Name: "systemd-analyze", advice: "install systemd"}
+	SystemdAnalyze = Tool{Name: "systemd-analyze", Debian: "systemd"}
 
 	Etcd                  = Tool{Name: "etcd", conda: "etcd"}
 	Helm                  = Tool{Name: "helm", conda: "kubernetes-helm"}
 	KubeAPIServer         = Tool{Name: "kube-apiserver", conda: "kubernetes-server"}
 	KubeControllerManager = Tool{Name: "kube-controller-manager", conda: "kubernetes-server"}
 	Kubectl               = Tool{Name: "kubectl", conda: "kubernetes-client"}
+	OpenTofu              = Tool{Name: "tofu", conda: "opentofu=1.11.5 terraform-provider-aws=6.46.0", check: besideProviders}
 	RabbitMQ              = Tool{Name: "rabbitmq-server", conda: "rabbitmq-server", check: besideErlang}
 	Rclone                = Tool{Name: "rclone", Debian: "rclone"}
 	SeaweedFS             = Tool{Name: "weed", conda: "seaweedfs"}
@@ -43,14 +43,14 @@ var (
 	PostgreSQL = Tool{Name: "postgres", Debian: "postgresql", elsewhere: []string{"/usr/lib/postgresql/*/bin/postgres"}, check: filepath.EvalSymlinks}
 
 	// Docker is the Docker client. It counts as available only if its engine responds.
-	Docker = Tool{Name: "docker", check: succeeds("version"), advice: "install and start a Docker engine, and be root or in the group docker"}
+	Docker = Tool{Name: "docker", check: succeeds("version"), advice: "install and start a Docker engine (on Debian: apt-get install docker.io docker-compose), and be root or in the group docker"}
 	// DockerCompose is the standalone Compose program, which is used if Docker lacks the
 	// Compose plugin.
-	DockerCompose = Tool{Name: "docker-compose", advice: "install it, or Docker's Compose plugin"}
+	DockerCompose = Tool{Name: "docker-compose", Debian: "docker-compose"}
 
 	// FUSE is the fusermount3 program, with permission to mount a user-space file system. Root does not need
 	// the program, so looking it up as root returns an empty path.
-	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3"}
+	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3 (on Debian: apt-get install fuse3)"}
 	// Mount is the mount program, with permission to mount a tmpfs.
 	Mount = Tool{Name: "mount", check: mounts, advice: "run as root on Linux"}
 	// Unshare is the unshare program, with permission to create a user namespace and mount a
@@ -61,8 +61,8 @@ var (
 
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
-	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Micromamba, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
-	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, RabbitMQ, Rclone, SeaweedFS,
+	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
+	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, Nginx, Python, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
@@ -94,6 +94,12 @@ func interpreter(path string) (string, error) {
 // besideErlang rejects a distribution's rabbitmq-server in /usr/sbin, which switches to the service's user.
 func besideErlang(path string) (string, error) {
 	_, err := os.Stat(filepath.Join(filepath.Dir(path), "epmd"))
+	return path, err
+}
+
+// besideProviders rejects an OpenTofu that would have to download its providers.
+func besideProviders(path string) (string, error) {
+	_, err := os.Stat(filepath.Join(filepath.Dir(path), "../plugins"))
 	return path, err
 }
 

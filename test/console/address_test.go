@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -20,9 +21,7 @@ import (
 // clients for the spools "default" and "payments".
 func startNode(t *testing.T, flags ...string) (node *parts.Node, c, payments *client.Client) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts the binary and a browser")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and a browser")
 	node = parts.StartClusterOf(t, binary(t), 1, flags...)[0]
 	var clients [2]*client.Client
 	for i, spool := range []string{"", "payments"} {

@@ -7,13 +7,12 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 func TestConsole(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary and a browser")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and a browser")
 	nodes := parts.StartClusterOf(t, binary(t), 3)
 	clientOf := func(spool string) *client.Client {
 		// The client uses only the nodes that do not serve the console in this test.
@@ -141,9 +140,7 @@ func TestConsole(t *testing.T) {
 // The console opens on a page that the API key may access, and does not link to pages that it
 // may not.
 func TestPagesFollowKeyPermissions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary and a browser")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and a browser")
 	const lines = "all\nreader scopes=read\nsender scopes=send\noperator scopes=admin\nworker scopes=receive\ntenant spools=team-a\nold blocked\n"
 	node := parts.StartClusterOf(t, binary(t), 1, "--insecure-any-key=false", "--keys", keyFile(t, lines))[0]
 	for _, spool := range []string{"", "team-a"} {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -32,9 +33,7 @@ const (
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary")
-	}
+	testtier.Need(t, testtier.All, "starts the binary")
 	nodes := parts.StartCluster(t, 3, "--faults")
 	admin := connect(t, nodes...)
 	_, err := admin.CreateTopic(t.Context(), topic, client.TopicSettings{DedupWindowSeconds: new(86_400)})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -26,9 +27,7 @@ type cluster struct {
 }
 
 func needMounts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary")
-	}
+	testtier.Need(t, testtier.All, "starts the binary")
 	testtool.Need(t, testtool.Mount)
 }
 

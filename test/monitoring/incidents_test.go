@@ -29,6 +29,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -49,9 +50,7 @@ type incident struct {
 // A real Prometheus must fire each alert during a real incident. If it merely cannot scrape the leader, it
 // must report that and nothing else.
 func TestEveryAlertFires(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary and Prometheus")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and Prometheus")
 	for _, tool := range []testtool.Tool{testtool.Prometheus, testtool.Redis, testtool.Mount} {
 		testtool.Need(t, tool) // Each alert must fire, so no incident may be skipped.
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -20,9 +21,7 @@ import (
 const files = "../../deploy/monitoring/"
 
 func TestAlerts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs Prometheus")
-	}
+	testtier.Need(t, testtier.All, "needs Prometheus")
 	t.Parallel()
 	promtool := testtool.Need(t, testtool.Promtool)
 	for _, args := range [][]string{{"check", "rules", files + "alerts.yml"}, {"test", "rules", files + "alerts_test.yml", files + "alerts_hours_test.yml", files + "alerts_day_test.yml", files + "alerts_outages_test.yml"}} {
@@ -33,9 +32,7 @@ func TestAlerts(t *testing.T) {
 }
 
 func TestEveryPanelHasDataAndEveryAlertEvaluates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary and Prometheus")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and Prometheus")
 	t.Parallel()
 	nodes := parts.StartCluster(t, 3)
 	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": parts.URLs(nodes)})

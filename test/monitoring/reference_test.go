@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -56,9 +57,7 @@ func (s server) exported(ctx context.Context) (map[string]string, error) {
 // three nodes export, each in a separate cluster. The first node uses every feature, and the second has a
 // stuck peer. The third has a small disk, which fills up with unconsumed messages from a topic.
 func TestMetricsReference(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts the binary and Prometheus")
-	}
+	testtier.Need(t, testtier.All, "starts the binary and Prometheus")
 	t.Parallel()
 	sqsKeys := filepath.Join(t.TempDir(), "sqs.keys")
 	must(t, os.WriteFile(sqsKeys, []byte(base64.StdEncoding.EncodeToString([]byte(strings.Repeat("k1", 16)))), 0o600))

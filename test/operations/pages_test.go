@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -32,9 +33,7 @@ const pageMachines = "10.0.1."
 // TestPages runs every page under docs/ that has a console block. It skips a page whose "run by" comment
 // names another test.
 func TestPages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	t.Parallel()
 	binary := parts.Build(t)
 	for _, path := range pages(t, "docs") {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -26,9 +27,7 @@ var (
 // TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md in a random
 // order. After each, there must be one healthy cluster with the expected messages and deduplication keys.
 func TestSequences(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	parts.NeedRelease(t)
 	binary, release := parts.Build(t), t.TempDir()
 	if _, err := parts.BuildRelease(release); err != nil {

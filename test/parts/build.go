@@ -1,6 +1,7 @@
 package parts
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,19 +52,56 @@ func BuildRelease(dir string, flags ...string) (binary string, err error) {
 	return BuildCommit(releases.Latest().Commit, dir, flags...)
 }
 
-// BuildCommit unpacks a commit into dir, and builds its binary there.
+// BuildCommit unpacks a commit into dir, and puts its binary there.
 func BuildCommit(commit, dir string, flags ...string) (binary string, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := unpack(commit, dir); err != nil {
 		return "", err
 	}
-	unpack := exec.Command("sh", "-c", `cd "$(git rev-parse --show-toplevel)" && git archive "$0" | tar -x -C "$1"`, commit, dir)
 	binary = filepath.Join(dir, "spoolraft")
 	build := goBuild(binary, flags)
-	build.Dir = dir
-	for _, cmd := range []*exec.Cmd{unpack, build} {
-		if text, err := cmd.CombinedOutput(); err != nil {
-			return "", fmt.Errorf("the version %s does not build: %s: %w\n%s", commit, strings.Join(cmd.Args, " "), err, text)
-		}
+	if build.Dir, err = keptSource(commit); err != nil {
+		return "", err
+	}
+	if text, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("the version %s does not build in %s: %w\n%s", commit, build.Dir, err, text)
 	}
 	return binary, nil
+}
+
+// keptSource returns a directory in the user's cache that holds a commit's files. Go's build cache depends
+// on the path of the source, so a commit that is always built there is compiled only once.
+func keptSource(commit string) (string, error) {
+	hash, err := exec.Command("git", "rev-parse", commit).Output()
+	if err != nil {
+		return "", fmt.Errorf("git rev-parse %s: %w", commit, err)
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "spoolraft-test", "source-"+strings.TrimSpace(string(hash)))
+	if _, err := os.Stat(dir); err == nil {
+		return dir, nil
+	}
+	// The tests of several packages may unpack the commit at the same time. The first rename wins.
+	work := dir + "." + rand.Text()
+	defer os.RemoveAll(work)
+	if err := unpack(commit, work); err != nil {
+		return "", err
+	}
+	if err := os.Rename(work, dir); err != nil && !os.IsExist(err) {
+		return "", err
+	}
+	return dir, nil
+}
+
+func unpack(commit, dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	cmd := exec.Command("sh", "-c", `cd "$(git rev-parse --show-toplevel)" && git archive "$0" | tar -x -C "$1"`, commit, dir)
+	if text, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("the version %s cannot be unpacked: %w\n%s", commit, err, text)
+	}
+	return nil
 }

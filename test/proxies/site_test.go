@@ -16,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -37,9 +38,7 @@ type site struct {
 type backend struct{ api, sqs string }
 
 func forEachProxy(t *testing.T, test func(*site)) {
-	if testing.Short() {
-		t.Skip("starts proxies")
-	}
+	testtier.Need(t, testtier.All, "starts proxies")
 	t.Parallel()
 	for _, tool := range []testtool.Tool{testtool.HAProxy, testtool.Nginx} {
 		t.Run(tool.Name, func(t *testing.T) {

@@ -101,10 +101,7 @@ func (q *queue) fill(tenant string, count int) {
 // environment.
 func testOpenTofu(t *testing.T) {
 	s, _ := connect(t).inNewSpool("")
-	const packages = "opentofu=1.11.5 terraform-provider-aws=6.46.0"
-	dir := outDir(t, strings.NewReplacer(" ", "-", "=", "-").Replace(packages))
-	installOnce(t, `[ -e "$2/installed" ] || "$1" create -q -y -p "$2" -c conda-forge $3
-touch "$2/installed"`, testtool.Need(t, testtool.Micromamba), dir, packages)
+	dir := filepath.Dir(filepath.Dir(testtool.Need(t, testtool.OpenTofu)))
 	work := t.TempDir()
 	check(t, os.CopyFS(work, os.DirFS("clients/opentofu")))
 	tofu := func(args ...string) {

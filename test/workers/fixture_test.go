@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -27,9 +28,7 @@ func (r *fatalRecorder) Fatalf(format string, args ...any) {
 }
 
 func TestGoFixture(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	t.Setenv("SPOOLRAFT_BINARY", parts.Build(t))
 	for name, c := range map[string]struct {
 		payload, fatal         string

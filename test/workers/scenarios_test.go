@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -24,9 +25,7 @@ type target struct {
 }
 
 func TestWorkers(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	parts.NeedRelease(t)
 	binary := parts.Build(t)
 	release, err := parts.BuildCommit(parts.SecondRelease, t.TempDir())

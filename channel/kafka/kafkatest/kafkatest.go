@@ -55,6 +55,7 @@ func Need(t testing.TB) {
 	if testing.Short() {
 		t.Skip("a real Kafka broker needs its own processes")
 	}
+	testtool.Need(t, testtool.Java)
 	if err := Missing(); err != nil {
 		t.Skip(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -20,9 +21,7 @@ func TestMain(m *testing.M) {
 
 func execute(t *testing.T, s Schedule) Report {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts a process")
-	}
+	testtier.Need(t, testtier.All, "starts a process")
 	r, err := Execute(t.Context(), s)
 	if err != nil {
 		t.Fatal(err)

@@ -4,12 +4,11 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/internal/mutant"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 func TestEveryBugIsFound(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs the tests of the state machine")
-	}
+	testtier.Need(t, testtier.All, "builds and runs the tests of the state machine")
 	t.Chdir("../../..")
 	if err := run(mutant.MachineBugs, 10, t.Output()); err != nil {
 		t.Fatal(err)

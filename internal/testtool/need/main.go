@@ -2,14 +2,18 @@
 //
 //	go run ./internal/testtool/need TOOL... -- COMMAND...
 //	go run ./internal/testtool/need TOOL...
+//	go run ./internal/testtool/need -missing TOOL...
 //
 // The first form runs the command, with the tools in PATH. The second form prints each tool's path. If a
 // tool is unavailable, both forms record a skipped test in out/test/skipped.txt and exit successfully. In
 // that case they print the reason to standard error, and nothing to standard output.
+//
+// The third form prints the commands that would install the unavailable tools, for .ci/run.
 package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,24 +24,47 @@ import (
 )
 
 func main() {
-	names, command := os.Args[1:], []string(nil)
+	missing := flag.Bool("missing", false, "print the commands that install the unavailable tools")
+	flag.Parse()
+	names, command := flag.Args(), []string(nil)
 	if i := slices.Index(names, "--"); i >= 0 {
 		names, command = names[:i], names[i+1:]
 	}
-	if err := run(names, command); err != nil {
+	tools, err := toolsNamed(names)
+	if err == nil && *missing {
+		printInstallCommands(tools)
+	} else if err == nil {
+		err = run(tools, command)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "need:", err)
 		os.Exit(1)
 	}
 }
 
-func run(names, command []string) error {
-	var paths []string
+func toolsNamed(names []string) (tools []testtool.Tool, err error) {
 	for _, name := range names {
 		i := slices.IndexFunc(testtool.All, func(tool testtool.Tool) bool { return tool.Name == name })
 		if i < 0 {
-			return fmt.Errorf("%s is not a known tool: add it to internal/testtool/tools.go", name)
+			return nil, fmt.Errorf("%s is not a known tool: add it to internal/testtool/tools.go", name)
 		}
-		path, err := testtool.Find(testtool.All[i])
+		tools = append(tools, testtool.All[i])
+	}
+	return tools, nil
+}
+
+func printInstallCommands(tools []testtool.Tool) {
+	for _, tool := range tools {
+		if _, err := testtool.Find(tool); err != nil {
+			fmt.Println(tool.InstallCommand())
+		}
+	}
+}
+
+func run(tools []testtool.Tool, command []string) error {
+	var paths []string
+	for _, tool := range tools {
+		path, err := testtool.Find(tool)
 		if err != nil {
 			return recordSkip(command, err)
 		}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
@@ -20,9 +21,7 @@ import (
 
 func startStubs(t *testing.T, disks bool) *Process {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	testtier.Need(t, testtier.All, "starts processes")
 	if disks {
 		testtool.Need(t, testtool.FUSE)
 	}

@@ -1,161 +1,66 @@
-//go:build !race
-
-// This file is excluded from race builds, because the large OpenAPI validator takes too long to compile
-// with the race detector. `make test` runs these tests without the race detector.
-
 package httpapi
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-
-	"github.com/pb33f/libopenapi"
-	validator "github.com/pb33f/libopenapi-validator"
-	"github.com/pb33f/libopenapi-validator/responses"
-	v3 "github.com/pb33f/libopenapi/datamodel/high/v3"
 )
 
-// contract is the parsed OpenAPI document, which all tests share. The document allows extra
-// fields in responses, but the tests require every field to be described.
-type contract struct {
-	mu      sync.Mutex
-	model   *v3.Document
-	answers responses.ResponseBodyValidator
-}
-
-var loadContract = sync.OnceValue(func() *contract {
-	closed := strings.ReplaceAll(openAPIDocument, "additionalProperties: true", "additionalProperties: false")
-	document, err := libopenapi.NewDocument([]byte(closed))
-	if err != nil {
-		panic(err)
-	}
-	model, err := document.BuildV3Model()
-	if err != nil {
-		panic(err)
-	}
-	return &contract{model: &model.Model, answers: responses.NewResponseBodyValidator(&model.Model)}
-})
-
-// template converts a route to the document's path syntax.
-func template(path string) string {
-	return strings.NewReplacer(":spool", "{spool}", ":queue", "{queue}", ":topic", "{topic}", ":job", "{job}", ":schedule", "{schedule}", ":node", "{node}", ":channel", "{channel}", ":connector", "{connector}", ":key", "{key}").Replace(path)
-}
-
-// operationOf returns the operation that a request matches, or nil.
-func operationOf(r *http.Request) *operation {
-	segments := strings.Split(r.URL.EscapedPath(), "/")
-	for i := range segments {
-		segments[i], _ = url.PathUnescape(segments[i])
-	}
-	for i := range operations {
-		op := &operations[i]
-		pattern := strings.Split(op.path, "/")
-		if op.method == r.Method && slices.EqualFunc(pattern, segments, func(p, s string) bool {
-			return p == s || p != "" && p[0] == ':' && s != ""
-		}) {
-			return op
-		}
-	}
-	return nil
-}
-
-func checkAgainstDocument(r *http.Request, w *httptest.ResponseRecorder) error {
-	return loadContract().check(r, w)
-}
-
-// check validates a response against the document.
-func (c *contract) check(r *http.Request, w *httptest.ResponseRecorder) error {
-	op := operationOf(r)
-	if op == nil {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	item, path := c.model.Paths.PathItems.GetOrZero(template(op.path)), template(op.path)
-	if item == nil {
-		return fmt.Errorf("%s is not in the document", path)
-	}
-	response := w.Result()
-	response.Body = io.NopCloser(bytes.NewReader(w.Body.Bytes()))
-	if ok, problems := c.answers.ValidateResponseBodyWithPathItem(r, response, item, path); !ok {
-		return fmt.Errorf("%s %s: %d %v: %v: %s", r.Method, path, w.Code, response.Header, problems[0], w.Body)
-	}
-	codes := item.GetOperations().GetOrZero(strings.ToLower(r.Method)).Responses.Codes
-	declared := cmp.Or(codes.GetOrZero(fmt.Sprint(w.Code)), codes.GetOrZero(fmt.Sprintf("%dXX", w.Code/100)))
-	if declared.Content == nil && w.Body.Len() > 0 {
-		return fmt.Errorf("%s %s: %d has a body: %s", r.Method, path, w.Code, w.Body)
-	}
-	var refusal errorJSON
-	if w.Code >= 400 && json.Unmarshal(w.Body.Bytes(), &refusal) == nil && !strings.Contains(declared.Description, "`"+refusal.Kind+"`") && refusal.Kind != "" {
-		return fmt.Errorf("%s %s: %d is not described with the kind %s", r.Method, path, w.Code, refusal.Kind)
-	}
-	for name := range response.Header {
-		if !strings.HasPrefix(name, headerPrefix) && name != "Retry-After" && name != "Www-Authenticate" {
-			continue
-		}
-		known := false
-		for header := range declared.Headers.KeysFromOldest() {
-			known = known || strings.EqualFold(header, name)
-		}
-		if !known {
-			return fmt.Errorf("%s %s: %d has the header %s", r.Method, path, w.Code, name)
-		}
-	}
-	return nil
-}
-
+// TestDocumentIsValid checks that every reference leads somewhere, and that every schema is a JSON Schema.
+// test/clients/run.sh validates the whole document against the OpenAPI specification.
 func TestDocumentIsValid(t *testing.T) {
-	c := loadContract()
-	document, err := libopenapi.NewDocument([]byte(openAPIDocument))
-	if err != nil {
-		t.Fatal(err)
-	}
-	v, errs := validator.NewValidator(document)
-	if len(errs) > 0 {
-		t.Fatal(errs)
-	}
-	if ok, problems := v.ValidateDocument(); !ok {
-		for _, p := range problems {
-			t.Errorf("%v %v", p, p.SchemaValidationErrors)
+	seen := map[string]bool{}
+	var visit func(*element)
+	visit = func(e *element) {
+		if seen[e.pointer] {
+			return
+		}
+		seen[e.pointer] = true
+		for name := range e.fields() {
+			if name != "schema" && e.pointer != "/components/schemas" {
+				visit(e.at(name))
+			} else if _, err := e.schema(name); err != nil {
+				t.Error(err)
+			}
+		}
+		for _, item := range e.items() {
+			visit(item)
 		}
 	}
-	if c.model.Version != "3.1.0" {
-		t.Errorf("version %s", c.model.Version)
+	visit(contract())
+	if version := contract().text("openapi"); version != "3.1.0" {
+		t.Errorf("version %s", version)
 	}
 }
 
 // TestDocumentMatchesRoutes checks that the OpenAPI document describes everything that the server serves,
 // and nothing else. It compares routes, parameters, bodies, scopes and authentication requirements.
 func TestDocumentMatchesRoutes(t *testing.T) {
-	c := loadContract()
 	routes := map[string]*operation{}
 	for i := range operations {
 		op := &operations[i]
 		routes[strings.ToLower(op.method)+" "+template(op.path)] = op
 	}
 	ids := map[string]bool{}
-	for path, item := range c.model.Paths.PathItems.FromOldest() {
-		for method, described := range item.GetOperations().FromOldest() {
+	for path := range contract().at("paths").fields() {
+		item := contract().at("paths", path)
+		for _, method := range []string{"get", "put", "post", "delete", "options", "head", "patch", "trace"} {
+			described := item.at(method)
+			if described == nil {
+				continue
+			}
 			op := routes[method+" "+path]
 			if op == nil {
 				t.Errorf("%s %s is described and not served", method, path)
 				continue
 			}
 			delete(routes, method+" "+path)
-			if ids[described.OperationId] || described.OperationId == "" || described.Summary == "" {
-				t.Errorf("%s %s: operationId %q", method, path, described.OperationId)
+			id := described.text("operationId")
+			if ids[id] || id == "" || described.text("summary") == "" {
+				t.Errorf("%s %s: operationId %q", method, path, id)
 			}
-			ids[described.OperationId] = true
+			ids[id] = true
 			compareOperation(t, op, item, described)
 		}
 	}
@@ -174,21 +79,21 @@ func TestDocumentMatchesRoutes(t *testing.T) {
 	}
 }
 
-func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described *v3.Operation) {
+func compareOperation(t *testing.T, op *operation, item, described *element) {
 	t.Helper()
 	var headers headerSet
 	query, path := map[string]bool{}, ""
-	for _, p := range append(slices.Clone(item.Parameters), described.Parameters...) {
-		switch p.In {
+	for _, p := range slices.Concat(item.at("parameters").items(), described.at("parameters").items()) {
+		switch name := p.text("name"); p.text("in") {
 		case "header":
-			headers |= headerBit(p.Name)
-			if required := p.Required != nil && *p.Required; required == (headerBit(p.Name)&(takesLease|takesHandle) == 0 || op.name == "discard") {
-				t.Errorf("%s: header %s is required: %v", op.name, p.Name, required)
+			headers |= headerBit(name)
+			if required := p.text("required") == "true"; required == (headerBit(name)&(takesLease|takesHandle) == 0 || op.name == "discard") {
+				t.Errorf("%s: header %s is required: %v", op.name, name, required)
 			}
 		case "query":
-			query[p.Name] = true
+			query[name] = true
 		case "path":
-			path += "/:" + p.Name
+			path += "/:" + name
 		}
 	}
 	if headers != op.headers {
@@ -209,17 +114,17 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 	if strings.Count(op.path, ":") != strings.Count(path, ":") {
 		t.Errorf("%s: path parameters %s", op.name, path)
 	}
-	if (described.RequestBody != nil) != (op.body != bodyNone) {
+	if (described.at("requestBody") != nil) != (op.body != bodyNone) {
 		t.Errorf("%s: request body", op.name)
 	}
 	if op.public {
-		if described.Security == nil || len(described.Security) != 0 {
+		if security := described.at("security"); security == nil || len(security.items()) != 0 {
 			t.Errorf("%s: a key is asked for", op.name)
 		}
 		return
 	}
 	for _, scope := range []Scope{ScopeSend, ScopeReceive, ScopeRead, ScopeAdmin, ScopeBackup} {
-		if named := strings.Contains(described.Description, "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope != scope {
+		if named := strings.Contains(described.text("description"), "`"+scope.String()+"`"); named != (op.scope&scope != 0) && op.orScope != scope {
 			t.Errorf("%s: scope %s is named: %v", op.name, scope, named)
 		}
 	}
@@ -227,30 +132,29 @@ func compareOperation(t *testing.T, op *operation, item *v3.PathItem, described 
 		if status == "402" && (op.cluster || op.spools || op.ownChecks || op.documentKind != 0) {
 			continue // These operations use no spool that could be suspended.
 		}
-		if described.Responses.Codes.GetOrZero(status) == nil {
+		if described.at("responses", status) == nil {
 			t.Errorf("%s: %s is not described", op.name, status)
 		}
 	}
 }
 
 func TestSettingTableMatchesDocument(t *testing.T) {
-	schemas := loadContract().model.Components.Schemas
-	request, response := schemas.GetOrZero("SettingsPatch").Schema(), schemas.GetOrZero("Settings").Schema()
+	schemas := contract().at("components", "schemas")
+	request, response := schemas.at("SettingsPatch", "properties"), schemas.at("Settings", "properties")
 	// The response schema has one additional property, effectiveRetentionSeconds.
-	if request.Properties.Len() != len(settings) || response.Properties.Len() != len(settings)+1 {
-		t.Errorf("the document has %d settings in requests and %d in responses, but the table has %d", request.Properties.Len(), response.Properties.Len(), len(settings))
+	if len(request.fields()) != len(settings) || len(response.fields()) != len(settings)+1 {
+		t.Errorf("the document has %d settings in requests and %d in responses, but the table has %d", len(request.fields()), len(response.fields()), len(settings))
 	}
 	for _, s := range settings {
-		property := request.Properties.GetOrZero(s.Name)
-		if property == nil || response.Properties.GetOrZero(s.Name) == nil {
+		property := request.at(s.Name)
+		if property == nil || response.at(s.Name) == nil {
 			t.Errorf("the schemas SettingsPatch and Settings must both have %s", s.Name)
 			continue
 		}
-		if required := slices.Contains(response.Required, s.Name); required != (s.Since == 0) {
+		if required := slices.Contains(schemas.at("Settings", "required").value.([]any), any(s.Name)); required != (s.Since == 0) {
 			t.Errorf("%s: required in responses is %v", s.Name, required)
 		}
-		schema := property.Schema()
-		if s.Max > 0 && (schema.Minimum == nil || schema.Maximum == nil || *schema.Minimum != float64(s.Min) || *schema.Maximum != float64(s.Max)) {
+		if s.Max > 0 && (property.text("minimum") != fmt.Sprint(s.Min) || property.text("maximum") != fmt.Sprint(s.Max)) {
 			t.Errorf("%s must have the range %d to %d", s.Name, s.Min, s.Max)
 		}
 	}

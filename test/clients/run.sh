@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the OpenAPI document against a node, with schemathesis and with clients generated
 # in Python, TypeScript and Java. Each client takes messages through their lifecycle.
-# make test-clients asks for the tools. If a package registry is unavailable, the test is recorded as skipped.
+# The Makefile asks for the tools. If a package registry is unavailable, the test is recorded as skipped.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)
@@ -38,13 +38,14 @@ install mvn -B -ntp -q compile
 echo "clients: installing what the others need"
 install python3 -m venv "$out/venv"
 install "$out/venv/bin/pip" install -q --disable-pip-version-check --no-compile -r requirements.txt
+"$out/venv/bin/python" -c 'import schemathesis, sys; schemathesis.openapi.from_path(sys.argv[1]).validate()' "$document"
 mkdir -p "$out/program"
 cp package.json package-lock.json life.ts "$out/program"
 cp -r "$out/typescript" "$out/program/generated"
 install npm --prefix "$out/program" ci
 (cd "$out/program" && node_modules/.bin/tsc --target es2022 --module commonjs --lib es2022,dom --strict life.ts)
 
-(cd "$root" && go build -o "$out/spoolraft" ./cmd/spoolraft)
+(cd "$root" && go run -exec cp ./cmd/spoolraft "$out/spoolraft")
 "$out/spoolraft" dev --listen 127.0.0.1:0 </dev/null >"$out/node.log" 2>&1 &
 node=$!
 trap 'kill $node; wait $node || true' EXIT

@@ -136,7 +136,8 @@ func (b *Batcher) Submit(items ...*Item) {
 	var refused []refusal
 	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
-	for _, i := range items {
+	for n, i := range items {
+		b.queue.pace.assign(items, n)
 		switch {
 		case !b.open:
 			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})
@@ -350,7 +351,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		b.lateMs = b.cfg.NowMs()
 	}
 	if err == nil {
-		b.queue.pace.complete(p.mark)
+		b.queue.pace.complete(p.mark, p.mark.bytes)
 	} else {
 		b.queue.pace.abandon(p.mark)
 	}

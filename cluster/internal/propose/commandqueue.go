@@ -12,7 +12,7 @@ type commandQueue struct {
 	commands  int // the number of commands; an item that bundles n sends or acks counts as n (see [fsm.Bundled])
 	bytes     int
 	copyBytes int  // the part of the bytes field that [Item.Charge] added for copies of published messages
-	small     int  // the number of items that are small enough to be proposed ahead of larger ones (see [Item.small])
+	small     int  // the number of items that may be proposed ahead of the others (see [Item.mayOvertake])
 	pace      pace // The owner must report the end of each batch to it.
 }
 
@@ -23,10 +23,17 @@ type commandQueue struct {
 // of a publish fit as long as some of that budget is left, even if they exceed it. Otherwise a publish
 // with many copies would have to wait until the queue is empty.
 func (q *commandQueue) fits(i *Item, maxBytes int) bool {
-	if i.copyBytes > 0 && q.copyBytes >= maxBytes || !q.pace.admits(i) {
+	tooManyCopies := i.copyBytes > 0 && q.copyBytes >= maxBytes
+	if tooManyCopies || i.lane == laneClosed {
 		return false
 	}
-	return len(q.items) == 0 || q.commands+i.cmd.Len() <= maxQueueCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
+	maxCommands := maxQueueCommands
+	if !i.cmd.Stores() { // Consumers still find room when sends have filled the queue.
+		maxCommands += maxBatchCommands
+		maxBytes += MaxBatchBytes
+	}
+	hasRoom := q.commands+i.cmd.Len() <= maxCommands && q.bytes-q.copyBytes+i.encodedBytes() <= maxBytes
+	return hasRoom || len(q.items) == 0
 }
 
 func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
@@ -41,7 +48,7 @@ func (q *commandQueue) count(i *Item, sign int) {
 	q.commands += sign * i.cmd.Len()
 	q.bytes += sign * i.bytes()
 	q.copyBytes += sign * i.copyBytes
-	if i.small() {
+	if i.mayOvertake() {
 		q.small += sign
 	}
 }
@@ -89,6 +96,12 @@ func (b *batch) add(from *commandQueue, i *Item) bool {
 // take removes the oldest commands from the queue, as many as fit into one batch.
 func (q *commandQueue) take() (b batch) {
 	b.items = make([]*Item, 0, min(len(q.items), maxBatchCommands))
+	q.fill(&b)
+	return b
+}
+
+// fill moves the oldest commands into a batch, as many as fit, and reports whether there were any.
+func (q *commandQueue) fill(b *batch) bool {
 	n := 0
 	for n < len(q.items) && b.add(q, q.items[n]) {
 		n++
@@ -99,7 +112,7 @@ func (q *commandQueue) take() (b batch) {
 	} else {
 		q.items = q.items[n:]
 	}
-	return b
+	return n > 0
 }
 
 // takeSmall removes a batch of small commands from the queue, even if large commands are ahead of them.
@@ -114,7 +127,7 @@ func (q *commandQueue) takeSmall() (b batch) {
 		switch {
 		case full || i.call != (callID{}) && passed[i.call]:
 			return false
-		case !i.small():
+		case !i.mayOvertake():
 			passed[i.call] = true
 			return false
 		}

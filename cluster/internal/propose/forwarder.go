@@ -55,7 +55,8 @@ func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder 
 func (f *Forwarder) Submit(items ...*Item) {
 	var refused []*Item
 	f.mu.Lock()
-	for _, i := range items {
+	for n, i := range items {
+		f.queue.pace.assign(items, n)
 		if len(refused) == 0 && f.queue.fits(i, maxQueueBytes) {
 			f.queue.push(i)
 		} else {
@@ -96,7 +97,7 @@ func (f *Forwarder) pump() {
 		}
 		f.roundTrip = l.RoundTrip()
 		var b batch
-		if f.outBytes < maxForwardedBytes {
+		if f.outBytes < min(maxForwardedBytes, f.queue.pace.window()) {
 			b = f.queue.take()
 		} else {
 			b = f.queue.takeSmall()
@@ -180,7 +181,7 @@ func (f *Forwarder) release(fr *sentFrame) {
 		f.out--
 		f.outBytes -= fr.bytes
 		f.outCommands -= len(fr.items)
-		f.queue.pace.complete(fr.mark)
+		f.queue.pace.complete(fr.mark, fr.stored)
 	} else {
 		f.queue.pace.abandon(fr.mark)
 	}

@@ -18,6 +18,7 @@ type Item struct {
 	held  heldKeys
 	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
+	lane  lane
 	mark  paceMark
 
 	copyBytes int     // see [Item.Charge]
@@ -75,9 +76,12 @@ func (i *Item) settle(r fsm.Result, err error) {
 // limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
 
-// small reports whether the item may be proposed ahead of larger items that were queued before it (see
-// [commandQueue.takeSmall]). A command that combines several sends or acks (a bundle) is small if their
-// average size is small.
+// mayOvertake reports whether the item may be proposed ahead of items that were queued before it (see
+// [commandQueue.takeSmall]).
+func (i *Item) mayOvertake() bool { return i.lane == laneExpress && i.small() }
+
+// small reports whether the item is small. A command that combines several sends or acks (a bundle) is small if
+// their average size is.
 func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
 
 // encodedBytes estimates the length of the item's encoding.

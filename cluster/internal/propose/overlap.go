@@ -51,7 +51,9 @@ func (b *Batcher) next() *proposal {
 		return nil
 	}
 	blocked := b.windowFull()
-	if !blocked && b.yields() {
+	// On slow hardware, an entry of a few small commands costs as much as a full one. They lead the next one instead.
+	slow := b.queue.pace.limits()
+	if blocked && slow || !blocked && b.yields() {
 		return nil
 	}
 	var commands batch
@@ -64,6 +66,8 @@ func (b *Batcher) next() *proposal {
 			return nil
 		}
 		commands = b.queue.take()
+	} else if slow && b.queue.fill(&commands) {
+		overtakes = false
 	}
 	b.stopTimer()
 	if len(commands.items) == 0 && (!b.tick || !idle) {
@@ -115,7 +119,7 @@ func (b *Batcher) overtaking() (entries int) {
 }
 
 // windowFull reports whether the bytes in flight have reached their limit, which grows with the round-trip
-// time.
+// time. A saturated link lengthens that time too, so the measured pace bounds the limit.
 func (b *Batcher) windowFull() bool {
 	bytes := 0
 	for _, p := range b.inFlight {
@@ -124,7 +128,7 @@ func (b *Batcher) windowFull() bool {
 		}
 	}
 	window := baseWindowBytes + int(b.networkDelay.Microseconds())*(windowBytesPerMs/1000)
-	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes)
+	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes, b.queue.pace.window())
 }
 
 // worthAnEntry reports whether to propose the queued commands without waiting for the entries in flight.

@@ -181,14 +181,18 @@ func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 func TestBundledCommandsCountTowardTheQueuesLimit(t *testing.T) {
 	var q commandQueue
 	o := new(outcomes)
-	acks, _ := fsm.Bundled(slices.Repeat([]fsm.Command{{Op: fsm.OpAck, Spool: fsm.DefaultSpool}}, fsm.MaxBundled), MaxBatchBytes)
-	for range 2 { // The second round checks that taking the commands has freed the queue's capacity.
-		for i := o.item(0, acks); q.fits(i, maxQueueBytes); i = o.item(0, acks) {
+	fill := func(c fsm.Command, commands int) {
+		bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{c}, fsm.MaxBundled), MaxBatchBytes)
+		for i := o.item(0, bundle); q.fits(i, maxQueueBytes); i = o.item(0, bundle) {
 			q.push(i)
 		}
-		if want := maxQueueCommands / fsm.MaxBundled; len(q.items) != want {
+		if want := commands / fsm.MaxBundled; len(q.items) != want {
 			t.Fatalf("the queue holds %d bundles, want %d", len(q.items), want)
 		}
+	}
+	for range 2 { // The second round checks that taking the commands has freed the queue's capacity.
+		fill(keyed("q", "k", ""), maxQueueCommands)
+		fill(fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool}, maxQueueCommands+maxBatchCommands)
 		q.take()
 	}
 }

@@ -1,41 +1,104 @@
 package propose
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"time"
+)
 
 const (
-	// targetDelay is how long an accepted command should take at most. It is half of a request's timeout.
-	targetDelay = 5 * time.Second
+	// targetDelay is how long an accepted command should take at most. A forwarded command passes two queues,
+	// and both must fit into its request's timeout with time to spare.
+	targetDelay = 3 * time.Second
+	// slowCommand is the time from which a command counts as slow.
+	slowCommand = 500 * time.Millisecond
 	// paceLife is how long a measurement limits a queue.
-	paceLife = 2 * targetDelay
+	paceLife = 10 * time.Second
+	// expressPart sets aside 1/expressPart of the limit for small commands that overtake the others.
+	expressPart = 16
 )
 
 // pace limits the bytes that are queued or in flight to what the disks and links complete within
 // targetDelay. The zero value sets no limit.
 type pace struct {
-	open      int // the bytes that are queued or in flight
-	completed int // the bytes that have had an outcome so far
-	limit     int // 0 unless commands have recently been late
+	open      int     // the bytes that are queued or in flight
+	express   int     // the part of them that may overtake
+	completed int     // the bytes that have had a result so far
+	rate      float64 // in bytes per second
 	measured  time.Time
+	slowSince time.Time // zero while commands are quick
 }
 
-// paceMark records a command's arrival. That of a batch has its first command's arrival, and the bytes of all.
+// lane is what the pace allows a command to do.
+type lane uint8
+
+const (
+	laneExpress  lane = iota // It may overtake if it is small.
+	laneOrdinary             // It waits for its turn.
+	laneClosed               // It is refused.
+)
+
+// paceMark records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
 type paceMark struct {
-	bytes     int
-	at        time.Time
-	completed int
+	bytes, express int
+	at             time.Time
+	completed      int
 }
 
-// pacedBytes returns how much an item counts toward the limit. Small commands are exempt, and so are those
-// that store nothing: refusing acks would only cause more deliveries.
+// pacedBytes returns how much an item counts toward the limit. Commands that store nothing are exempt,
+// because refusing receives and acks would only add to the backlog.
 func pacedBytes(i *Item) int {
-	if bytes := i.encodedBytes(); bytes > smallCommandBytes && i.cmd.Stores() {
-		return bytes
+	if !i.cmd.Stores() {
+		return 0
 	}
-	return 0
+	return i.bytes()
 }
 
-func (p *pace) admits(i *Item) bool {
-	return p.limit == 0 || p.open < p.limit || pacedBytes(i) == 0 || time.Since(p.measured) > paceLife
+// limits reports whether commands are slow enough for the limit to apply.
+func (p *pace) limits() bool {
+	if p.slowSince.IsZero() {
+		return false
+	}
+	mayBeHiccup := time.Since(p.slowSince) < slowCommand // Fast hardware clears its backlog in that time.
+	outdated := time.Since(p.measured) > paceLife
+	return !mayBeHiccup && !outdated
+}
+
+// limit returns the bytes that complete within targetDelay.
+func (p *pace) limit() int {
+	if !p.limits() {
+		return math.MaxInt32
+	}
+	return int(min(p.rate*targetDelay.Seconds(), math.MaxInt32))
+}
+
+// window returns how many bytes may be in flight. The rest stays in the queue, where consumers can overtake it.
+func (p *pace) window() int { return p.limit() / 2 }
+
+// assign sets the lane of the nth of some items that are submitted in order. The commands of one call share a
+// lane, because a call that is partly accepted would learn of its refusal late.
+func (p *pace) assign(items []*Item, n int) {
+	first := items[n]
+	sameCall := func(i *Item) bool { return first.call != (callID{}) && i.call == first.call }
+	if n > 0 && sameCall(items[n-1]) {
+		first.lane = items[n-1].lane
+		return
+	}
+	bytes := pacedBytes(first)
+	for n++; n < len(items) && sameCall(items[n]); n++ {
+		bytes += pacedBytes(items[n])
+	}
+	limit := p.limit()
+	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
+	trickle := first.small() && p.express+bytes <= limit/expressPart
+	switch {
+	case bytes == 0, trickle:
+		first.lane = laneExpress
+	case p.open < limit:
+		first.lane = laneOrdinary
+	default:
+		first.lane = laneClosed
+	}
 }
 
 func (p *pace) enter(i *Item) paceMark {
@@ -43,33 +106,46 @@ func (p *pace) enter(i *Item) paceMark {
 	if bytes == 0 {
 		return paceMark{}
 	}
-	p.open += bytes
-	return paceMark{bytes, time.Now(), p.completed}
+	m := paceMark{bytes: bytes, at: time.Now(), completed: p.completed}
+	if i.mayOvertake() {
+		m.express = bytes
+	}
+	p.open += m.bytes
+	p.express += m.express
+	return m
 }
 
 func (m *paceMark) add(next paceMark) {
-	if m.bytes == 0 {
-		*m = next
-	} else {
-		m.bytes += next.bytes
+	if m.bytes == 0 || next.bytes > 0 && next.at.Before(m.at) {
+		m.at, m.completed = next.at, next.completed
 	}
+	m.bytes += next.bytes
+	m.express += next.express
 }
 
 // abandon removes commands whose time says nothing about the hardware.
-func (p *pace) abandon(m paceMark) { p.open -= m.bytes }
+func (p *pace) abandon(m paceMark) {
+	p.open -= m.bytes
+	p.express -= m.express
+}
 
-// complete removes commands that have their results, and measures the rate since their arrival.
-func (p *pace) complete(m paceMark) {
-	if m.bytes == 0 {
+// complete removes commands that have their outcomes, and measures the rate since their arrival. Only the stored
+// bytes count, because a refusal is quick on any hardware.
+func (p *pace) complete(m paceMark, stored int) {
+	p.abandon(m)
+	p.completed += stored
+	// Commands that may have overtaken a backlog do not show how long it takes.
+	mayHaveOvertaken := m.express == m.bytes && p.open > p.express
+	if stored == 0 || mayHaveOvertaken {
 		return
 	}
-	p.open -= m.bytes
-	p.completed += m.bytes
-	switch took := time.Since(m.at); {
-	case took < targetDelay/10:
-		p.limit = 0
-	case took > targetDelay || p.limit > 0:
-		rate := float64(p.completed-m.completed) / took.Seconds()
-		p.limit, p.measured = max(int(rate*targetDelay.Seconds()), MaxBatchBytes), time.Now()
+	p.measured = time.Now()
+	took := p.measured.Sub(m.at)
+	if took < slowCommand {
+		p.slowSince = time.Time{}
+		return
 	}
+	p.slowSince = cmp.Or(p.slowSince, p.measured)
+	// Light traffic does not show the capacity. A full entry, behind another, might have taken no longer.
+	p.rate = float64(max(p.completed-m.completed, 2*MaxBatchBytes)) / took.Seconds()
 }

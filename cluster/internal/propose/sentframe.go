@@ -18,8 +18,9 @@ type sentFrame struct {
 	leaders int    // the forwarder's count of leader changes when the frame was sent; shows whether the leader has changed since
 	payload []byte
 
-	mu   sync.Mutex
-	left int
+	mu     sync.Mutex
+	left   int
+	stored int // the paced bytes of the commands that the leader has not refused
 }
 
 func (f *sentFrame) complete() bool {
@@ -80,6 +81,9 @@ func (f *sentFrame) settle(slot int, r fsm.Result, err error) {
 	if i := f.items[slot]; i != nil {
 		f.items[slot] = nil
 		f.left--
+		if err == nil {
+			f.stored += i.mark.bytes
+		}
 		i.settle(r, err)
 	}
 }

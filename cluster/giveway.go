@@ -11,50 +11,78 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// giveWay moves leadership away from this node if its writes are stalled or its disk or links are slow, and the
-// other voters can do better.
+// This file decides when a leader transfers leadership unasked. DESIGN.md lists the rules.
+
+// trouble is a reason for a leader to give way.
+type trouble struct {
+	cause  string
+	better mesh.Eligibility // accepts the voters that would not have this trouble
+}
+
+// troubles returns this leader's troubles, the worst first.
+func (n *Node) troubles(own health.Report) (found []trouble) {
+	if own.Stuck() {
+		return []trouble{{"its writes are stalled", mesh.OneOf(n.voters().Unstuck()...)}}
+	}
+	if n.raft.Serving() && n.disk.Full() {
+		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace})
+	}
+	if n.raft.Serving() && n.repair.Status().MissingBytes > 0 {
+		found = append(found, trouble{"it lacks payloads", mesh.UpToDate})
+	}
+	if hasRightClock, wrong := n.clock.Wrong(); wrong {
+		found = append(found, trouble{"its clock is wrong", hasRightClock})
+	}
+	if t := n.leastWriteTime(own); !t.Harmless() {
+		found = append(found, trouble{t.String(), mesh.OneOf(n.voters().Faster(t)...)})
+	}
+	return found
+}
+
+func (n *Node) voters() health.Voters { return n.votersOf(n.ownView().Members) }
+
+// giveWay transfers leadership whenever this leader has a trouble that another voter would not have.
 func (n *Node) giveWay(stop <-chan struct{}) {
-	var attempts health.Attempts
-	linksWereFast := time.Now()
 	lifecycle.Every(n.cfg.tuning.pingInterval, stop, func() {
-		n.resting.Store(attempts.Resting(time.Now()))
-		own := n.healthReport()
-		if len(own.SlowLinks) == 0 {
-			linksWereFast = time.Now()
-		}
-		// If all links have slowed down, the followers have reported theirs after that time.
-		troubled := own.Troubled() || time.Since(linksWereFast) > health.Patience
-		if !n.raft.IsLeader() || !troubled || !attempts.MayRetry(time.Now()) {
+		backoff, term := n.backoff.Load(), n.raft.Term()
+		// A leader with a full disk already refuses commands in favor of its successor, so waiting would spare none.
+		mayTry := backoff.Allows(time.Now(), term) || n.disk.Full()
+		if !n.raft.IsLeader() || !mayTry {
 			return
 		}
+		own := n.healthReport()
 		if own.Stuck() {
 			// Heartbeats on old connections can keep a leader in office that can open no new ones.
 			for _, id := range own.Unreached {
 				n.transport.Disconnect(id)
 			}
 		}
-		o := n.ownView()
-		to := n.votersOf(o.Members).Successor()
-		if to == "" || o.Leader != o.SeenBy {
-			return
-		}
-		n.log.Warn("this leader gives way, because the other voters can write faster without it", "to", to, "warnings", o.Warnings)
-		var err error
-		if own.Stuck() {
-			err = n.transport.RequestElection(to) // A transfer would wait in vain for the successor to get the whole log.
-		} else {
-			err = n.handOver(context.Background(), func(id member.ID, _ mesh.View) bool { return id == to })
-		}
-		if attempts = attempts.With(time.Now()); err != nil {
-			n.log.Warn("cannot transfer leadership", "error", err)
+		for _, t := range n.troubles(own) {
+			if to := n.leader.Successor(t.better); to != "" && n.raft.IsLeader() {
+				n.log.Warn("this leader gives way, because another voter can do better", "cause", t.cause, "to", to, "warnings", n.ownView().Warnings)
+				if err := n.giveWayTo(to, own); err != nil {
+					n.log.Warn("cannot transfer leadership", "error", err)
+				}
+				n.backoff.Store(new(backoff.After(time.Now(), term)))
+				return
+			}
 		}
 	})
 }
 
-// unsuitedToLead reports whether this node should let other voters stand for election first.
-func (n *Node) unsuitedToLead() bool {
-	own, leader := n.healthReport(), n.raft.RemoteLeader()
-	return n.repair.Status().MissingBytes > 0 || n.store.Log.WriteFailure() != nil || slices.ContainsFunc(n.raft.PeerVoters(), func(id member.ID) bool {
-		return id != leader && own.FarSlowerThan(n.statusOf(id).Health)
+func (n *Node) giveWayTo(to member.ID, own health.Report) error {
+	if own.Stuck() {
+		return n.transport.RequestElection(to) // A transfer would wait in vain for the successor to get the whole log.
+	}
+	return n.leader.HandOver(context.Background(), mesh.OneOf(to))
+}
+
+// outranked reports whether another follower is fitter to lead, and should therefore stand for election first.
+func (n *Node) outranked() bool {
+	// This leaves out the state machine's part of the status, whose lock could hold up a failover.
+	own := mesh.Status{Full: n.disk.Full(), PayloadStatus: n.repair.Status(), Health: n.healthReport()}
+	return slices.ContainsFunc(n.raft.PeerVoters(), func(id member.ID) bool {
+		other := n.statusOf(id)
+		return id != n.raft.RemoteLeader() && other.Fitter(&own)
 	})
 }

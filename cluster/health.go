@@ -11,13 +11,16 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
 // This file takes the measurements that package health judges, and applies its verdict.
 
 func (n *Node) healthReport() health.Report {
-	r := health.Report{Stalled: time.Duration(n.stalled.Load()), Resting: n.resting.Load()}
+	now := time.Now()
+	r := health.Report{Stalled: time.Duration(n.stalled.Load()), Resting: n.backoff.Load().Resting(now), Work: n.meter.Recent(now)}
+	r.RoundTrip = n.quorumRoundTrip(func(l *peer.Link) time.Duration { return n.mesh.RoundTrip(l.Peer) })
 	r.FsyncLow, r.FsyncHigh, _ = n.store.Watch.FsyncTimes()
 	r.Preparing = (n.raft.IsLeader() || n.store.Log.WriteFailure() != nil) && !n.raft.Serving()
 	peers := len(n.raft.Peers())

@@ -45,6 +45,7 @@ func (n *Node) onStorageError(err error) {
 
 func (n *Node) onLogWritten(took time.Duration) {
 	n.metrics.fsynced(took)
+	n.meter.Record(time.Now(), took, 0)
 	if n.batcher != nil {
 		n.batcher.OnStored()
 	}

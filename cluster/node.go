@@ -13,6 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/admission"
 	"github.com/spoolraft/spoolraft/cluster/internal/capacity"
+	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/internal/leadership"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/logtime"
@@ -89,7 +90,8 @@ type Node struct {
 
 	catchUpTo atomic.Uint64 // the leader's applied index at the first check of readiness; a slow node may never reach the latest
 	stalled   atomic.Int64  // how long this leader has been overdue with a write, as a time.Duration
-	resting   atomic.Bool   // the node has recently given way as the leader
+	backoff   atomic.Pointer[health.Backoff]
+	meter     health.Meter
 	diverged  throttle.Log
 	shutOnce  sync.Once
 	shutErr   error
@@ -103,6 +105,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	cfg.tuning.useHooks(seam.From(ctx))
 	n := &Node{cfg: cfg, log: cfg.Logger, metrics: newNodeMetrics(), heavyReads: make(chan struct{}, maxHeavyReads)}
+	n.backoff.Store(new(health.Backoff))
 	n.life = lifecycle.New(n.log, n.suspendRaft)
 	if n.store, err = storage.Open(n.cfg.storage(), n.storageHooks(), raftview.Logger(n.log)); err != nil {
 		return nil, err

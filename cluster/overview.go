@@ -120,7 +120,7 @@ const reportsProgress fsm.Version = 28
 func (m *Member) id() member.ID { return member.IDOf(m.Name, m.Instance) }
 
 func (m *Member) well() bool {
-	return m.Reachable && m.LagEntries <= mesh.MaxLag && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated
+	return m.Reachable && m.Behind == "" && m.MissingPayloadBytes == 0 && !m.DiskFull && !m.Outdated
 }
 
 // ownView returns the cluster's status as this node sees it.

@@ -27,7 +27,7 @@ func (n *Node) do(ctx context.Context, c *fsm.Command, late func(fsm.Result)) (f
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
 	out := n.dispatcher.Do(ctx, c, late)
-	n.repair.Complete(out)
+	n.complete(out)
 	return out.Result, out.Err
 }
 
@@ -46,7 +46,7 @@ func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	defer cancel()
 	outs := n.dispatcher.DoAll(ctx, cs)
 	for i := range outs {
-		n.repair.Complete(&outs[i])
+		n.complete(&outs[i])
 	}
 	return outs
 }

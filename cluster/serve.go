@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/membership"
@@ -34,8 +35,12 @@ type server struct {
 // serveLink handles a peer's requests in the background until its link ends.
 func (n *Node) serveLink(session *peer.Session) {
 	s := &server{Session: session, n: n, waits: make(map[uint64]*waits.Waiter)}
+	respond := func(id uint64, typ peer.FrameType, payload []byte) {
+		n.meter.Record(time.Now(), 0, len(payload))
+		session.Respond(id, typ, payload)
+	}
 	s.proposals = propose.NewReceiver(propose.ReceiverConfig{
-		Tracer: n.cfg.Tracer, Respond: session.Respond, PeerVersion: func() fsm.Version { return fsm.Version(s.knows.Load()) },
+		Tracer: n.cfg.Tracer, Respond: respond, PeerVersion: func() fsm.Version { return fsm.Version(s.knows.Load()) },
 		Received: n.metrics.received, Accept: n.admission.Accept, Complete: n.repair.Complete,
 	})
 	n.servers.add(s)

@@ -11,6 +11,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
@@ -36,7 +37,8 @@ func (n *Node) open() error {
 		Raft: &n.instance, Locate: n.checker.RaftAddress, Snapshot: n.appliedSnapshot, NeedsSnapshot: n.needsSnapshot, AcceptsSnapshot: n.checker.AcceptsSnapshot, MayOutline: n.repair.MayOutline,
 		AwaitFsync: n.store.Log.Late.Settled, FsyncedUpTo: n.store.Log.Late.Limit,
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
-		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, MayVote: n.mesh.MayVote, ExtendElections: n.raft.ExtendElections,
+		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,
+		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
 	})
 	n.life.Tasks().Go(n.transport.Run)
 	if exists := n.store.HasState(); exists || n.identity.ClusterID() != "" {
@@ -102,30 +104,29 @@ func (n *Node) run(exists bool) error {
 // loops lists the background work of a running node. Each loop returns when stop is closed.
 func (n *Node) loops() []func(stop <-chan struct{}) {
 	return []func(<-chan struct{}){
-		n.leader.Run,            // starts and stops serving as leadership changes
-		n.leader.WatchDiskSpace, // transfers leadership away from a full disk
-		n.failover.Run,          // starts an election when a quorum has lost the leader
-		n.watchLeader,           // wakes the requests that wait for a leader
-		n.mesh.Run,              // dials and pings the peers
-		n.membership.Run,        // adds, promotes and replaces members
-		n.watchMembers,          // logs members that are unreachable or outdated
-		n.watchRivals,           // reports a split brain, and retires this node if its cluster was replaced
-		n.trackProgress,         // samples the leader's applied index, to tell which members lag behind
-		n.watchWrites,           // detects that the leader completes no writes
-		n.giveWay,               // transfers leadership away from stalled writes or a slow disk
-		n.checker.Run,           // saves the peers' progress, to detect a peer that restarts on an old copy of its data
-		n.clock.Run,             // compares the voters' clocks
-		n.versions.Run,          // raises the cluster's log version after the nodes were upgraded
-		n.capacity.Run,          // decides whether sends must be rejected
-		n.disk.Run,              // measures the free disk space
-		n.store.Watch.Run,       // detects a stalled disk
-		n.snapshots.Run,         // takes snapshots and compacts the log
-		n.replica.Run,           // moves payloads from memory to disk
-		n.repair.Run,            // checks the payload files, and fetches what is missing or damaged
-		n.waits.Run,             // wakes long polls when a message falls due
-		n.advanceTime,           // proposes empty entries in an idle cluster, so that the state machine's clock advances
-		n.runJobs,               // proposes the next steps of bulk jobs and of moves to dead-letter queues
-		n.history.run,           // samples the queue statistics
+		n.leader.Run,      // starts and stops serving as leadership changes
+		n.failover.Run,    // starts an election when a quorum has lost the leader
+		n.watchLeader,     // wakes the requests that wait for a leader
+		n.mesh.Run,        // dials and pings the peers
+		n.membership.Run,  // adds, promotes and replaces members
+		n.watchMembers,    // logs members that are unreachable or outdated
+		n.watchRivals,     // reports a split brain, and retires this node if its cluster was replaced
+		n.trackProgress,   // samples the leader's applied index, to tell which members lag behind
+		n.watchWrites,     // detects that the leader completes no writes
+		n.giveWay,         // transfers leadership if another voter can do better
+		n.checker.Run,     // saves the peers' progress, to detect a peer that restarts on an old copy of its data
+		n.clock.Run,       // compares the voters' clocks
+		n.versions.Run,    // raises the cluster's log version after the nodes were upgraded
+		n.capacity.Run,    // decides whether sends must be rejected
+		n.disk.Run,        // measures the free disk space
+		n.store.Watch.Run, // detects a stalled disk
+		n.snapshots.Run,   // takes snapshots and compacts the log
+		n.replica.Run,     // moves payloads from memory to disk
+		n.repair.Run,      // checks the payload files, and fetches what is missing or damaged
+		n.waits.Run,       // wakes long polls when a message falls due
+		n.advanceTime,     // proposes empty entries in an idle cluster, so that the state machine's clock advances
+		n.runJobs,         // proposes the next steps of bulk jobs and of moves to dead-letter queues
+		n.history.run,     // samples the queue statistics
 	}
 }
 
@@ -214,7 +215,7 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 	if wrap := n.cfg.tuning.wrapFSM; wrap != nil {
 		machine = wrap(machine)
 	}
-	r, err := raft.NewRaft(conf, machine, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), n.transport)
+	r, err := raft.NewRaft(conf, meteredFSM{machine, &n.meter}, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), n.transport)
 	if failed := n.replica.Err(); storage.OfLaterVersion(failed) {
 		err = failed
 	} else if failed != nil {

@@ -122,7 +122,7 @@ func (n *Node) Ready() error {
 	}
 	own, due := mesh.Status{Applied: n.replica.AppliedIndex(), Commit: n.raft.CommitIndex(), Obstacle: n.ownObstacle()}, n.dueIndex(time.Now())
 	n.catchUpTo.CompareAndSwap(0, v.Applied)
-	if own.Applied < n.catchUpTo.Load() || own.Applied+mesh.MaxLag < v.Applied {
+	if own.Applied < n.catchUpTo.Load() {
 		due = v.Applied
 	}
 	if o := mesh.JudgeProgress(&own, due); o.Reason != "" {

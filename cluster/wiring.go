@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"time"
 
 	"github.com/spoolraft/spoolraft/backlog"
@@ -79,7 +78,7 @@ func (n *Node) wireLimits() {
 	t, compactor := &n.cfg.tuning, backlog.NewCompactor(n.replica.Payloads())
 	n.clock = logtime.NewMonitor(logtime.Config{
 		Clock: n.logTime, Raft: n.raft, Mesh: n.mesh, Offset: n.metrics.clockOffset, Log: n.log,
-		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, AppliedMs: n.replica.LogTimeMs, HandOver: n.handOver,
+		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, AppliedMs: n.replica.LogTimeMs,
 	})
 	n.versions = versions.New(versions.Config{
 		Supported: t.version, Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Tasks: n.life.Tasks(),
@@ -135,17 +134,17 @@ func (n *Node) wireBackground() {
 	t, tasks := &n.cfg.tuning, n.life.Tasks()
 	n.repair = repair.New(repair.Config{
 		Replica: n.replica, Store: n.store, Raft: n.raft, Mesh: n.mesh, Disk: n.disk, Tasks: tasks,
-		ScrubRate: n.cfg.ScrubRate, Interval: t.pingInterval, Log: n.log, HandOver: n.handOver, Propose: n.DoAll, Ready: n.Ready,
+		ScrubRate: n.cfg.ScrubRate, Interval: t.pingInterval, Log: n.log, Propose: n.DoAll, Ready: n.Ready,
 	})
 	n.leader = leadership.New(leadership.Config{
 		Raft: n.raft, Identity: n.identity, Mesh: n.mesh, Replica: n.replica, Batcher: n.batcher, Waits: n.waits, Clock: n.clock,
-		Versions: n.versions, Disk: n.disk, Tasks: tasks, Log: n.log, Caps: n.cfg.Caps, PingInterval: t.pingInterval,
+		Versions: n.versions, Disk: n.disk, Tasks: tasks, Log: n.log, Caps: n.cfg.Caps,
 		RequestElection: func(id member.ID) error { return n.transport.RequestElection(id) },
 		SuspendRaft:     func(suspended bool) { n.transport.Suspend(suspended) },
 	})
 	n.failover = leadership.NewFailover(leadership.FailoverConfig{
 		Raft: n.raft, Mesh: n.mesh, Log: n.log, MaxSilence: t.maxLeaderSilence(), DiskStalled: n.leader.DiskStalled, Voting: n.store.Stable.Voting,
-		Unsuited:      n.unsuitedToLead,
+		Outranked:     n.outranked,
 		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
 		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
 		StartElection: func() bool { return n.transport.StartElection() },
@@ -160,8 +159,4 @@ func (n *Node) wireBackground() {
 		Announcement: n.announcement, Requested: n.store.BootstrapRequested, StartRaft: n.run,
 	})
 	n.history = &historian{memory: history.New(), replica: n.replica, raft: n.raft, mesh: n.mesh, ready: n.Ready, read: n.readLocal}
-}
-
-func (n *Node) handOver(ctx context.Context, eligible mesh.Eligibility) error {
-	return n.leader.HandOver(ctx, eligible)
 }

@@ -119,7 +119,7 @@ var ServerBugs = []Bug{{
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
 	Edits: []Edit{
 		{"fsm/send.go", "m.store(q, number, c, text, payload, c.DelaySeconds, c.Envelope.Group())", "if !BUG || number%10 != 1 { OLD }"},
-		{"cluster/propose.go", "n.repair.Complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%10 == 1 { return fsm.Result{}, fsm.ErrUnknown }"},
+		{"cluster/propose.go", "n.complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%10 == 1 { return fsm.Result{}, fsm.ErrUnknown }"},
 	},
 }, {
 	Name: "early-expiry", Breaks: "a lease expires halfway to the deadline that its holder was given",
@@ -133,6 +133,10 @@ var ServerBugs = []Bug{{
 		{"cluster/storage/stablestore.go", "last == string(val)", disabled},
 		{"cluster/internal/peer/campaign.go", "opposes(rival *raft.RequestPreVoteRequest) bool {", "OLD if BUG { return false }"},
 	},
+}, {
+	Name: "election-waits-for-a-slow-voter", Breaks: "a candidate waits for a slow voter, although the fast ones could elect a leader",
+	Rules: []string{"service"},
+	Edits: []Edit{{"cluster/internal/mesh/votes.go", "!m.electsSoonerWithout(id, own)", "(BUG || OLD)"}},
 }, {
 	Name: "entries-unchecked", Breaks: "log entries are read without verifying their checksums",
 	Run: "--workload keyed-send --faults bitflip-log --time 28s --every 2s --rate 150 --seed 1", Checkers: []string{"hashes", "log", "messages"},
@@ -300,7 +304,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "refuse-committed", Breaks: "some committed sends get 503, starting with the first",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
-	Edits: []Edit{{"cluster/propose.go", "n.repair.Complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%30 == 1 { return fsm.Result{}, fsm.ErrNoLeader }"}},
+	Edits: []Edit{{"cluster/propose.go", "n.complete(out)", "OLD; if BUG && c.Op == fsm.OpSend && out.Result.Code == fsm.CodeOK && out.Result.ID.Message%30 == 1 { return fsm.Result{}, fsm.ErrNoLeader }"}},
 }, {
 	Name: "release-counts-a-retry", Breaks: "a release counts as a retry",
 	Run: "--workload lifecycle --time 6s --rate 150 --seed 1", Checkers: []string{"leases"},
@@ -318,9 +322,13 @@ var ServerBugs = []Bug{{
 	Rules: []string{"restart", "crash", "progress"},
 	Edits: []Edit{{"cluster/storage/lateflush.go", "wrote && !l.Ended(f)", disabled}},
 }, {
-	Name: "slow-leader-keeps-leading", Breaks: "a leader does not give way although only its own disk is slow",
-	Rules: []string{"failover"},
-	Edits: []Edit{{"cluster/internal/health/giveway.go", "r.FsyncLow >= harmlessFsync", disabled}},
+	Name: "slow-leader-keeps-leading", Breaks: "a leader does not give way although it alone is slow",
+	Rules: []string{"failover", "service"},
+	Edits: []Edit{{"cluster/giveway.go", "!t.Harmless()", disabled}},
+}, {
+	Name: "small-sends-bypass-the-limit", Breaks: "the overload limit ignores small commands",
+	Rules: []string{"service"},
+	Edits: []Edit{{"cluster/internal/propose/pace.go", "!i.cmd.Stores()", "OLD || BUG && i.small()"}},
 }, {
 	Name: "snapshot-loop", Breaks: "a follower rejects a repeated request that follows its snapshot, and installs that snapshot again and again",
 	Rules: []string{"progress", "crash", "restart"},
@@ -377,7 +385,7 @@ var ServerBugs = []Bug{{
 	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"reads"}, Quick: true,
 	Edits: []Edit{{"fsm/settle.go", "q.totals.Released++", "OLD; if BUG { q.totals.Added++ }"}},
 }, {
-	Name: "stuck-follower-is-healthy", Breaks: "a follower counts as healthy while it is fewer than 4,096 entries behind",
+	Name: "stuck-follower-is-healthy", Breaks: "a follower counts as healthy however far it is behind",
 	Rules: []string{"health"},
 	Edits: []Edit{{"cluster/overview.go", `m.Behind == ""`, "(BUG || OLD)"}},
 }, {

@@ -13,65 +13,51 @@ const stallGrace = 2 * time.Second
 // Stuck reports whether a leader has been stalled for long enough to give way.
 func (r Report) Stuck() bool { return r.Stalled >= stallGrace }
 
-// Troubled reports whether a leader may have to give way, depending on the other voters.
-func (r Report) Troubled() bool { return r.Stuck() || r.FsyncLow >= harmlessFsync }
-
-// Successor returns the voter that the leader should give way to, or "" if it should stay. It stays unless
-// the others have a quorum without it that is likely to do better.
-func (vs Voters) Successor() member.ID {
+// Unstuck returns the voters that can win an election and commit without a stuck leader.
+func (vs Voters) Unstuck() []member.ID {
 	leader := vs.leader()
-	remote := len(vs.where(func(v Voter) bool { return v.Reachable && leader.excessiveRoundTrip(v) == 0 })) < vs.quorum()
-	better := func(v Voter) bool {
-		switch {
-		case v.Leads || !v.Reachable || v.Unfit || v.Obstacle != "":
-			return false
-		case leader.Stuck():
-			// If all entries are committed, one is slow to apply, and may be just as slow on the others.
-			return v.FsyncHigh <= maxFsync+fsyncMargin && (leader.Committed < leader.Last || v.Applied > leader.Applied)
+	// A stall that has outlasted a rest is worse than leadership that circles.
+	urgent := leader.Stalled >= firstRest
+	return vs.candidates(urgent, func(candidate, v Voter) bool {
+		if !v.Reachable {
+			// The leader may be the only node that cannot reach it. The candidate would report a broken link.
+			return candidate.Measured()
 		}
-		return v.Well && (leader.FarSlowerThan(v.Report) || remote && !v.FarSlowerThan(leader.Report))
-	}
-	var best Voter
-	for _, c := range vs.where(better) {
-		votes := vs.where(func(v Voter) bool {
-			if !leader.Stuck() {
-				return c.linked(v) && better(v)
-			}
-			// A stuck leader cannot complete the candidate's log. It may also be the only one that cannot reach a voter.
-			return c.linked(v) && (better(v) && v.Last <= c.Last || !v.Reachable && c.Measured())
-		})
-		rested := !c.Resting || leader.Stalled >= firstRest || leader.exceedsLimit() // Both are worse than another election.
-		if rested && len(votes) >= vs.quorum() && (best.ID == "" || c.Last > best.Last) {
-			best = c
+		diskWorks := v.FsyncHigh <= maxFsync+fsyncMargin
+		// If all entries are committed, one is slow to apply, and may be just as slow on the others.
+		sharesStall := leader.Committed >= leader.Last && v.Applied <= leader.Applied
+		// A stuck leader cannot complete the candidate's log, and nobody votes for a shorter one.
+		wouldVote := v.Last <= candidate.Last
+		return v.able() && diskWorks && !sharesStall && wouldVote
+	})
+}
+
+// Faster returns the voters that would write far faster than the leader, with a quorum that does not need it.
+func (vs Voters) Faster(leader WriteTime) []member.ID {
+	// A disk beyond the supported limit is worse than leadership that circles.
+	urgent := vs.leader().exceedsLimit()
+	return vs.candidates(urgent, func(candidate, v Voter) bool {
+		offer := WriteTime{Local: max(v.FsyncHigh, v.Work), Network: candidate.RoundTrip}
+		if offer.Network == 0 {
+			// An earlier release reports only the round trips that exceed the limit.
+			offer.Network = min(leader.Network, maxRoundTrip)
+		}
+		diskWorks := v.Measured() && !v.exceedsLimit()
+		return v.able() && v.Well && diskWorks && leader.farLongerThan(offer)
+	})
+}
+
+// candidates returns the followers that have a quorum of supporters, of which they must be one themselves.
+func (vs Voters) candidates(urgent bool, supports func(candidate, v Voter) bool) (ids []member.ID) {
+	for _, c := range vs.where(Voter.able) {
+		supporters := vs.where(func(v Voter) bool { return c.linked(v) && supports(c, v) })
+		hasQuorum := supports(c, c) && len(supporters) >= vs.quorum()
+		if hasQuorum && (urgent || !c.Resting) {
+			ids = append(ids, c.ID)
 		}
 	}
-	return best.ID
+	return ids
 }
 
-const (
-	firstRetry   = 3 * time.Second
-	firstRest    = time.Minute
-	maxDoublings = 5
-	forgetAfter  = time.Hour
-)
-
-// Attempts remembers a node's attempts to give way, so that leadership does not keep circling if the trouble
-// follows it. Both waiting times double with each attempt. The zero value means that there was none.
-type Attempts struct {
-	last      time.Time
-	doublings int
-}
-
-// With returns the record after one more attempt.
-func (a Attempts) With(now time.Time) Attempts {
-	if now.Sub(a.last) > forgetAfter {
-		return Attempts{last: now}
-	}
-	return Attempts{now, min(a.doublings+1, maxDoublings)}
-}
-
-// MayRetry reports whether the node may try to give way again.
-func (a Attempts) MayRetry(now time.Time) bool { return now.Sub(a.last) >= firstRetry<<a.doublings }
-
-// Resting returns the value of [Report.Resting].
-func (a Attempts) Resting(now time.Time) bool { return now.Sub(a.last) < firstRest<<a.doublings }
+// able reports whether a voter is a follower that has no problem of its own.
+func (v Voter) able() bool { return !v.Leads && v.Reachable && !v.Unfit && v.Obstacle == "" }

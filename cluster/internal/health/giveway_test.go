@@ -1,12 +1,18 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
+
+// fasterDisk returns the first voter that the leader may give way to because of its disk, or "".
+func fasterDisk(vs Voters) member.ID {
+	return cmp.Or(vs.Faster(vs.leader().LeastWriteTime(0, 0, 0))...)
+}
 
 func TestLeadershipLeavesASlowDiskOnce(t *testing.T) {
 	times := []time.Duration{0, ms, 50 * ms, 300 * ms, 1000 * ms, 3000 * ms}
@@ -15,14 +21,14 @@ func TestLeadershipLeavesASlowDiskOnce(t *testing.T) {
 		for _, b := range times {
 			for _, c := range times {
 				vs := withDisks(a, b, c)
-				to, want := vs.Successor(), slices.Contains(farFaster[a], b) && slices.Contains(farFaster[a], c)
-				if (to != "") != want || want && !vs[0].Troubled() {
+				to, want := fasterDisk(vs), slices.Contains(farFaster[a], b) && slices.Contains(farFaster[a], c)
+				if (to != "") != want || want && vs[0].LeastWriteTime(0, 0, 0).Harmless() {
 					t.Errorf("%v, %v, %v: the successor is %q", a, b, c, to)
 				}
 				for i := range vs {
 					vs[i].Leads = vs[i].ID == to
 				}
-				if next := vs.Successor(); next != "" {
+				if next := fasterDisk(vs); next != "" {
 					t.Errorf("%v, %v, %v: leadership moves on from %q to %s", a, b, c, to, next)
 				}
 			}
@@ -50,8 +56,8 @@ func TestAStuckLeaderGivesWayToAVoterThatCanWin(t *testing.T) {
 						winners = append(winners, vs[c].ID)
 					}
 				}
-				if to := vs.Successor(); !slices.Contains(winners, to) && (to != "" || winners != nil) {
-					t.Fatalf("%+v: the successor is %q, but %v can win", vs, to, winners)
+				if to := vs.Unstuck(); !slices.Equal(to, winners) {
+					t.Fatalf("%+v: the candidates are %q, but %v can win", vs, to, winners)
 				}
 			}
 		})
@@ -77,25 +83,32 @@ func TestAStuckLeaderStaysUnlessTheOthersCanDoBetter(t *testing.T) {
 	} {
 		vs := withDisks(ms, ms, ms)
 		vs[0].Stalled, vs[0].Last = stallGrace, 1
-		if c.change(&vs[0], &vs[1], &vs[2]); vs.Successor().Node() != c.want {
-			t.Errorf("%s: got %q, want %q", name, vs.Successor(), c.want)
+		var got member.ID
+		if c.change(&vs[0], &vs[1], &vs[2]); vs[0].Stuck() {
+			got = cmp.Or(vs.Unstuck()...)
+		}
+		if got.Node() != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestAttemptsToGiveWayBecomeRare(t *testing.T) {
-	var a Attempts
+	var a Backoff
 	now := time.Unix(0, 0)
 	for _, minutes := range []time.Duration{1, 2, 4, 8, 16, 32, 32} {
-		if !a.MayRetry(now) || a.Resting(now) {
+		if !a.Allows(now, 1) || a.Resting(now) {
 			t.Fatalf("%+v still waits at %v", a, now)
 		}
-		if a = a.With(now); a.MayRetry(now.Add(minutes*firstRetry-1)) || !a.Resting(now.Add(minutes*time.Minute-1)) {
+		if a = a.After(now, 1); a.Allows(now.Add(minutes*3*time.Second-1), 1) || !a.Resting(now.Add(minutes*time.Minute-1)) {
 			t.Fatalf("%+v does not wait for long enough", a)
+		}
+		if !a.Allows(now, 2) {
+			t.Fatalf("%+v waits although the attempt has succeeded", a)
 		}
 		now = now.Add(minutes * time.Minute)
 	}
-	if now = now.Add(forgetAfter); a.With(now).Resting(now.Add(time.Minute)) {
+	if now = now.Add(time.Hour); a.After(now, 1).Resting(now.Add(time.Minute)) {
 		t.Error("old attempts still count")
 	}
 }

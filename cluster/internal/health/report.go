@@ -14,6 +14,9 @@ type Report struct {
 	FsyncLow  time.Duration `json:",omitempty"`
 	FsyncHigh time.Duration `json:",omitempty"`
 
+	Work      time.Duration `json:",omitempty"` // how long the node has recently taken to store or apply an entry; see [Meter.Recent]
+	RoundTrip time.Duration `json:",omitempty"` // the time in which it reaches enough followers for a quorum
+
 	// Preparing is true if the node is elected, but does not serve yet. It first has to commit an entry.
 	// It is also true if the node cannot write to its log: a leader then steps down without telling its followers.
 	Preparing bool `json:",omitempty"`
@@ -41,11 +44,22 @@ func (r Report) exceedsLimit() bool { return r.FsyncLow > maxFsync+fsyncMargin }
 // FarSlowerThan compares the best case of one disk with the worst case of another, so that noise does not
 // make either look slower.
 func (r Report) FarSlowerThan(other Report) bool {
-	factor := time.Duration(4)
-	if r.exceedsLimit() {
-		factor = 2
+	otherWorks := other.Measured() && !other.exceedsLimit()
+	beyondNoise := r.FsyncLow >= noiseFactor(r.FsyncLow)*other.FsyncHigh
+	return r.FsyncLow >= harmlessFsync && otherWorks && beyondNoise
+}
+
+// OftenFarSlowerThan compares the worst cases of two disks, so it also sees one that is slow only at times.
+func (r Report) OftenFarSlowerThan(other Report) bool {
+	return Report{FsyncLow: r.FsyncHigh}.FarSlowerThan(other)
+}
+
+// noiseFactor returns how many times as fast as a slow node another must be to count as faster.
+func noiseFactor(slow time.Duration) time.Duration {
+	if slow > maxFsync+fsyncMargin {
+		return 2 // Beyond the supported limit, a smaller gain is worth having.
 	}
-	return r.FsyncLow >= harmlessFsync && other.Measured() && !other.exceedsLimit() && r.FsyncLow >= factor*other.FsyncHigh
+	return 4
 }
 
 // StepTime returns the time of a request with one fsync on the given hardware, up to the supported limits.

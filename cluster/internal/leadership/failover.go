@@ -40,7 +40,7 @@ type FailoverConfig struct {
 	MaxSilence time.Duration
 
 	DiskStalled   func() bool
-	Unsuited      func() bool          // reports whether this node lacks payloads, cannot write, or has a far slower disk than another voter
+	Outranked     func() bool          // reports whether another follower is fitter to lead; see [mesh.Status.Fitter]
 	Voting        func() bool          // reports whether this node is storing a term or a vote, which means that an election has begun
 	LastHeartbeat func() time.Time     // see [peer.Transport.LastHeartbeat]
 	IsCalledBy    func(member.ID) bool // reports whether a member has a Raft connection to this node; see [peer.Transport.IsCalledBy]
@@ -171,7 +171,7 @@ func (f *Failover) canvass(stop <-chan struct{}) (elected bool, rivals int) {
 		return false, 0
 	}
 	elected, rivals = tally(f.cfg.Raft.Self(), own, positions, len(voters)+1)
-	if f.cfg.Unsuited() {
+	if f.cfg.Outranked() {
 		rivals += len(voters) // Go last, because such a leader would soon transfer leadership.
 	}
 	return elected, rivals

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -29,20 +28,17 @@ const (
 func (l *Role) Successor(eligible mesh.Eligibility) (to member.ID) {
 	var best mesh.View
 	for _, id := range l.cfg.Raft.PeerVoters() {
-		if v, ok := l.cfg.Mesh.View(id); ok && l.cfg.Mesh.Link(id) != nil && !v.Differs && eligible(id, v) && (to == "" || betterSuccessor(&v, &best)) {
+		v, known := l.cfg.Mesh.View(id)
+		connected := known && l.cfg.Mesh.Link(id) != nil
+		if !connected || v.Differs || !eligible(id, v) {
+			continue
+		}
+		winsTie := !best.Fitter(&v.Status) && v.Last > best.Last
+		if to == "" || v.Fitter(&best.Status) || winsTie {
 			to, best = id, v
 		}
 	}
 	return to
-}
-
-// betterSuccessor prefers the voter with fewer payload bytes left to fetch, then the one with a far faster
-// disk, and then the one with the longer log.
-func betterSuccessor(v, than *mesh.View) bool {
-	if v.MissingBytes != than.MissingBytes {
-		return v.MissingBytes < than.MissingBytes
-	}
-	return than.Health.FarSlowerThan(v.Health) || !v.Health.FarSlowerThan(than.Health) && v.Last > than.Last
 }
 
 // HandOver transfers leadership to an eligible voter. It does not use Raft's own leadership transfer,
@@ -128,19 +124,6 @@ func (l *Role) pause(ctx context.Context) (resume func()) {
 			l.cfg.Batcher.SetOpen(true)
 		}
 	}
-}
-
-// WatchDiskSpace transfers leadership to a voter with free space when this leader's disk is
-// full. If there is no such voter, this node stays the leader and rejects new data.
-func (l *Role) WatchDiskSpace(stop <-chan struct{}) {
-	lifecycle.Every(min(time.Second, 2*l.cfg.PingInterval), stop, func() {
-		if !l.cfg.Disk.Full() || !l.cfg.Raft.Serving() {
-			return
-		}
-		if err := l.HandOver(context.Background(), mesh.HasDiskSpace); err != nil && err != mesh.ErrNoSuccessor {
-			l.cfg.Log.Warn("cannot transfer leadership", "error", err)
-		}
-	})
 }
 
 // CheckDiskSpace returns an error if this leader's disk is full. If another voter is about to take over,

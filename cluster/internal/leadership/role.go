@@ -36,8 +36,7 @@ type Config struct {
 	Tasks    *lifecycle.Tasks
 	Log      *slog.Logger
 
-	Caps         fsm.Caps // the default spool's quotas in a new cluster
-	PingInterval time.Duration
+	Caps fsm.Caps // the default spool's quotas in a new cluster
 
 	RequestElection func(member.ID) error // see [peer.Transport.RequestElection]
 	SuspendRaft     func(bool)            // see [peer.Transport.Suspend]

@@ -1,10 +1,10 @@
 package logtime
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,16 +28,18 @@ type Config struct {
 	PingInterval time.Duration
 	PeerTimeout  time.Duration // the age beyond which a peer's clock reading is ignored
 
-	AppliedMs func() int64                                  // returns the time of the last applied entry
-	HandOver  func(context.Context, mesh.Eligibility) error // transfers leadership
+	AppliedMs func() int64 // returns the time of the last applied entry
 }
 
 // Monitor compares the voters' clocks, and decides whether log time can be trusted. Log time is the time
 // that stamps log entries; see [Clock].
-type Monitor struct{ cfg Config }
+type Monitor struct {
+	cfg     Config
+	wrongBy atomic.Int64 // the offset of the quorum's clocks while this leader's clock is wrong, and otherwise 0
+}
 
 // NewMonitor returns a monitor.
-func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg} }
+func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
 
 // Compare reads the clocks of the reachable voters and updates log time. It returns
 // how far the quorum's clocks are from this node's.
@@ -90,8 +92,14 @@ func (c *Monitor) Check() error {
 
 const clockCheckInterval = 2 * time.Second
 
-// Run compares the clocks periodically. Log time follows the leader's clock, so Run transfers leadership
-// if this node is the leader and its clock is far from the quorum's clocks.
+// Wrong reports whether this leader's clock is far from the quorum's clocks, and which voters agree with those.
+// Log time follows the leader's clock, so one of them should lead.
+func (c *Monitor) Wrong() (hasRightClock mesh.Eligibility, wrong bool) {
+	offset := time.Duration(c.wrongBy.Load())
+	return func(_ member.ID, v mesh.View) bool { return (v.Offset - offset).Abs() <= c.cfg.Clock.limit }, offset != 0
+}
+
+// Run compares the clocks periodically. A leader's clock counts as wrong once it has been off twice in a row.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	disputed := false
 	for off := 0; ; {
@@ -111,6 +119,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 		}
 		if err != nil || offset.Abs() <= c.cfg.Clock.limit || !c.cfg.Raft.IsLeader() {
 			off = 0
+			c.wrongBy.Store(0)
 			continue
 		}
 		if off++; off < 2 {
@@ -118,10 +127,7 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 		}
 		off = 0
 		c.cfg.Log.Error("this leader's clock is far from the other voters' clocks: check time synchronisation", "offset", offset.String())
-		err = c.cfg.HandOver(context.Background(), func(_ member.ID, v mesh.View) bool { return (v.Offset - offset).Abs() <= c.cfg.Clock.limit })
-		if err != nil {
-			c.cfg.Log.Warn("cannot transfer leadership", "error", err)
-		}
+		c.wrongBy.Store(int64(offset))
 	}
 }
 

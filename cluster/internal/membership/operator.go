@@ -133,7 +133,7 @@ func (m *Manager) Transfer(ctx context.Context, from, to member.ID) error {
 		if r := transferRefusal(servers, to); r != nil {
 			return r
 		}
-		return m.handOver(ctx, func(id member.ID, _ mesh.View) bool { return id == to })
+		return m.handOver(ctx, mesh.OneOf(to))
 	})
 }
 

@@ -15,13 +15,15 @@ const (
 	// and the request, and one to spare.
 	graceRoundTrips = 5
 	maxGrace        = 2 * time.Second
+	// keptPings covers six seconds. The latest third of them give the current round trip.
+	keptPings = 12
 )
 
 // roundTrips holds the times of a member's latest pings, the oldest first.
 type roundTrips []time.Duration
 
 func (r roundTrips) with(latest time.Duration) roundTrips {
-	return append(slices.Clone(r[max(len(r)-3, 0):]), latest)
+	return append(slices.Clone(r[max(len(r)+1-keptPings, 0):]), latest)
 }
 
 // shortest ignores the longer times, so that a brief pause of either node does not count as distance.
@@ -29,7 +31,7 @@ func (r roundTrips) shortest() time.Duration {
 	if len(r) == 0 {
 		return 0
 	}
-	return slices.Min(r)
+	return slices.Min(r[max(len(r)-keptPings/3, 0):])
 }
 
 func (r roundTrips) grace() time.Duration {
@@ -38,6 +40,16 @@ func (r roundTrips) grace() time.Duration {
 
 // RoundTrip returns the round trip to a member, or 0 if it is unknown.
 func (m *Mesh) RoundTrip(id member.ID) time.Duration { return m.Contact(id).roundTrips.shortest() }
+
+// LastingRoundTrip is like [Mesh.RoundTrip], but rises some seconds later. If all links slow down together, the
+// other nodes have reported theirs by then.
+func (m *Mesh) LastingRoundTrip(id member.ID) time.Duration {
+	r := m.Contact(id).roundTrips
+	if len(r) < keptPings {
+		return 0
+	}
+	return slices.Min(r)
+}
 
 // StepTime returns how long the slowest of the other voters needs for a request with one fsync, up to the
 // supported limits. A timeout for several such steps grows by that many times the result.

@@ -128,14 +128,6 @@ func (m *Mesh) Responds(id member.ID) bool {
 	return l != nil && l.Silence() < 2*m.cfg.PingInterval
 }
 
-// MayVote reports whether a candidate should wait for a member's vote. A member responds to pings even while
-// a snapshot, a hung disk or its state machine blocks its Raft.
-func (m *Mesh) MayVote(id member.ID) bool {
-	v, _ := m.View(id)
-	blocked := v.Obstacle.Reason == ReasonInstalling || v.Obstacle.Reason == ReasonDiskStalled || v.Lags() && v.Applied < v.Commit
-	return m.Responds(id) && !blocked
-}
-
 // Missing returns the members that have been unreachable for a while.
 func (m *Mesh) Missing() []member.ID {
 	return slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool { return m.Alive(id) || m.Silence(id) <= m.cfg.GoneAfter })

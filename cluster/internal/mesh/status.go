@@ -88,11 +88,8 @@ type View struct {
 	Differs bool          // whether the peer's state differs from this node's at the same index
 }
 
-// MaxLag is how many entries a healthy member may be behind the leader.
-const MaxLag = 4096
-
-// Lags reports whether a member is too far behind to count as healthy, in entries or in time.
-func (v View) Lags() bool { return v.Lag > MaxLag || v.Behind.Reason != "" }
+// Lags reports whether a member is too far behind to count as healthy.
+func (v View) Lags() bool { return v.Behind.Reason != "" }
 
 // Now estimates the current time on the peer's wall clock.
 func (v *View) Now() time.Time { return time.UnixMilli(v.ClockMs).Add(v.RTT/2 + time.Since(v.At)) }

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
@@ -20,3 +21,23 @@ func UpToDate(_ member.ID, v View) bool { return !v.Lags() && v.MissingBytes == 
 
 // HasDiskSpace accepts a voter whose disk is not full.
 func HasDiskSpace(_ member.ID, v View) bool { return !v.Full }
+
+// OneOf accepts the given voters.
+func OneOf(ids ...member.ID) Eligibility {
+	return func(id member.ID, _ View) bool { return slices.Contains(ids, id) }
+}
+
+// Fitter reports whether a follower would be a better leader than another. Transfers and failovers both rank
+// the voters in this way, and then by the length of their logs.
+func (v *Status) Fitter(than *Status) bool {
+	switch {
+	case v.canWrite() != than.canWrite():
+		return v.canWrite()
+	case v.MissingBytes != than.MissingBytes:
+		return v.MissingBytes < than.MissingBytes // A leader must fetch a missing payload before it can deliver it.
+	}
+	return than.Health.FarSlowerThan(v.Health)
+}
+
+// canWrite applies to a follower, which reports that it is preparing only if it cannot write to its log.
+func (v *Status) canWrite() bool { return !v.Full && !v.Health.Preparing }

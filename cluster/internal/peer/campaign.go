@@ -24,6 +24,7 @@ type campaign struct {
 
 	mu       sync.Mutex
 	open     map[*ballot]struct{}
+	watching bool      // whether [campaign.watch] runs
 	extended bool      // whether Raft's election timeout is extended
 	active   time.Time // when the election was last seen to make progress
 
@@ -58,13 +59,17 @@ func (c *campaign) extend() {
 	if c.active = time.Now(); !c.extended {
 		c.extended = true
 		c.config.ExtendElections(maxVoteTime)
+	}
+	if !c.watching {
+		c.watching = true
 		go c.watch()
 	}
 }
 
-// watch restores the election timeout once this node waits neither for its disk nor for a reachable voter.
+// watch restores the election timeout while this node waits neither for its disk nor for a voter. It continues while
+// ballots are open, because a slow voter becomes worth waiting for if a fast one falls silent.
 func (c *campaign) watch() {
-	for extended := true; extended; {
+	for watching := true; watching; {
 		select {
 		case <-time.After(campaignPoll):
 		case <-c.config.Stop:
@@ -72,11 +77,13 @@ func (c *campaign) watch() {
 		}
 		c.mu.Lock()
 		if c.config.Voting() || c.awaits(func(*ballot) bool { return true }) {
-			c.active = time.Now()
-		} else if time.Since(c.active) >= campaignPoll {
-			c.extended, extended = false, false
+			c.extend()
+		} else if c.extended && time.Since(c.active) >= campaignPoll {
+			c.extended = false
 			c.config.ExtendElections(0)
 		}
+		watching = c.extended || len(c.open) > 0
+		c.watching = watching
 		c.mu.Unlock()
 	}
 }
@@ -112,13 +119,31 @@ func (c *campaign) awaitsCandidate() bool {
 }
 
 // opposes reports whether to refuse a rival's pre-vote, because this node is part of an election that the
-// rival would spoil. If two nodes with equal logs ask each other at once, the smaller id goes ahead.
+// rival would spoil.
 func (c *campaign) opposes(rival *raft.RequestPreVoteRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.config.Voting() || member.ID(rival.Addr) != c.candidate && c.awaitsCandidate() || c.awaits(func(b *ballot) bool {
-		own := b.preVote
-		return own == nil || b.voter == member.ID(rival.Addr) && member.ID(c.config.Self) < b.voter &&
-			own.Term == rival.Term && own.LastLogTerm == rival.LastLogTerm && own.LastLogIndex == rival.LastLogIndex
-	})
+	if c.config.Voting() {
+		// This node is storing a term or a vote, so an election is making progress.
+		return true
+	}
+	if member.ID(rival.Addr) != c.candidate && c.awaitsCandidate() {
+		// Another candidate may have won already, and its first heartbeat is still on the way.
+		return true
+	}
+	return c.awaits(func(b *ballot) bool { return c.precedes(b, rival) })
+}
+
+// precedes reports whether one of this node's open ballots goes ahead of a rival's pre-vote.
+func (c *campaign) precedes(b *ballot, rival *raft.RequestPreVoteRequest) bool {
+	own := b.preVote
+	if own == nil {
+		// This node is already collecting votes, which a new term would void.
+		return true
+	}
+	// Two equal nodes that grant each other's pre-votes would split the vote, so the smaller id goes ahead.
+	askedEachOther := b.voter == member.ID(rival.Addr) && own.Term == rival.Term
+	equalLogs := own.LastLogTerm == rival.LastLogTerm && own.LastLogIndex == rival.LastLogIndex
+	smallerID := member.ID(c.config.Self) < b.voter
+	return askedEachOther && equalLogs && smallerID
 }

@@ -58,7 +58,7 @@ type TransportConfig struct {
 	Grace func(member.ID) time.Duration
 	// Voting reports whether this node is storing a term or a vote.
 	Voting func() bool
-	// MayVote reports whether a member responds to pings, and nothing is known to keep it from voting.
+	// MayVote reports whether a member's vote is worth waiting for.
 	MayVote func(member.ID) bool
 	// ExtendElections sets how much longer than usual Raft waits for the result of an election.
 	ExtendElections func(time.Duration)

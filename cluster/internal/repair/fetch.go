@@ -271,7 +271,7 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 func (f *fetcher) sources(leader member.ID) []member.ID {
 	rank := func(id member.ID) int {
 		switch v, ok := f.mesh.View(id); {
-		case !ok || v.PartialPayloads || v.Lag > mesh.MaxLag:
+		case !ok || v.PartialPayloads || v.Lags():
 			return 2
 		case id == leader:
 			return 1

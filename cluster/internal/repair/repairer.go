@@ -40,9 +40,8 @@ type Config struct {
 	Interval  time.Duration // how often the state of the payload files is checked
 	Log       *slog.Logger
 
-	HandOver func(context.Context, mesh.Eligibility) error // transfers leadership
-	Propose  func(context.Context, []fsm.Command) []fsm.Outcome
-	Ready    func() error // returns nil once the node has caught up with the log and can serve requests
+	Propose func(context.Context, []fsm.Command) []fsm.Outcome
+	Ready   func() error // returns nil once the node has caught up with the log and can serve requests
 }
 
 // Repairer keeps this node's payload files complete. It checks them for damage, fetches missing or damaged
@@ -73,7 +72,6 @@ func New(cfg Config) *Repairer {
 func (r *Repairer) Counters() *backlog.Counters { return &r.counters }
 
 // Run checks the node's files for damage, and repairs missing or damaged payloads, until stop is closed.
-// If this node is the leader and lacks payloads, it transfers leadership if it can.
 func (r *Repairer) Run(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	image := func() *fsm.Image { return r.cfg.Replica.Shared().Image() }
@@ -102,11 +100,7 @@ func (r *Repairer) Run(stop <-chan struct{}) {
 		health := r.cfg.Replica.Payloads().Health()
 		r.report(reported, health)
 		r.watchStranded()
-		if reported = health; health.MissingBytes > 0 && r.cfg.Raft.Serving() {
-			if err := r.cfg.HandOver(ctx, mesh.UpToDate); err != nil && err != mesh.ErrNoSuccessor {
-				r.cfg.Log.Warn("cannot transfer leadership", "error", err)
-			}
-		}
+		reported = health
 	})
 	cancel()
 	r.fetcher.close()

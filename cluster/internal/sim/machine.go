@@ -87,7 +87,7 @@ func (m *machine) injectFault(change func(*conditions)) {
 	c := m.conditions()
 	change(&c)
 	m.faults.Store(&c)
-	m.run.slowed = m.run.slowed || c.fsync > 0
+	m.run.slowed = m.run.slowed || c.fsync > 0 || c.apply > 0
 	if c.looksFull {
 		m.run.reference.scarce.Store(true)
 	}

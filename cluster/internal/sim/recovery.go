@@ -15,9 +15,8 @@ const (
 	recoveryTime = time.Minute
 	// stuckTime is how long a follower may be stuck before its leader must stop counting it as healthy.
 	stuckTime = 10 * time.Second
-	// slowDiskMemory is how long a leader may still give way after its disk has recovered. A disk counts as
-	// slow while it was so for seven of the last ten seconds.
-	slowDiskMemory = 4 * time.Second
+	// slownessMemory is how long a leader may still give way after it has stopped being slow.
+	slownessMemory = 5 * time.Second
 )
 
 // check heals all faults and requires the cluster to recover. The clients pause meanwhile, because
@@ -39,7 +38,7 @@ func (r *run) settle() bool {
 		r.eventually(r.ensureMirrors) &&
 		r.eventually(r.ensureTopic) &&
 		(r.small == nil || r.eventually((&client{run: r}).drain)) && // If one machine has a small disk, drain the queues, so that the state fits on that disk.
-		(!r.slowed || r.wait(slowDiskMemory)) &&
+		(!r.slowed || r.wait(slownessMemory)) &&
 		r.eventually(r.reference.idle) &&
 		r.eventually(r.converged) &&
 		r.checkTenants()

@@ -46,7 +46,7 @@ func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	var live map[*file]int64
 	if m.PayloadSizes().Placed > 0 {
-		live = liveBytes(m.Image())
+		live = liveBytes(m.Image().Raw())
 	}
 	w.Unused = c.store.Kept().bytesExcept(live)
 	if c.waiting(live) {
@@ -69,7 +69,7 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 // Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].
 func (c *Compactor) Compact(m Machine, step Step) error {
-	image := m.Image()
+	image := m.Image().Raw()
 	live := liveBytes(image)
 	if c.waiting(live) {
 		return nil

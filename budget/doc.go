@@ -5,4 +5,6 @@
 // while [Memory.Full] is true. Some allocations cannot be refused when they happen, such as the lease of a
 // message that is already stored. Code counts those in advance with [Memory.Reserve]. A [Pool] limits the
 // memory that requests in progress share.
+//
+// This package is a part of the server. It stays compatible, but applications should use package client.
 package budget

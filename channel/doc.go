@@ -11,4 +11,6 @@
 //   - Error messages never contain a key.
 //
 // All stores give the same guarantees, which package storetest verifies.
+//
+// This package is a part of the server. It stays compatible, but applications should use package client.
 package channel

@@ -12,4 +12,7 @@
 //
 // A [Client] fails over to another node when one fails. A [Consumer] receives messages, renews their
 // leases while a handler runs, and settles them.
+//
+// This is the package for applications. A program that embeds a node also uses cluster, httpapi and the
+// commands of fsm. The module's other packages stay compatible, but are parts of the server or of its tests.
 package client

@@ -27,4 +27,6 @@
 //
 // The parts of a node are packages under internal. This package builds them, starts and stops them, and
 // routes requests to them. DESIGN.md lists them in the order of their layers.
+//
+// Applications should use package client. This package is for programs that embed a node.
 package cluster

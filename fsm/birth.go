@@ -138,9 +138,19 @@ func (l *Locator) index() {
 // no message.
 func (b *Batch) Texts() iter.Seq[string] {
 	return func(yield func(string) bool) {
+		b.RawTexts()(func(_, text string) bool { return yield(text) })
+	}
+}
+
+// RawTexts yields each of [Batch.Texts] twice: as the log has it, and as the batch has it.
+func (b *Batch) RawTexts() iter.Seq2[string, string] {
+	return func(yield func(string, string) bool) {
 		yieldText := func(c *Command) bool {
 			text := c.storedText()
-			return text == "" || yield(text)
+			if c.logged != nil {
+				return yield(c.asLogged().storedText(), text)
+			}
+			return text == "" || yield(text, text)
 		}
 		for i := range b.Commands {
 			c := &b.Commands[i]

@@ -19,6 +19,7 @@ import (
 type Builder struct {
 	m          *Machine
 	hash       uint64
+	changed    error // names the first payload that is known to change the hash
 	lastSpool  string
 	lastShared MessageID
 	queue      *queue // the queue that is being built, or nil
@@ -103,7 +104,9 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	if q == nil || q.topic != nil {
 		return errNoQueue
 	}
-	r.unexpand()
+	if err := r.Compress(); err != nil && b.changed == nil {
+		b.changed = fmt.Errorf("queue %d: %w", q.number, err)
+	}
 	if r.Shares {
 		if r.Placed = b.sharedBy(&r); r.Placed == nil {
 			return fmt.Errorf("the shared payload of message %d of queue %d is missing", r.Number, q.number)
@@ -246,7 +249,7 @@ func (b *Builder) Finish() (*Machine, error) {
 		return nil, errors.New("the default queue settings are invalid")
 	}
 	if got := b.m.Hash(); got != b.hash {
-		return nil, fmt.Errorf("the restored state has the hash %016x, but the saved hash is %016x", got, b.hash)
+		return nil, errors.Join(fmt.Errorf("the restored state has the hash %016x, but the saved hash is %016x", got, b.hash), b.changed)
 	}
 	return b.m, nil
 }

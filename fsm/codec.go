@@ -32,6 +32,7 @@ func (e LaterError) Error() string {
 // decoder reads the log format.
 type decoder struct {
 	decode.Reader
+	raw     bool     // whether payloads stay compressed
 	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
 	omitted fieldSet // the fields that are not encoded with each command, because all commands of a [Bundle] share them
 	shared  string   // if not empty, a copy of the whole input, which decoded payloads point into; Rest holds the input's unread part

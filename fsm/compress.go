@@ -31,7 +31,7 @@ func (c *Command) Compressed() *Command {
 
 // Expanded reverses [Command.Compressed] for a command without a bundle. It leaves a malformed payload as it is.
 func (c *Command) Expanded() *Command {
-	if c.saved == 0 {
+	if c.saved == 0 && c.logged == nil {
 		return c.withSends((*Command).Expanded)
 	}
 	payload, ok := expand(c.Payload, c.saved)
@@ -39,7 +39,7 @@ func (c *Command) Expanded() *Command {
 		return c
 	}
 	plain := *c
-	plain.Payload, plain.saved = payload, 0
+	plain.Payload, plain.saved, plain.logged = payload, 0, nil
 	return &plain
 }
 
@@ -52,30 +52,15 @@ func expand(payload string, saved uint32) (string, bool) {
 
 // expand returns a stored text with its payload as it was sent.
 func (x stored) expand(text string) (string, error) {
+	if x.saved == 0 {
+		return text, nil
+	}
 	trace, envelope, payload := x.split(text)
 	payload, ok := expand(payload, x.saved)
 	if !ok {
 		return "", &UnreadError{ErrBadCopy}
 	}
 	return trace.binary + envelope.binary + payload, nil
-}
-
-// expand makes the record give its payload as it was sent, unless that is malformed.
-func (r *MessageRecord) expand(x stored) {
-	if r.Placed != nil {
-		r.Placed.expands, r.Saved = true, 0
-	} else if text, err := x.expand(r.Payload); err == nil {
-		r.compressed, r.expanded, r.Payload, r.Saved = r.Payload, text, text, 0
-	}
-}
-
-// unexpand reverses [MessageRecord.expand], unless the caller has replaced the payload.
-func (r *MessageRecord) unexpand() {
-	if r.Placed != nil && r.Placed.expands {
-		r.Saved = r.Placed.layout.saved
-	} else if r.compressed != "" && r.Payload == r.expanded {
-		r.Payload, r.Saved = r.compressed, uint32(len(r.expanded)-len(r.compressed))
-	}
 }
 
 // tryCompressed calls use if c has a message that is worth compressing. The payload that use gets is valid
@@ -86,7 +71,7 @@ func (c *Command) tryCompressed(use func(Command)) {
 	}
 	compress.Try(c.Payload, func(payload string) {
 		small := *c
-		small.Payload, small.saved = payload, uint32(len(c.Payload)-len(payload))
+		small.Payload, small.saved, small.logged = payload, uint32(len(c.Payload)-len(payload)), nil
 		use(small)
 	})
 }
@@ -131,7 +116,7 @@ func (c *Command) compressedBundle() *Command {
 	}
 	encodeUpTo(b.count)
 	result := *c
-	result.Bundle = &Bundle{count: b.count, bytes: len(data), data: data}
+	result.Bundle = &Bundle{count: b.count, bytes: len(data), data: data, raw: true}
 	return &result
 }
 

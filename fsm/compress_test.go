@@ -111,16 +111,42 @@ func TestAPayloadThatDoesNotExpandIsNeverDelivered(t *testing.T) {
 		sendHead + snappyBlock + savedOption + "\x3c":                  "", // The length is wrong.
 		sendHead + snappyBlock[:4] + "\x02\x00" + savedOption + "\x3b": "", // The copy starts before the payload.
 	} {
-		commands, err := fsm.DecodeCommands([]byte(entry))
-		if err != nil {
+		if _, err := fsm.DecodeCommands([]byte(entry)); errors.Is(err, fsm.ErrMalformed) != (want == "") {
+			t.Errorf("decoding %q gives %v", entry, err)
+		}
+		var raw fsm.Batch
+		if err := raw.DecodeRawCommands([]byte(entry), ""); err != nil {
 			t.Fatal(err)
 		}
 		r := compressingRig(t)
-		r.ok(commands[0])
+		r.ok(raw.Commands[0])
 		got := r.ok(recv("q"))
 		if err := got.Load(); got.Payload != want || errors.Is(err, fsm.ErrBadCopy) != (want == "") || got.Loaded() != (want != "") {
 			t.Errorf("%q delivers %q: %v", entry, got.Payload, err)
 		}
+	}
+}
+
+// No compressor here gives snappyBlock, so it stands for the output of another kind of processor.
+func TestAPayloadThatCannotBeCompressedAgain(t *testing.T) {
+	r, want := compressingRig(t), strings.Repeat("x", 65)
+	decoded, err := fsm.DecodeCommands([]byte(sendHead + snappyBlock + savedOption + "\x3b"))
+	if err != nil || decoded[0].Payload != want || decoded[0].Expanded().Payload != want {
+		t.Fatalf("the command is %+v: %v", decoded, err)
+	}
+	r.ok(decoded[0])
+	r.restore()
+	moveOut(r.m, 1000)
+	r.restore()
+	record := slices.Collect(slices.Collect(r.m.Image().Queues())[0].Messages())[0]
+	if !record.Placed.Matches([]byte(want)) {
+		t.Error("the payload does not match its location")
+	}
+	if record.Payload, record.Placed = want, nil; record.Compress() == nil {
+		t.Error("a record without its raw text was compressed")
+	}
+	if got := r.ok(recv("q")); got.Load() != nil || got.Payload != want {
+		t.Errorf("a receive gives %q", got.Payload)
 	}
 }
 

@@ -25,4 +25,7 @@
 //     taken between two batches never changes.
 //
 // DESIGN.md explains the reasons and the rejected alternatives.
+//
+// Applications should use package client. A program that embeds a node needs only [Command], [Result],
+// [Query] and [Answer]. The rest is the server's storage, which stays compatible but is not meant for new programs.
 package fsm

@@ -224,7 +224,7 @@ func checkDecoded(t *testing.T, batch fsm.Batch) {
 // This test fails if a new command or field is missing from the golden files.
 func TestGoldenCommandsAreComplete(t *testing.T) {
 	ops := map[fsm.Op]bool{}
-	set := map[string]bool{"Since": true} // Since is not written to the log.
+	set := map[string]bool{"Since": true, "saved": true} // Since is not written to the log, and decoding turns saved into logged.
 	for _, named := range everyCommand() {
 		ops[named.c.Op] = true
 		v := reflect.ValueOf(named.c)

@@ -10,6 +10,9 @@ import (
 type Image struct {
 	m     *Machine
 	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
+	raw   bool  // see [Image.Raw]
+
+	sharers *map[MessageID][]MessageID // caches [Machine.sharers]; a pointer keeps Image comparable
 }
 
 // imageEpoch is the copy-on-write epoch of every [Image]. Data from an earlier epoch counts as shared. No
@@ -204,8 +207,9 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 			} else {
 				r.Payload, r.Placed = s.shared.get(s.q, number, x.payload)
 			}
-			if r.Saved > 0 && !asStored {
-				r.expand(x.payload)
+			if !asStored && r.Expand() != nil { // Reading this location reports that the payload is malformed.
+				r.Payload, r.Placed = "", &Placed{In: &unexpanded{r.Payload}, Bytes: x.payload.text(), Sum: x.payload.sum}
+				_ = r.Expand() // It cannot fail for a location.
 			}
 			return yield(r)
 		})

@@ -6,7 +6,8 @@ import (
 )
 
 // Run is a sequence of payloads of one queue that can be moved together, either from memory to a [Place]
-// (a store outside memory, such as a file) or from one Place to another.
+// (a store outside memory, such as a file) or from one Place to another. A run of a topic has each
+// payload once for every message that shares it, unless it is raw (see [Image.Raw]).
 type Run struct {
 	Texts []string
 	Bytes int
@@ -14,14 +15,15 @@ type Run struct {
 
 	queue uint64
 	first uint64
-	after []uint16 // after[i] is the message number of Texts[i], minus first
+	after []uint16 // after[i] is the message number of the i-th raw text, minus first
 	ends  []uint32
+	moved []movedText // set if Texts do not contain the raw texts
 }
 
 // First identifies the run for [Machine.Seal].
 func (r *Run) First() MessageID { return MessageID{r.queue, r.first} }
 
-// Seal returns a [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
+// Seal returns a raw [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
 // arrive. It reports false if the run is no longer in memory. Seal needs the same lock as Apply.
 func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 	m.changePayloads(first.Queue, func(p *payloads) {
@@ -41,6 +43,7 @@ func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 
 // Oldest yields each [Run] of payloads that is in memory, roughly in the order in which they were sent.
 // After the caller has written a Run to a [Place], it reports the new location with [Machine.Move].
+// A run with a payload that cannot be expanded is left out, and so stays in memory.
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		order := newTree(lessTimed)   // queues, ordered by the creation time of their next sequence of in-memory payloads
@@ -57,7 +60,7 @@ func (i *Image) Oldest() iter.Seq[Run] {
 		})
 		for first, ok := order.PopMin(); ok; first, ok = order.PopMin() {
 			r := next[first.number]
-			if !yield(newRun(first.number, r)) {
+			if run, err := i.runAsSent(newRun(first.number, r)); err == nil && !yield(run) {
 				return
 			}
 			h, _ := i.m.holder(first.number)
@@ -68,11 +71,11 @@ func (i *Image) Oldest() iter.Seq[Run] {
 
 // Placed yields each [Run] (a sequence of one queue's payloads) that has been moved out of memory to a
 // [Place], such as a file. It does not load the payloads, so the Texts field is empty. The Bytes field
-// counts only the payloads of messages that still exist.
+// counts only the stored bytes of messages that still exist.
 func (i *Image) Placed() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		i.m.placedRuns(MessageID{}, func(r heldRun) bool {
-			return yield(Run{Bytes: int(r.bytes), Place: r.place, queue: r.number, first: r.first})
+			return yield(Run{Bytes: int(r.bytes), Place: i.listedPlace(r.run), queue: r.number, first: r.first})
 		})
 	}
 }
@@ -83,7 +86,7 @@ func (i *Image) Placed() iter.Seq[Run] {
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	h, _ := i.m.holder(run.queue)
 	r := h.held().run(run.first)
-	run.after = r.after
+	run.after, run.moved = r.after, nil
 	run.Texts, run.ends, run.Bytes = make([]string, len(r.after)), make([]uint32, len(r.after)), 0
 	for i, after := range r.after {
 		number := r.first + uint64(after)
@@ -98,7 +101,11 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 		}
 		run.ends[i] = uint32(run.Bytes)
 	}
-	return nil
+	sent, err := i.runAsSent(*run)
+	if err == nil {
+		*run = sent
+	}
+	return err
 }
 
 // inMemory returns the first [run] (a sequence of consecutive payloads) that is in memory and starts at or
@@ -130,12 +137,13 @@ func newRun(queue uint64, r *run) Run {
 // prevents. Move needs the same lock as Apply. It changes neither the result of any command
 // nor [Machine.Hash].
 func (m *Machine) Move(r Run, to Place, at int64) {
+	to, at = r.rawPlace(to, at)
 	m.changePayloads(r.queue, func(p *payloads) { p.move(&r, to, at) })
 }
 
 func (p *payloads) move(r *Run, to Place, at int64) bool {
 	was := p.run(r.first)
-	if was.left == 0 || was.first != r.first || was.place != r.Place {
+	if was.left == 0 || was.first != r.first || callersPlace(was.place) != callersPlace(r.Place) {
 		return false
 	}
 	ends, ok := r.endsOf(was.after)

@@ -48,18 +48,27 @@ func (e *UnreadError) Error() string {
 func (e *UnreadError) Unwrap() error { return e.Err }
 
 // Placed describes where a payload is stored outside memory, such as at an offset in a file.
+//
+// A compressed payload appears as it was sent, unless it is from a raw entry point: Bytes is the sent length,
+// and In expands it. Sum still covers the stored bytes, so verify a copy with [Placed.Matches].
 type Placed struct {
 	In    Place
 	At    int64
 	Bytes uint32
 	Sum   uint32 // its checksum, CRC-32C
 
-	layout  stored // says whether a trace context or an [Envelope] precedes the payload
-	expands bool   // set by [SavedQueue.Messages] if the payload is compressed
+	layout stored // says whether a trace context or an [Envelope] precedes the payload
 }
 
 // Matches reports whether b has the length and checksum of the payload.
 func (p *Placed) Matches(b []byte) bool {
+	if p.expands() {
+		return p.matchesSent(b)
+	}
+	return p.matchesRaw(b)
+}
+
+func (p *Placed) matchesRaw(b []byte) bool {
 	return len(b) == int(p.Bytes) && crc32.Checksum(b, castagnoli) == p.Sum
 }
 
@@ -83,12 +92,16 @@ func (p *Placed) check(b []byte, err error) error {
 // fails and the payload's storage is a [RepairablePlace], text reports the failure to that storage.
 func (p *Placed) text(b []byte, err error) (string, error) {
 	if err := p.check(b, err); err != nil {
-		if place, ok := p.In.(RepairablePlace); ok {
-			place.ReadFailed()
-		}
+		p.reportFailure()
 		return "", err
 	}
 	return string(b[:p.Bytes]), nil
+}
+
+func (p *Placed) reportFailure() {
+	if place, ok := p.In.(RepairablePlace); ok {
+		place.ReadFailed()
+	}
 }
 
 // load reads the bytes that *from points to, and splits them into the trace context, the envelope and the
@@ -186,11 +199,11 @@ func (a *Answer) Load() error { return load(&a.Trace, &a.Envelope, &a.Payload, &
 // Unread returns the payloads that [Result.Load] could not read.
 func (r *Result) Unread() (all []Stored) {
 	if r.placed != nil {
-		return []Stored{{r.ID, *r.placed}}
+		return []Stored{{r.ID, r.placed.asSent()}}
 	}
 	for i := range r.Deliveries {
 		if d := &r.Deliveries[i]; d.placed != nil {
-			all = append(all, Stored{d.ID, *d.placed})
+			all = append(all, Stored{d.ID, d.placed.asSent()})
 		}
 	}
 	return all
@@ -201,7 +214,7 @@ func (a *Answer) Unread() []Stored {
 	if a.placed == nil {
 		return nil
 	}
-	return []Stored{{a.Messages[0].ID, *a.placed}}
+	return []Stored{{a.Messages[0].ID, a.placed.asSent()}}
 }
 
 // Supply fills in the payloads that [Result.Load] could not read, using copies that the caller obtained
@@ -222,8 +235,11 @@ func (a *Answer) Supply(copies map[MessageID][]byte) {
 }
 
 func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Placed, b []byte) {
-	if p := *from; p != nil && p.Matches(b) {
-		_ = fill(trace, envelope, payload, from, string(b)) // After an error, the payload stays unread.
+	if *from == nil {
+		return
+	}
+	if text, ok := (*from).RawCopy(b); ok {
+		_ = fill(trace, envelope, payload, from, text) // After an error, the payload stays unread.
 	}
 }
 
@@ -272,19 +288,35 @@ type PlaceReader struct {
 	data []byte // the buffered bytes, which were read from "in" starting at offset "at"
 }
 
-// Read returns a payload: as it was sent if p is from [SavedQueue.Messages], and otherwise as it is stored.
-// The error is an [*UnreadError].
+// Read returns a payload. The error is an [*UnreadError].
 func (r *PlaceReader) Read(p *Placed) (string, error) {
-	text, err := p.text(r.from(p))
-	if err != nil || !p.expands {
-		return text, err
+	e, ok := p.In.(expanding)
+	if !ok {
+		return p.text(r.from(p))
 	}
-	return p.layout.expand(text)
+	text, err := e.raw.text(r.from(&e.raw))
+	if err != nil {
+		return "", err
+	}
+	return e.raw.layout.expand(text)
 }
 
-// Check returns a payload's stored bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
+// Check returns a payload's bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
 // not report a failed read to the [Place] that holds the payload.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
+	e, ok := p.In.(expanding)
+	if !ok {
+		return r.check(p)
+	}
+	b, err := r.check(&e.raw)
+	if err != nil {
+		return nil, err
+	}
+	text, err := e.raw.layout.expand(string(b))
+	return []byte(text), err
+}
+
+func (r *PlaceReader) check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)
 	if err := p.check(b, err); err != nil {
 		return nil, err

@@ -13,4 +13,6 @@
 //   - Metric labels come from fixed sets.
 //
 // DESIGN.md gives the reasons and the rejected alternatives.
+//
+// Applications should use package client. This package is for programs that embed a node.
 package httpapi

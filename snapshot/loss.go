@@ -55,7 +55,7 @@ func (all Losses) sharedBy(m *fsm.MessageRecord) *Loss {
 	return &all[i]
 }
 
-// OfMessages takes a list of ids from [fsm.Image.Stored], and returns it with each shared payload replaced
+// OfMessages takes a list of ids from [fsm.Image.Raw], and returns it with each shared payload replaced
 // by all the messages that have lost it.
 func (all Losses) OfMessages(m *fsm.Machine) Losses {
 	messages := slices.DeleteFunc(slices.Clone(all), func(l Loss) bool { return m.IsShared(l.First) })
@@ -94,7 +94,7 @@ func (all Losses) Drop(m *fsm.Machine) {
 
 // LeftOut returns the messages whose payloads were missing from the snapshot that m was read from.
 func LeftOut(m *fsm.Machine) (all Losses) {
-	for s := range m.Image().StoredIn(fsm.Nowhere) {
+	for s := range m.Image().Raw().StoredIn(fsm.Nowhere) {
 		spool, queue := m.QueueOf(s.ID)
 		all.Add(spool, queue, s.ID, "")
 	}

@@ -110,7 +110,7 @@ func Inline(w io.Writer, r io.Reader, places Places) error {
 // length and checksum. The node that receives the copy must obtain the payloads separately. The cluster
 // must be at log version [fsm.PayloadRepair] or later.
 func Outline(w io.Writer, r io.Reader, places Places) error {
-	return rewrite(w, r, places, nil, func(uint64, *fsm.MessageRecord) error { return nil })
+	return rewrite(w, r, places, nil, &rewriter{change: func(uint64, *fsm.MessageRecord) error { return nil }})
 }
 
 // OutlineBytes returns the size of the copy that [Outline] writes of a snapshot.
@@ -124,15 +124,6 @@ func OutlineBytes(r io.Reader, places Places) (int64, error) {
 func ReadHeader(r io.Reader, places Places) (fsm.HeaderRecord, error) {
 	_, header, err := begin(r, places)
 	return header, err
-}
-
-// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. For
-// each message it calls the place callback, which may change the location of the message's payload. If the
-// location is [fsm.Nowhere], the snapshot left the payload out, and the callback must set a location. If
-// the snapshot is still at log version [fsm.BaseVersion], the copy includes all payloads and the callback
-// is not called. For a shared payload, it is called once, as if that were a message of its topic.
-func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
-	return rewrite(w, r, nil, to, place)
 }
 
 // InlineBytes returns the number of bytes that [Inline] writes: the size of the snapshot with each
@@ -157,13 +148,13 @@ func (n *countingWriter) Write(b []byte) (int, error) {
 }
 
 func inline(w io.Writer, r io.Reader, places Places, read func(*fsm.Placed) (string, error)) error {
-	return rewrite(w, r, places, nil, func(_ uint64, m *fsm.MessageRecord) (err error) {
+	return rewrite(w, r, places, nil, &rewriter{change: func(_ uint64, m *fsm.MessageRecord) (err error) {
 		if m.Placed != nil {
 			m.Payload, err = read(m.Placed)
 			m.Placed = nil
 		}
 		return err
-	})
+	}})
 }
 
 // rewriter copies the records of a snapshot. It calls its change function for each message, to decide
@@ -172,6 +163,8 @@ type rewriter struct {
 	out    *blockWriter
 	files  *numbered // the files that the copy refers to, or nil
 	change func(queue uint64, m *fsm.MessageRecord) error
+	// unshared, if not nil, collects the shared texts by publish id, so that each message gets its own copy.
+	unshared map[fsm.MessageID]sharedText
 
 	queue   uint64
 	message fsm.MessageRecord
@@ -180,12 +173,12 @@ type rewriter struct {
 // rewrite copies a snapshot from r to w. A snapshot can refer to payload files by name. The argument
 // "from" resolves the names in the original to files, and "to" provides the names to write into the copy.
 // Either may be nil.
-func rewrite(w io.Writer, r io.Reader, from, to Places, change func(uint64, *fsm.MessageRecord) error) error {
+func rewrite(w io.Writer, r io.Reader, from, to Places, c *rewriter) error {
 	in, header, err := begin(r, from)
 	if err != nil {
 		return err
 	}
-	c, form := &rewriter{change: change}, in.version
+	form := in.version
 	switch {
 	case to == nil:
 	case header.Rules == 0:
@@ -223,7 +216,9 @@ func (c *rewriter) record(d *decoder) error {
 	record := d.Rest
 	switch kind := d.Byte(); kind {
 	case recordMessage:
-		c.message = d.message()
+		if c.message = d.message(); c.message.Shares && c.unshared != nil {
+			c.unshare(d)
+		}
 		if err := c.place(d); err != nil {
 			return err
 		}
@@ -231,6 +226,10 @@ func (c *rewriter) record(d *decoder) error {
 		return nil
 	case recordShared:
 		c.queue, c.message = d.shared()
+		if c.unshared != nil {
+			c.unshared[fsm.MessageID{Queue: c.queue, Message: c.message.Number}] = sharedText{c.message.Payload, c.message.Placed}.clone()
+			return d.failure()
+		}
 		if err := c.place(d); err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 		out.buf = appendSpool(out.buf, s)
 		n.spools++
 	}
-	texts := &textSource{files: files, salvage: salvage}
+	texts := &textSource{files: files, image: img, salvage: salvage}
 	for topic, m := range img.SharedPayloads() {
 		if !texts.prepare(out, topic, &m, version) {
 			break

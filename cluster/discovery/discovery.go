@@ -2,6 +2,8 @@
 //
 // Its results are only hints: a node's last known address, and what the node announces about
 // itself. The Raft configuration alone decides which nodes are members of the cluster.
+//
+// This package is a part of the server. It stays compatible, but applications should use package client.
 package discovery
 
 import (

@@ -5,4 +5,6 @@
 // Every acknowledged write is on disk and is recorded in a separate mark file, so the next start detects
 // missing entries. A disk error stops the node. The error is never returned to Raft, because Raft cannot
 // handle it.
+//
+// This package is a part of the server. It stays compatible, but applications should use package client.
 package storage

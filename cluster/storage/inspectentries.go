@@ -45,22 +45,10 @@ type LogEntry struct {
 // Entries yields the entries in an inclusive range of indexes. A damaged entry is yielded with the kind
 // EntryDamaged, and is added to [Inspection.Damages]. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
-	return func(yield func(LogEntry) bool) {
-		i.storedEntries(from, to)(func(e LogEntry) bool { return yield(i.expanded(e)) })
-	}
+	return i.entries(from, to, i.KeepCompressed)
 }
 
-// expanded gives the entry's commands the payloads that were sent. They can no longer be replayed after that.
-func (i *Inspection) expanded(e LogEntry) LogEntry {
-	if !i.KeepCompressed {
-		for n := range e.Batch.Commands {
-			e.Batch.Commands[n] = *e.Batch.Commands[n].Expanded()
-		}
-	}
-	return e
-}
-
-func (i *Inspection) storedEntries(from, to uint64) iter.Seq[LogEntry] {
+func (i *Inspection) entries(from, to uint64, raw bool) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		if i.log == nil {
 			return
@@ -76,7 +64,7 @@ func (i *Inspection) storedEntries(from, to uint64) iter.Seq[LogEntry] {
 			if err != nil {
 				return yield(i.damagedEntry(index, err))
 			}
-			e, err := decodeLog(i.dir, l)
+			e, err := decodeLog(i.dir, l, raw)
 			if err != nil {
 				return yield(i.damagedEntry(index, err))
 			}
@@ -94,12 +82,17 @@ func (i *Inspection) damagedEntry(index uint64, err error) LogEntry {
 	return e
 }
 
-func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
+func decodeLog(path string, l *raft.Log, raw bool) (e LogEntry, err error) {
 	e = LogEntry{Index: l.Index, Term: l.Term, Kind: EntryOther, AppendedAt: l.AppendedAt}
 	switch l.Type {
 	case raft.LogCommand:
 		e.Kind = EntryBatch
-		if e.Batch, err = fsm.DecodeBatch(l.Data); err != nil {
+		if raw {
+			err = e.Batch.DecodeRaw(l.Data, "")
+		} else {
+			err = e.Batch.Decode(l.Data)
+		}
+		if err != nil {
 			err = fmt.Errorf("entry %d is not a batch that this version can read: %w", l.Index, err)
 		}
 		e.Batch = e.Batch.Unbundled()
@@ -132,9 +125,9 @@ func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 		from := max(from, first)
 		s := &state{relieve: forget, expands: !i.KeepCompressed}
 		s.begin(i, from)
-		for e := range i.storedEntries(min(from, s.index+1), to) {
+		for e := range i.Entries(min(from, s.index+1), to) {
 			s.apply(i, &e)
-			if e.Index >= from && !yield(i.expanded(e)) {
+			if e.Index >= from && !yield(e) {
 				return
 			}
 		}

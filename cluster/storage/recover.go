@@ -114,7 +114,7 @@ func (r *Remains) replay(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 	}
 	s := &state{relieve: relieve}
 	s.begin(r.i, from)
-	for e := range r.i.storedEntries(from, math.MaxUint64) {
+	for e := range r.i.entries(from, math.MaxUint64, true) {
 		if s.apply(r.i, &e); s.err != nil {
 			break
 		}

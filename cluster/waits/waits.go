@@ -6,6 +6,8 @@
 //
 // The [List] wakes a waiter only if the queue has more receivable messages than waiters with a turn. A
 // message is receivable if it is visible and the queue's rate limit allows a receive.
+//
+// This package is a part of the server. It stays compatible, but applications should use package client.
 package waits
 
 import (

@@ -9,4 +9,6 @@
 //     batch) has been applied, in time order.
 //   - The model calls none of the logic of package fsm. It has its own copy of the bounds, settings and
 //     defaults.
+//
+// This package serves the server's tests. It stays compatible, but is not meant for applications.
 package model

@@ -70,7 +70,7 @@ func decodeProposal(b *fsm.Batch, data []byte) (runs []callRun, err error) {
 		total += commands
 		runs = append(runs, callRun{commands, call})
 	}
-	err = b.DecodeSharedCommands(data, asString(data))
+	err = b.DecodeRawCommands(data, asString(data))
 	if err == nil && (uint64(len(b.Commands)) != total || total == 0) {
 		err = peer.ErrBadFrame
 	}

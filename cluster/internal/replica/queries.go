@@ -124,11 +124,11 @@ func (r *Replica) ImageNow() *fsm.Image {
 	return r.m.ImageAt(r.NowMs())
 }
 
-// NextStored calls [fsm.Machine.NextStored].
+// NextStored calls [fsm.Machine.NextRaw].
 func (r *Replica) NextStored(dst []fsm.Stored, from fsm.MessageID) []fsm.Stored {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.m.NextStored(dst, from)
+	return r.m.NextRaw(dst, from)
 }
 
 // QueueOf calls [fsm.Machine.QueueOf].

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/internal/snapshotter"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -91,5 +93,59 @@ func TestASnapshotThatIsDueAtAStartWaitsForALeader(t *testing.T) {
 			taken, _ := n.store.Snapshots.List()
 			return len(taken) > 0
 		})
+	})
+}
+
+func TestAnIdleNodeTidiesUp(t *testing.T) {
+	for name, memory := range map[string]func(string, *Config){"in memory": inMemory(64 << 20), "in files": inMemory(64 << 10)} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				n := newCluster(t, 1, func(name string, cfg *Config) {
+					memory(name, cfg)
+					cfg.tuning.snapshotBytes = 64 << 20
+				}).leader()
+				afterRest := func() *raft.SnapshotMeta {
+					time.Sleep(40 * time.Second)
+					taken, _ := n.store.Snapshots.List()
+					if len(taken) == 0 {
+						t.Fatal("an idle node has taken no snapshot")
+					}
+					return taken[0]
+				}
+				makeQueue(t, n, "q")
+				for i := range 24 {
+					retryUntilKnown(t, n, keyed("q", key(i), filler.Text(64<<10)))
+				}
+				full := afterRest()
+				mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+				empty := afterRest()
+				if empty.Index == full.Index || empty.Size > 1<<10 {
+					t.Errorf("an emptied node keeps the snapshot %+v", empty)
+				}
+				if makeQueue(t, n, "q"); afterRest().ID != empty.ID {
+					t.Error("a tidy node has taken another snapshot")
+				}
+			})
+		})
+	}
+}
+
+func TestRemovedCopiesCountTowardASnapshot(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		const queues, publishes = 20, 100
+		n := newCluster(t, 1, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes = 1 << 40 }).leader()
+		mustDo(t, n, fsm.Command{Op: fsm.OpCreateTopic, Topic: "t"})
+		for i := range queues {
+			makeQueue(t, n, key(i))
+			mustDo(t, n, fsm.Command{Op: fsm.OpSubscribe, Topic: "t", Queue: key(i), Subscription: new(fsm.Subscription)})
+		}
+		n.DoAll(within(t), slices.Repeat([]fsm.Command{{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: "t"}}, publishes))
+		stored := n.snapshots.Measure().Bytes
+		for i := range queues {
+			mustDo(t, n, fsm.Command{Op: fsm.OpDeleteQueue, Queue: key(i)})
+		}
+		if removed := n.snapshots.Measure().Bytes; removed-stored < 30*queues*publishes {
+			t.Errorf("the growth is %d bytes with the copies, and %d without them", stored, removed)
+		}
 	})
 }

@@ -14,13 +14,14 @@ type PayloadMark struct {
 	applied  int64 // the total bytes of the payloads applied so far
 	copies   int64 // see [fsm.Machine.CopyBytes]
 	written  int64 // see [backlog.Store.Written]
+	copied   int64 // the number of copies that publishes have made so far
 }
 
 // PayloadMark returns the counters as they are now.
 func (r *Replica) PayloadMark() PayloadMark {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return PayloadMark{int64(r.m.PayloadSizes().InMemory), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written()}
+	return PayloadMark{int64(r.m.PayloadSizes().InMemory), r.payloadBytes.Load(), r.m.CopyBytes(), r.cfg.Payloads.Written(), r.copied}
 }
 
 // SnapshotBytes estimates the size of a snapshot at m, from the size of the one at earlier and the growth of
@@ -34,6 +35,14 @@ func (m PayloadMark) SnapshotBytes(earlier PayloadMark, size, grown int64) int64
 // ShrunkSince estimates how much smaller a snapshot at m would be than one at earlier.
 func (m PayloadMark) ShrunkSince(earlier PayloadMark) int64 {
 	return earlier.inMemory + earlier.copies - m.inMemory - m.copies
+}
+
+// CopiesGoneSince estimates the bytes of log that a restart would replay in the time that it needs for the
+// copies that were published and removed between earlier and m. The log has one command for all copies.
+func (m PayloadMark) CopiesGoneSince(earlier PayloadMark) int64 {
+	const copyBytes = 40 // half of what [fsm.Machine.CopyBytes] counts for a copy
+	remaining := max(m.copies-earlier.copies, 0) / 2
+	return max((m.copied-earlier.copied)*copyBytes-remaining, 0)
 }
 
 // RewrittenSince estimates how many payload bytes were appended to the log between earlier and m, and are
@@ -67,4 +76,12 @@ func payloadBytes(b *fsm.Batch) (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// copiesMade estimates how many messages the publishes among the results have stored.
+func copiesMade(results []fsm.Result) (n int64) {
+	for i := range results {
+		n += int64(len(results[i].Targets) * max(len(results[i].Sent), 1))
+	}
+	return n
 }

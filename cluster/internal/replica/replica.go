@@ -46,6 +46,7 @@ type Replica struct {
 
 	mu     sync.RWMutex
 	m      *fsm.Machine
+	copied int64 // see [PayloadMark]
 	failed error // once this is set, no more entries are applied
 
 	index        atomic.Uint64 // the index of the last applied batch or restored snapshot
@@ -106,6 +107,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	r.mu.Lock()
 	revision := r.m.Revision()
 	r.results = r.m.ApplyInto(r.results, l.Index, *b)
+	r.copied += copiesMade(r.results)
 	r.index.Store(l.Index)
 	r.rules.Store(uint32(r.m.Rules()))
 	if l.Index%HashEvery == 0 {

@@ -9,7 +9,7 @@ import (
 // relative to the size of the state, a node under a light but steady load would count as idle, take early
 // snapshots, and write more bytes for each send.
 type idleDetector struct {
-	bytes  int64 // the bytes that a snapshot would have freed at the previous check
+	bytes  int64 // the bytes appended to the log, at the previous check
 	checks int   // the number of consecutive checks at which the log had hardly grown
 }
 
@@ -18,15 +18,21 @@ const (
 	restChecks = 30
 )
 
-// due reports whether the node is idle and its log is long enough for an early snapshot. An idle node can
-// afford such a snapshot, which shortens the replay at its next start. Call due once for each periodic
-// check.
-func (r *idleDetector) due(g Growth, minBytes int64) bool {
-	if r.checks++; g.Bytes-r.bytes >= restBytes {
+// check reports whether the node is idle. Call it once for each periodic check.
+func (r *idleDetector) check(logBytes int64) bool {
+	if r.checks++; logBytes-r.bytes >= restBytes {
 		r.checks = 0
 	}
-	r.bytes = g.Bytes
-	return r.checks >= restChecks && g.Bytes >= max(minBytes, g.Limit/8)
+	r.bytes = logBytes
+	return r.checks >= restChecks
+}
+
+// untidy reports whether an idle node should take a snapshot, because the given stale bytes have reached an
+// eighth of the last one. The cost of these snapshots therefore stays linear. A snapshot counts as at least an
+// eighth of minBytes, so that a few commands do not cause one.
+func untidy(stale, snapshot, minBytes int64) bool {
+	const part = 8
+	return stale >= max(snapshot, minBytes/part)/part
 }
 
 // drainDetector notices when payloads disappear faster than the log grows. Postponing a snapshot then pays
@@ -34,18 +40,15 @@ func (r *idleDetector) due(g Growth, minBytes int64) bool {
 type drainDetector struct {
 	payloads, logBytes int64 // the bytes of payloads and the log's size, at the previous check
 	gained             int64 // how much their sum has shrunk during the drain
-	paused             int   // the number of consecutive checks at which it has not shrunk
 }
 
 // check reports whether, since the previous call, the payloads have shrunk by more bytes than
-// the Raft log has grown. While many payloads remain, a drain outlasts a pause of up to restChecks calls,
-// unless sends undo what it has gained.
+// the Raft log has grown. While many payloads remain, a drain outlasts a pause until the log's
+// growth undoes what it has gained.
 func (d *drainDetector) check(payloads, logBytes int64) bool {
 	gain := d.payloads - payloads - (logBytes - d.logBytes)
 	d.payloads, d.logBytes, d.gained = payloads, logBytes, max(d.gained+gain, 0)
-	if d.paused++; gain > 0 {
-		d.paused = 0
-	} else if d.paused > restChecks || payloads < replica.MinRewriteBytes {
+	if paused := gain <= 0; paused && payloads < replica.MinRewriteBytes {
 		d.gained = 0
 	}
 	return d.gained > 0

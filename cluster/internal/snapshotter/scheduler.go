@@ -90,9 +90,10 @@ type lastSnapshot struct {
 
 // Growth describes how much space a new snapshot would free, and at what amount a snapshot is due.
 type Growth struct {
-	Bytes int64 // the bytes that a snapshot would free
-	Limit int64 // a snapshot is due when Bytes reaches this
-	Any   bool  // a snapshot would free something, however little
+	Bytes  int64 // the bytes that a snapshot would free
+	Limit  int64 // a snapshot is due when Bytes reaches this
+	Any    bool  // a snapshot would free something, however little
+	Untidy bool  // a snapshot is due once the node is idle
 }
 
 // Run takes a snapshot whenever one is due. If the disk is low on space, a snapshot is due as soon as it
@@ -125,18 +126,18 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			}
 		}
 		needed = needed || g.Any && time.Now().After(again) && s.awaited()
-		if idle.due(g, s.cfg.MinBytes) && time.Now().After(again) {
-			g.Limit = min(g.Limit, g.Bytes)
-		}
+		tidying := idle.check(s.cfg.Store.Log.Bytes.Load()) && g.Untidy
 		draining := drain.postpones(s.cfg.Replica.Shared().PayloadSizes(), s.cfg.Store.Log.Bytes.Load(), g.Bytes, s.slack())
-		if (g.Bytes < g.Limit || s.replaying()) && !needed {
+		due := tidying || g.Bytes >= g.Limit
+		if (!due || s.replaying()) && !needed {
 			free = 0
 			continue
 		}
 		if free++; s.peerSaving() {
 			free = 0
 		}
-		if !needed && (draining || !snapshotTurn(free, s.rank(), g.Bytes, g.Limit, s.slack())) {
+		postponed := draining && !tidying // A drain is over once the node is idle.
+		if !needed && (postponed || !snapshotTurn(free, s.rank(), g.Bytes, g.Limit, s.slack())) {
 			continue
 		}
 		begun := time.Now()
@@ -145,7 +146,10 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			s.cfg.Replica.SpillBeforeSnapshot()
 		}
 		err := s.Compact()
-		drain = drains{}
+		if tidying {
+			runtime.GC() // This also deletes the consumed payload files that no snapshot has referred to.
+		}
+		idle, drain = idleDetector{}, drains{}
 		again = time.Now().Add(snapshotRetry + snapshotRests*time.Since(begun))
 		if err != nil {
 			s.cfg.Failures.Inc()
@@ -158,8 +162,10 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 // Measure returns the growth since the last snapshot, and updates how much disk space is reserved for the
 // next snapshot.
 //
-// A snapshot is due in either of two cases:
-//   - The log has grown by the size of the last snapshot.
+// A snapshot is due in any of these cases:
+//   - The log has grown by the size of the last snapshot. The copies of a publish that have come and gone
+//     count too, because a restart makes them again.
+//   - The state has shrunk by that much.
 //   - The unused bytes in the payload files have reached the size of the last snapshot. Unless disk space
 //     is short, they must also be at least a quarter of the payload bytes on disk. Waiting for that share
 //     gives files time to become entirely unused, and such files can be deleted without copying anything.
@@ -187,14 +193,14 @@ func (s *Scheduler) Measure() Growth {
 		waste += s.waste.Sparse
 	}
 	rewritten := payloads.RewrittenSince(s.last.payloads)
-	g := Growth{Bytes: grown - rewritten, Limit: max(s.limit(), rewritten), Any: grown+waste > 0}
+	replayed, shrunk := grown+payloads.CopiesGoneSince(s.last.payloads), max(payloads.ShrunkSince(s.last.payloads), 0)
+	g := Growth{Bytes: replayed - rewritten, Limit: max(s.limit(), rewritten), Any: grown+waste > 0}
+	g.Untidy = untidy(replayed+shrunk+waste, s.last.size, s.cfg.MinBytes)
 	g.Bytes -= min(min(payloads.SpilledSince(s.last.payloads), placed)/4*3, s.slack())
 	if s.cfg.Disk.Tight() || waste >= placed/4 {
 		g.Bytes = max(g.Bytes, waste)
 	}
-	if s.cfg.Disk.Low() { // A purge or a delete frees no space while the last snapshot holds its payloads.
-		g.Bytes = max(g.Bytes, payloads.ShrunkSince(s.last.payloads))
-	}
+	g.Bytes = max(g.Bytes, shrunk) // A purge or a delete frees no space while the last snapshot holds its payloads.
 	if !s.cfg.Disk.Tight() {
 		g.Limit = max(g.Limit, withHeaders(s.last.size, s.cfg.Store.Log.Entries.Load()-s.last.entries))
 	}

@@ -51,15 +51,16 @@ func TestADrainFromDiskPostponesASnapshotWithinBounds(t *testing.T) {
 func TestEarlySnapshotWhenIdle(t *testing.T) {
 	const minBytes = 64 << 20
 	for _, c := range []struct {
-		name                   string
-		bytes, perCheck, limit int64
-		want                   bool
+		name                      string
+		bytes, perCheck, snapshot int64
+		want                      bool
 	}{
 		{"idle after a burst", 200 << 20, 0, 800 << 20, true},
 		{"a trickle after a burst", 200 << 20, 100, 800 << 20, true},
 		{"400 small sends a second", 200 << 20, 400 * 50, 800 << 20, false},
 		{"little log beside a large snapshot", 80 << 20, 0, 800 << 20, false},
-		{"less log than is ever worth a snapshot", 30 << 20, 0, minBytes, false},
+		{"an emptied node", 16 << 20, 0, 16 << 20, true},
+		{"less log than is ever worth a snapshot", 500 << 10, 0, 0, false},
 	} {
 		var idle idleDetector
 		got := false
@@ -67,7 +68,7 @@ func TestEarlySnapshotWhenIdle(t *testing.T) {
 			if got {
 				t.Errorf("%s: due after only %d checks", c.name, i)
 			}
-			got = idle.due(Growth{Bytes: c.bytes + i*c.perCheck, Limit: c.limit}, minBytes)
+			got = idle.check(c.bytes+i*c.perCheck) && untidy(c.bytes, c.snapshot, minBytes)
 		}
 		if got != c.want {
 			t.Errorf("%s: due: %t", c.name, got)
@@ -94,11 +95,11 @@ func TestASnapshotWaitsWhileABacklogDrains(t *testing.T) {
 	}
 }
 
-func TestADrainOutlastsAShortPause(t *testing.T) {
+func TestADrainOutlastsAPauseUntilItsGainIsUndone(t *testing.T) {
 	var drain drainDetector
 	drain.check(200<<20, 200<<20)
-	for i := range restChecks + 2 {
-		if got := drain.check(100<<20, 201<<20); got != (i <= restChecks) {
+	for i := range int64(12) {
+		if got := drain.check(100<<20, (201+10*i)<<20); got != (i < 10) {
 			t.Errorf("after %d checks without progress, the snapshot waits: %t", i, got)
 		}
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -62,6 +63,56 @@ func TestAWrongClockBesideADeadNode(t *testing.T) {
 		await.Until(t, "the clocks agree again", func() bool { return len(c.nodes["a"].Overview(t.Context()).Warnings) == 0 })
 		same("in the end")
 	})
+}
+
+func TestDeadlinesPassAfterTheClocksAreSetBack(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newCluster(t, size, nil)
+				setClocks := func(skew time.Duration) {
+					for _, n := range c.others() {
+						c.skew[name(n)].Store(int64(skew))
+					}
+					time.Sleep(5 * time.Second)
+				}
+				setClocks(8 * time.Hour)
+				patch := fsm.Patch{Set: fsm.FieldDedupWindow | fsm.FieldLeaseTimeout, To: fsm.Settings{DedupWindowSeconds: 20, LeaseTimeoutSeconds: 2}}
+				mustDo(t, c.leader(), fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: patch})
+				setClocks(0)
+
+				visibleAfter := func(wait time.Duration, want uint64) {
+					t.Helper()
+					time.Sleep(wait)
+					if s := stats(t, c.leader(), "q"); s.Visible != want {
+						t.Errorf("the queue has %+v, want %d visible", s, want)
+					}
+				}
+				delayed := keyed("q", "k", "")
+				delayed.DelaySeconds = 2
+				mustDo(t, c.leader(), delayed)
+				visibleAfter(2*time.Second, 0)
+				visibleAfter(3*time.Second, 1)
+				restarted := name(c.leader())
+				c.stop(restarted)
+				c.start(restarted)
+				time.Sleep(5 * time.Second)
+				mustDo(t, c.leader(), fsm.Command{Op: fsm.OpReceive, Queue: "q"})
+				visibleAfter(2*time.Second, 0)
+				visibleAfter(3*time.Second, 1)
+				if r := mustDo(t, c.leader(), delayed); r.Code != fsm.CodeDuplicate {
+					t.Errorf("a retry gives %+v", r)
+				}
+				if w := c.leader().Overview(t.Context()).Warnings; len(w) != 1 || !strings.Contains(w[0], "by 7h59m") {
+					t.Errorf("the warnings are %q", w)
+				}
+				setClocks(8 * time.Hour)
+				if w := c.leader().Overview(t.Context()).Warnings; len(w) != 0 {
+					t.Errorf("once the clocks have caught up, the warnings are %q", w)
+				}
+			})
+		})
+	}
 }
 
 // A follower whose clock differs from the leader's still reports the leader's time, because leases expire

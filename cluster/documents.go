@@ -13,15 +13,15 @@ func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan stru
 
 // NowMs returns this node's estimate of log time, the cluster-wide clock that the leader stamps on log
 // entries, in Unix milliseconds.
-func (n *Node) NowMs() int64 { return n.clock.NowMs() }
+func (n *Node) NowMs() int64 { return n.replica.Slewed(n.clock.NowMs()) }
 
 // LeaderTimeMs returns log time by this node's clock. It reports false unless this node leads and a quorum's
-// clocks support that time.
+// clocks support that time. Unlike [Node.NowMs], it follows clocks that are set back.
 func (n *Node) LeaderTimeMs() (int64, bool) {
 	if nowMs := n.logTime.TrustedMs(); nowMs != 0 {
 		return nowMs, n.raft.Serving()
 	}
-	return n.NowMs(), false
+	return n.clock.NowMs(), false
 }
 
 // Alone reports whether this node is the only member of its cluster.

@@ -140,6 +140,7 @@ var (
 	descBehind   = desc("member_behind", "1 if a reachable member does not keep up with the log, with the reason. It is absent otherwise.", "member", "reason")
 	descOld      = desc("member_outdated", "1 if a member's version cannot read the log, so that nothing is replicated to it.", "member")
 	descClocks   = desc("clocks_disagree", "1 if no quorum of voters agrees on the time. Deadlines may then pass late, but never early.")
+	descAhead    = desc("log_time_ahead_seconds", "How far log time is ahead of the clocks after they were set back. It reaches 0 within twice that time.")
 	descSplit    = desc("cluster_split", "1 if a node that this one should join, or that has a member's name, belongs to another cluster.")
 	descSetBack  = desc("member_set_back", "1 if a member recently started on an old copy of its data directory, or on a clone of one that is in use.", "member")
 	descHealthy  = desc("cluster_healthy", "1 if writes work, as this node sees it.")
@@ -149,7 +150,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descClocks, descSplit, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descClocks, descAhead, descSplit, descSetBack} {
 		ch <- d
 	}
 	for _, d := range slices.Concat(queueDescs, topicDescs) {
@@ -180,6 +181,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	flag(descFull, s.DiskFull)
 	flag(descClocks, c.n.logTime.Dispute() != nil)
+	gauge(descAhead, c.n.logTimeAhead().Seconds())
 	flag(descSplit, c.n.splitBrain() != "")
 	flag(descNodeFull, c.n.cfg.Memory.Full(), fsm.OnMemory)
 	flag(descNodeFull, c.n.disk.Low(), fsm.OnDisk)

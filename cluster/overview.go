@@ -163,6 +163,9 @@ func (n *Node) warnings() (texts []string) {
 	if d := n.logTime.Dispute(); d != nil {
 		texts = append(texts, d.Error())
 	}
+	if ahead := n.logTimeAhead(); ahead > 0 {
+		texts = append(texts, n.aheadWarning(ahead))
+	}
 	texts = append(texts, n.checker.Warnings()...)
 	texts = append(texts, n.repair.Warnings()...)
 	for _, s := range n.raft.Servers() {

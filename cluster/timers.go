@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -16,8 +17,9 @@ const (
 )
 
 // advanceTime proposes an empty entry if an expiry is due and no other traffic advances log
-// time.
+// time. It also logs when log time gets ahead of the clocks, and when that ends.
 func (n *Node) advanceTime(stop <-chan struct{}) {
+	wasAhead := false
 	for step := timeStep; ; {
 		select {
 		case <-time.After(step):
@@ -25,6 +27,7 @@ func (n *Node) advanceTime(stop <-chan struct{}) {
 			return
 		}
 		step = timeStep
+		wasAhead = n.logAhead(wasAhead)
 		n.batcher.AwaitFutures()
 		if !n.raft.Serving() || !n.batcher.Idle() || !n.replica.Due(0) {
 			continue
@@ -38,4 +41,35 @@ func (n *Node) advanceTime(stop <-chan struct{}) {
 		}
 		cancel()
 	}
+}
+
+// logTimeAhead returns how far log time is ahead of the clocks because they were set back, or 0.
+func (n *Node) logTimeAhead() time.Duration {
+	clockMs := n.logTime.TrustedMs()
+	ahead := time.UnixMilli(n.replica.Slewed(clockMs)).Sub(time.UnixMilli(clockMs))
+	unknown := clockMs == 0
+	ordinary := ahead <= 2*n.cfg.tuning.clockLimit // Two nodes may each be that limit away from the agreed time.
+	if unknown || ordinary {
+		return 0
+	}
+	return ahead
+}
+
+func (n *Node) aheadWarning(ahead time.Duration) string {
+	end := n.logTime.Now().Add(ahead).Add(ahead)
+	return fmt.Sprintf("log time is ahead of the clocks by %v, because they were set back. Until %s at the latest, leases, delays, retention "+
+		"and deduplication windows last twice as long, and schedules may be blocked. Check that the clocks are right now",
+		ahead.Round(time.Second), end.UTC().Format(time.RFC3339))
+}
+
+// logAhead reports whether log time is ahead, and logs a change.
+func (n *Node) logAhead(was bool) bool {
+	ahead := n.logTimeAhead()
+	switch {
+	case ahead > 0 && !was:
+		n.log.Warn(n.aheadWarning(ahead))
+	case ahead == 0 && was:
+		n.log.Info("log time is no longer ahead of the clocks")
+	}
+	return ahead > 0
 }

@@ -40,7 +40,7 @@ func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) schedule
 	if utf8.Valid(out.Payload) {
 		out.Text, out.Payload = string(out.Payload), nil
 	}
-	now := c.s.broker.NowMs() / 1000
+	now := schedule.TimeOfDayMs(c.s.broker) / 1000
 	if node, ok := c.s.broker.(schedule.DryRunner); ok {
 		out.Reason = s.Blocked(ctx, node, now)
 	}

@@ -184,6 +184,16 @@ groups:
           summary: "No quorum of {{ $labels.job }} agrees on the time"
           description: "Deduplication windows, delays and leases may end late, and the cluster may reject requests with 503. Fix the clocks that `spoolraft cluster status` shows."
 
+      - alert: SpoolraftLogTimeAhead
+        expr: max by (job) (spoolraft_log_time_ahead_seconds) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clocks of {{ $labels.job }} were set back, and log time is {{ $value | humanizeDuration }} ahead"
+          description: >-
+            Leases, delays, retention and deduplication windows last twice as long, and schedules may be blocked. That ends within
+            {{ printf "2 * %f" $value | query | first | value | humanizeDuration }}. Check that the clocks are right now.
+
       - alert: SpoolraftUnknownOutcomes
         expr: >-
           sum by (job) (increase(spoolraft_http_requests_total{outcome="operation_unconfirmed"}[5m])) > 10

@@ -263,3 +263,19 @@ tests:
           - {labels: '{alertname="SpoolraftSpoolNearlyFull"}', value: 1}
           - {labels: '{alertname="SpoolraftStatesDiffer"}', value: 1}
           - {labels: '{alertname="SpoolraftUnknownOutcomes"}', value: 1}
+
+  - name: clocks that were set back
+    interval: 15s
+    input_series:
+      - {series: 'spoolraft_log_time_ahead_seconds{job="spoolraft", instance="a"}', values: 0x20 28800x20}
+    alert_rule_test:
+      - {alertname: SpoolraftLogTimeAhead, eval_time: 5m}
+      - alertname: SpoolraftLogTimeAhead
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: spoolraft, severity: warning}
+            exp_annotations:
+              summary: The clocks of spoolraft were set back, and log time is 8h 0m 0s ahead
+              description: >-
+                Leases, delays, retention and deduplication windows last twice as long, and schedules may be blocked. That ends within
+                16h 0m 0s. Check that the clocks are right now.

@@ -60,6 +60,7 @@ func (r *rig) apply(cs []fsm.Command) (outs []fsm.Outcome) {
 }
 
 func (r *rig) DoAll(_ context.Context, cs []fsm.Command) []fsm.Outcome { return r.network(cs) }
+func (r *rig) NowMs() int64                                            { return max(r.nowMs(), r.m.NowMs()) }
 func (r *rig) LeaderTimeMs() (int64, bool)                             { return r.nowMs(), true }
 
 func (r *rig) Do(_ context.Context, c *fsm.Command) (fsm.Result, error) {

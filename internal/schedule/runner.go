@@ -29,7 +29,7 @@ type Node interface {
 	DryRunner
 	Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan struct{})
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	// LeaderTimeMs returns log time, and whether this node leads and trusts that time.
+	// LeaderTimeMs returns the time on which the clocks agree, and whether this node leads and trusts that time.
 	LeaderTimeMs() (int64, bool)
 }
 
@@ -68,7 +68,7 @@ func (r *Runner) Collectors() []prometheus.Collector {
 	return []prometheus.Collector{r.ticks, r.blocked}
 }
 
-// Run runs a round at each whole second of log time, until ctx ends.
+// Run runs a round at each whole second, until ctx ends.
 func (r *Runner) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if begunMs, _ := r.node.LeaderTimeMs(); !r.round(ctx) {
@@ -85,6 +85,9 @@ func (r *Runner) round(ctx context.Context) (stored bool) {
 	r.reload()
 	var due []*entry
 	for _, e := range r.entries {
+		if setBack := e.wake > now+checkSeconds; setBack {
+			e.wake, e.dropped = now, min(e.dropped, now)
+		}
 		switch {
 		case !leads || e.Paused:
 			e.wake = 0

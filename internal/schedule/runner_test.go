@@ -185,3 +185,29 @@ func TestTicksSurviveLostRepeatedAndReorderedCommands(t *testing.T) {
 		r.at(100, series(1, 100, 1)...)
 	}
 }
+
+func TestClocksThatAreSetBackRepeatNoTick(t *testing.T) {
+	const ahead = 480 * minute
+	r, d := newRig(t), every(10*minute)
+	d.Missed = "skip"
+	r.put("s", d)
+	r.at(ahead, ahead)
+	r.at(5)
+	r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 1)
+	r.pause(true)
+	r.pause(false)
+	r.put("s", every(5*minute))
+	r.at(10 * minute)
+	r.at(ahead)
+	r.at(ahead+5*minute, ahead+5*minute)
+	r.wantMetric(r.runner.blocked.WithLabelValues("default", "s"), 0)
+}
+
+func TestANewScheduleFollowsClocksThatWereSetBack(t *testing.T) {
+	r := newRig(t)
+	r.elapsed = 480 * minute
+	r.apply(nil)
+	r.elapsed = 15
+	r.put("s", every(10))
+	r.at(20, 20)
+}

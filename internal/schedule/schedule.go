@@ -162,8 +162,16 @@ func (s *Schedule) Blocked(ctx context.Context, node DryRunner, now int64) strin
 		return ""
 	case s.broken != nil:
 		return "this node cannot read the schedule: " + s.broken.Error()
+	case s.awaitsClocks(now):
+		return "the clocks were set back, so the next tick is at " + formatTick(s.clock.next(s.position()))
 	}
 	return s.reason(node.Rejection(ctx, s.index, s.command(0, now)))
+}
+
+// awaitsClocks reports whether the schedule passed its coming tick while the clocks were ahead.
+func (s *Schedule) awaitsClocks(now int64) bool {
+	setBack := s.position() > now+graceSeconds // Less than that can be skew, or a stale reading of the time.
+	return setBack && s.clock.next(now) <= s.position()
 }
 
 // reason explains the rejection of a tick's message. It returns "" for any other result.

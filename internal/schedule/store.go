@@ -13,6 +13,7 @@ import (
 // wraps one of [fsm.ErrNotApplied], [fsm.ErrUnknown] and [fsm.ErrClosed].
 type Store struct {
 	Node interface {
+		logClock
 		Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 		Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	}
@@ -104,6 +105,9 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		doc := was.document
 		if edit(&doc); doc.text() == was.text() {
 			return was, false, nil
+		}
+		if nowMs, setBack := timeOfDayMs(st.Node); setBack && doc.SinceMs == 0 {
+			doc.SinceMs = nowMs // The default is the log time of the change, which is in the future.
 		}
 		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
 		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {

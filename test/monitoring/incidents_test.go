@@ -80,6 +80,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-pending", parts.StartClusterOf(t, binary, 1), loseTargets, []string{"SpoolraftClusterMissing"}},
 		{"spoolraft-split", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), joinClusters, []string{"SpoolraftClusterSplit"}},
 		{"spoolraft-clocks", parts.StartClusterOf(t, binary, 3), moveClocks, []string{"SpoolraftClocksDisagree"}},
+		{"spoolraft-time", parts.StartClusterOf(t, binary, 1), setClockBack, []string{"SpoolraftLogTimeAhead"}},
 		{"spoolraft-disk", parts.StartClusterOf(t, binary, 1), fillDisk, []string{"SpoolraftNodeFull", "SpoolraftDiskNearlyFull"}},
 		{"spoolraft-keys", parts.StartClusterOf(t, binary, 1, "--memory", "64MiB"), keepKeysForAWeek, []string{"SpoolraftKeysWillNotFit"}},
 		{"spoolraft-follower", parts.StartClusterOf(t, binary, 3), stallFollower, []string{"SpoolraftNodeBehind"}},
@@ -260,6 +261,12 @@ func moveClocks(t *testing.T, nodes []*parts.Node, s server) {
 	move(nodes[0], "3600000")
 	s.awaitFiring(t, "spoolraft-clocks", "SpoolraftClockOff")
 	move(nodes[1], "-3600000")
+}
+
+func setClockBack(t *testing.T, nodes []*parts.Node, _ server) {
+	nodes[0].Kill()
+	setClock(t, nodes[0], "-3600000")
+	nodes[0].Start(t)
 }
 
 // setClock shifts a node's clock by offset milliseconds. The shift takes effect when the node next starts.

@@ -22,10 +22,10 @@ func (r *Replica) NextBatch() <-chan struct{} { return r.moved.Wait() }
 // A document is a stored piece of configuration, such as a channel or an API key.
 func (r *Replica) DocumentsChanged() <-chan struct{} { return r.documents.Wait() }
 
-// NowMs returns the clock's time in milliseconds, clamped to the range that the log can hold.
+// NowMs returns the log time for a new entry, clamped to the range that the log can hold.
 func (r *Replica) NowMs() int64 {
 	const maxMs = 1 << 49
-	return min(max(r.cfg.Clock().UnixMilli(), 0), maxMs)
+	return min(max(r.Slewed(r.cfg.Clock().UnixMilli()), 0), maxMs)
 }
 
 // Grows reports whether applying c now would grow the state. See [fsm.Machine.Grows].

@@ -54,6 +54,7 @@ type Replica struct {
 	restored     atomic.Uint64 // the number of snapshots restored so far
 	payloadBytes atomic.Int64  // the total size of the payloads that this process has applied
 	hashes       hashRing
+	slewing      slewing
 
 	toDisk    chan struct{}       // signals that payloads should be moved from memory to disk
 	moved     lifecycle.Broadcast // fired after each batch
@@ -108,6 +109,7 @@ func (r *Replica) Apply(l *raft.Log) any {
 	revision := r.m.Revision()
 	r.results = r.m.ApplyInto(r.results, l.Index, *b)
 	r.copied += copiesMade(r.results)
+	r.slewing.note(r.m.NowMs(), committed)
 	r.index.Store(l.Index)
 	r.rules.Store(uint32(r.m.Rules()))
 	if l.Index%HashEvery == 0 {
@@ -215,6 +217,7 @@ func (r *Replica) swap(m *fsm.Machine) error {
 	r.m = m
 	r.m.DeferExpansion()
 	r.restored.Add(1)
+	r.slewing.note(m.NowMs(), time.Now())
 	r.hashes.clear()
 	r.index.Store(m.AppliedIndex())
 	r.rules.Store(uint32(m.Rules()))

@@ -90,6 +90,11 @@ func allHealthy(o client.Cluster) bool {
 // weakened reports whether a broken link or a slow disk lets fewer voters fail than the healthy ones would allow.
 func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) }
 
+// clocksSetBack reports whether deadlines pass late. That can last for hours, and is no reason to delay a restart.
+func clocksSetBack(o client.Cluster) bool {
+	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "log time is ahead") })
+}
+
 // problems lists what is wrong with the cluster, or returns "" if nothing is.
 func problems(o client.Cluster) string {
 	var faults []string
@@ -177,7 +182,7 @@ func describe(o client.Cluster) string {
 		return "There is no cluster yet, as " + o.SeenBy + " sees it."
 	case o.Healthy:
 		how := "is well"
-		if o.Well < o.Voters || weakened(o) || splitOf(o) != "" {
+		if o.Well < o.Voters || weakened(o) || splitOf(o) != "" || clocksSetBack(o) {
 			how = "goes on, but not all is well"
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)

@@ -10,9 +10,6 @@ first=$1
 if [ $# -ne 1 ] || [ ! -d "$first" ]; then
   echo "No secret was changed, because the nodes in $nodes must have the names of the pods, such as spoolraft-0." >&2
   exit 2
-elif [ ! -d "$first/api" ]; then
-  echo "No secret was changed, because $first has no certificate for clients. Run spoolraft cluster prepare with --renew first." >&2
-  exit 2
 fi
 name=$(basename "$first" -0)
 
@@ -35,7 +32,11 @@ if [ -z "$existing" ]; then
     --from-file="$first/keys" --from-file="$first/gossip.keys" --from-file="$first/sqs.keys"
 fi
 save "$name" "$first" ca.crt
-save "$name-api" "$first/api" tls.crt tls.key ca.crt
+if [ -d "$first/api" ]; then
+  save "$name-api" "$first/api" tls.crt tls.key ca.crt
+else
+  echo "The secret $name-api was left out. If clientTLSSecret names it, run spoolraft cluster prepare with --renew --separate-keys, and then this script again." >&2
+fi
 for node in "$nodes/$name"-*; do
   save "${node##*/}" "$node" tls.crt tls.key ca.crt
 done

@@ -46,7 +46,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: spoolraft}
 ---
-# At bootstrap, this must equal the number of replicas.
+# Only nodes without data need these settings, so a change restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -54,7 +54,10 @@ metadata:
   # Running pods still need it after a rollback to a chart without it.
   annotations: {helm.sh/resource-policy: keep}
 data:
+  # This must equal the number of replicas.
   nodes: "3"
+  # With manual, empty pods wait for "spoolraft cluster bootstrap". With auto, they create a cluster.
+  bootstrap: manual
 ---
 # Clients connect to this service, which routes to ready nodes only.
 apiVersion: v1
@@ -100,7 +103,7 @@ kind: StatefulSet
 metadata:
   name: spoolraft
   labels: {app.kubernetes.io/name: spoolraft}
-  annotations: {spoolraft/pod-checksum: "cfa9ff65ed812175"}
+  annotations: {spoolraft/pod-checksum: "a6692f45c37d8f7c"}
 spec:
   serviceName: spoolraft-nodes
   replicas: 3
@@ -149,7 +152,8 @@ spec:
             - name: SPOOLRAFT_ADVERTISE
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - {name: SPOOLRAFT_JOIN, value: "spoolraft-nodes:7946"}
-            - {name: SPOOLRAFT_BOOTSTRAP, value: manual}
+            - name: SPOOLRAFT_BOOTSTRAP # A rollback to an earlier chart removes the key.
+              valueFrom: {configMapKeyRef: {name: spoolraft-size, key: bootstrap, optional: true}}
             - name: SPOOLRAFT_EXPECT
               valueFrom: {configMapKeyRef: {name: spoolraft-size, key: nodes}}
             - {name: SPOOLRAFT_DATA, value: /data}

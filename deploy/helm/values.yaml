@@ -16,6 +16,11 @@ imagePullSecrets: []
 # Use 3 or 5. Other sizes from 3 to 9 are for the steps of a change.
 replicas: 3
 
+# With manual, pods with empty volumes join a cluster or wait for "spoolraft cluster bootstrap". With
+# auto, they create a cluster if they find none, even after the loss of all volumes. The default is
+# manual if clientTLSSecret is set or an upgrade finds that the cluster exists, and otherwise auto.
+bootstrap: ""
+
 # Clients use TLS on port 8443. With false, they use plain HTTP on port 8080.
 # Traffic between nodes is always encrypted.
 clientTLS: true

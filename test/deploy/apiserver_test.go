@@ -80,6 +80,22 @@ func (c controlPlane) awaitPods(t *testing.T, namespace, want string) {
 	})
 }
 
+const (
+	manualPage           = "docs/operations/kubernetes.md"
+	releasesWithoutChart = 3
+)
+
+// follow installs today's chart as a page says. It returns the shell that ran the page.
+func (c controlPlane) follow(t *testing.T, page string) *exec.Cmd {
+	repo, err := filepath.Abs(root)
+	must(t, err)
+	shell := exec.Command("bash")
+	shell.Dir, shell.Env = t.TempDir(), append(slices.Clone(c.env), "REPO="+repo, "XDG_CONFIG_HOME="+t.TempDir(), "PATH="+binaryDir+":"+testtool.Dir(t, testtool.Kubectl)+":"+os.Getenv("PATH"))
+	parts.RunPage(t, shell, page, 5, strings.NewReplacer())
+	c.awaitPods(t, "default", "serve serve serve")
+	return shell
+}
+
 // standIn is the template of a CustomResourceDefinition for a Prometheus Operator resource. It omits the
 // resource's schema.
 const standIn = `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "%[2]s.monitoring.coreos.com"},
@@ -120,14 +136,24 @@ func TestAPIServer(t *testing.T) {
 
 	t.Run("over the released chart", c.checkUpgradeInPlace)
 	t.Run("changes that endanger the quorum", c.checkRefusals)
+	t.Run("the default bootstrap mode", c.checkDefaultBootstrap)
+
+	t.Run("the manual of each release", func(t *testing.T) {
+		for _, release := range releases.All()[releasesWithoutChart:] {
+			page := filepath.Join(t.TempDir(), release.Name+".md")
+			must(t, os.WriteFile(page, []byte(release.File(t, manualPage)), 0o600))
+			c.follow(t, page)
+			waits := c.kubectl(t, "", "get configmap spoolraft-size -o jsonpath={.data.bootstrap}") != "auto"
+			if hasStep := strings.Contains(release.File(t, manualPage), "cluster bootstrap"); waits != hasStep {
+				t.Errorf("%s: the pods wait for cluster bootstrap: %v, but the page runs it: %v", release.Name, waits, hasStep)
+			}
+			output(t, c.command(t, testtool.Helm, "uninstall", "spoolraft"))
+			c.kubectl(t, "", "delete pods,secrets,configmaps --all")
+		}
+	})
 
 	t.Run("the manual", func(t *testing.T) {
-		repo, err := filepath.Abs(root)
-		must(t, err)
-		shell := exec.Command("bash")
-		shell.Dir, shell.Env = t.TempDir(), append(slices.Clone(c.env), "REPO="+repo, "PATH="+binaryDir+":"+testtool.Dir(t, testtool.Kubectl)+":"+os.Getenv("PATH"))
-		parts.RunPage(t, shell, filepath.Join(repo, "docs/operations/kubernetes.md"), 5, strings.NewReplacer())
-		c.awaitPods(t, "default", "serve serve serve")
+		shell := c.follow(t, filepath.Join(root, manualPage))
 		// A renewal must not undo a change to the API keys.
 		c.kubectl(t, "", `patch secret spoolraft -p {"data":{"keys":"edit"}}`)
 		renew := exec.Command("bash", "-ec", "spoolraft cluster prepare prod --renew; $REPO/deploy/kubernetes-secrets.sh prod default")

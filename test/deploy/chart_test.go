@@ -54,7 +54,7 @@ var variants = map[string][]string{
 
 // declared holds the values with which TestPods runs nodes.
 var declared = []string{
-	"clientTLSSecret=spoolraft-api", "queues.orders.dedupWindowSeconds=3600", "queues.audit:eu=retentionSeconds: 1209600",
+	"bootstrap=manual", "clientTLSSecret=spoolraft-api", "queues.orders.dedupWindowSeconds=3600", "queues.audit:eu=retentionSeconds: 1209600",
 	`topics.events=subscriptions: {"audit:eu": null}`, "schedules.leap.cron=0 0 29 2 *", "schedules.leap.topic=events",
 }
 
@@ -132,6 +132,33 @@ func TestScalingRestartsNoPod(t *testing.T) {
 	}
 }
 
+func TestBootstrapModeWithoutLookups(t *testing.T) {
+	check := func(name, text, want string) {
+		m := decode(t, text)
+		var modes []string
+		for _, env := range m.set.Spec.Template.Spec.Containers[0].Env {
+			if env.Name != "SPOOLRAFT_BOOTSTRAP" {
+				continue
+			}
+			if env.ValueFrom != nil {
+				env.Value = m.size.Data[env.ValueFrom.ConfigMapKeyRef.Key]
+			}
+			modes = append(modes, env.Value)
+		}
+		if !slices.Equal(modes, []string{want}) {
+			t.Errorf("with %s, the pods get the modes %q, want %s", name, modes, want)
+		}
+	}
+	check("the plain manifest", read(t, "kubernetes.yaml"), "manual")
+	for values, want := range map[string]string{
+		"replicas=3": "auto", "bootstrap=manual": "manual", "maintenance=true": "manual",
+		"clientTLSSecret=api": "manual", "clientTLSSecret=api,bootstrap=auto": "auto",
+		"env[0].name=SPOOLRAFT_BOOTSTRAP,env[0].value=manual": "manual",
+	} {
+		check(values, render(t, values), want)
+	}
+}
+
 func TestPlatformValuesReplaceTheDefaults(t *testing.T) {
 	m := decode(t, render(t, slices.Concat(variants["platform"], []string{"networkPolicy.enabled=false"})...))
 	job := m.backup.Spec.JobTemplate.Spec.Template
@@ -190,7 +217,7 @@ func TestADependencyLeavesTheReleaseNameToItsParent(t *testing.T) {
 func TestTheChartRejectsMistakes(t *testing.T) {
 	for value, want := range map[string]string{
 		"image=": "fixed tag", "image=spoolraft": "fixed tag", "image=spoolraft:latest": "fixed tag", "image=registry:5000/spoolraft": "fixed tag",
-		"replicas=2": "replicas", "replica=5": "replica", "dataDirectory=/restored": "dataDirectory", "backup.too=s3:backups": "too",
+		"bootstrap=later": "bootstrap", "replicas=2": "replicas", "replica=5": "replica", "dataDirectory=/restored": "dataDirectory", "backup.too=s3:backups": "too",
 		"quotas.messages=null": "messages", "maintenance=true,partition=1": "set partition to 0", "enabled=false": "condition",
 		"queues.a/b.maxRetries=1": "a/b", "topics.events.subscriptions.audit.filter.id[0]=9007199254740993": "as text",
 	} {

@@ -64,7 +64,7 @@ func checkManifest(t *testing.T, m manifest, known map[string]bool) {
 		}
 		values[env.Name] = env.Value
 	}
-	if values["SPOOLRAFT_JOIN"] != set.Spec.ServiceName+":7946" || values["SPOOLRAFT_BOOTSTRAP"] != "manual" || m.size.Data["nodes"] != fmt.Sprint(*set.Spec.Replicas) {
+	if values["SPOOLRAFT_JOIN"] != set.Spec.ServiceName+":7946" || m.size.Data["nodes"] != fmt.Sprint(*set.Spec.Replicas) {
 		t.Errorf("%d pods expect %v and have the settings %v", *set.Spec.Replicas, m.size.Data, values)
 	}
 	if c := set.Spec.Template.Spec.Containers[0]; c.Args[0] == "serve" {

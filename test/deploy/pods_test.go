@@ -25,8 +25,18 @@ import (
 // installation is the chart's StatefulSet, with real nodes as its pods.
 type installation struct {
 	*kubelet
-	pods []pod
-	kill []func()
+	pods   []pod
+	kill   []func()
+	values []string // the chart's values
+}
+
+// newInstallation prepares the secrets of three pods, but starts none.
+func newInstallation(t *testing.T, values ...string) *installation {
+	in := &installation{kubelet: &kubelet{t, t.TempDir(), parts.LoopbackNetwork(), map[string]map[string]string{}}, values: values}
+	in.run(fmt.Sprintf("cluster prepare prod spoolraft-0=%s spoolraft-1=%s spoolraft-2=%s --host spoolraft,%[2]s,%[3]s", in.address(0), in.address(1), in.address(2)))
+	in.run("context use prod")
+	in.loadSecrets()
+	return in
 }
 
 // spoolraft returns a CLI command as an operator would run it. The CLI reads its saved context from the
@@ -68,7 +78,7 @@ func (in *installation) replacePods(values ...string) {
 		kill()
 	}
 	in.pods, in.kill = nil, nil
-	m := decode(in.t, render(in.t, slices.Concat(declared, values)...))
+	m := decode(in.t, render(in.t, slices.Concat(in.values, values)...))
 	set := m.set
 	in.secrets[m.size.Name] = m.size.Data
 	for i := range int(*set.Spec.Replicas) {
@@ -118,10 +128,7 @@ func TestPods(t *testing.T) {
 		testtool.Need(t, tool)
 	}
 	store := startS3(t)
-	in := &installation{kubelet: &kubelet{t, t.TempDir(), parts.LoopbackNetwork(), map[string]map[string]string{}}}
-	in.run(fmt.Sprintf("cluster prepare prod spoolraft-0=%s spoolraft-1=%s spoolraft-2=%s --host spoolraft,%[2]s,%[3]s", in.address(0), in.address(1), in.address(2)))
-	in.run("context use prod")
-	in.loadSecrets()
+	in := newInstallation(t, declared...)
 	in.replacePods()
 	await.UntilState(t, "an empty pod says that it waits", func() (bool, string) {
 		_, body, _ := in.get(in.pods[0].url("https", "http", "/readyz"))

@@ -35,6 +35,7 @@ func (c controlPlane) checkUpgradeInPlace(t *testing.T) {
 		before := c.kubectl(t, "", identities)
 		for _, flag := range []string{"--reuse-values", "--reset-values"} {
 			output(t, c.helm(t, namespace, tt.to, tt.image, flag))
+			c.hasMode(t, namespace, "manual")
 			c.kubectl(t, "", "delete pods --all --wait=false -n "+namespace)
 			c.awaitPods(t, namespace, "serve serve serve")
 			if after := c.kubectl(t, "", identities); after != before {
@@ -42,6 +43,42 @@ func (c controlPlane) checkUpgradeInPlace(t *testing.T) {
 			}
 		}
 	}
+}
+
+func (c controlPlane) hasMode(t *testing.T, namespace, want string) {
+	t.Helper()
+	if got := c.kubectl(t, "", "get configmap shop-size -o jsonpath={.data.bootstrap} -n "+namespace); got != want {
+		t.Errorf("in %s, the bootstrap mode is %q, want %s", namespace, got, want)
+	}
+}
+
+// checkDefaultBootstrap checks that the mode is manual exactly while Helm knows of a cluster.
+func (c controlPlane) checkDefaultBootstrap(t *testing.T) {
+	const namespace = "bootstrap"
+	c.restrict(t, namespace)
+	kubectl := func(line string) { c.kubectl(t, "", line+" -n "+namespace) }
+	uninstall := func() { output(t, c.command(t, testtool.Helm, "uninstall", "shop", "-n", namespace)) }
+	applyGives := func(mode string) {
+		t.Helper()
+		output(t, c.helm(t, namespace, chart, "image=spoolraft:1"))
+		c.hasMode(t, namespace, mode)
+	}
+	applyGives("auto")
+	c.awaitPods(t, namespace, "serve serve serve")
+	applyGives("auto") // This upgrade may repair an installation that never started.
+
+	kubectl(`patch pod shop-1 --subresource status -p {"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`)
+	kubectl("wait statefulset/shop --for jsonpath={.status.readyReplicas}=1 --timeout 2m")
+	applyGives("manual")
+	uninstall()
+	kubectl("delete pods --all")
+	applyGives("manual")
+	applyGives("manual") // No pod is ready, as after the loss of all data.
+
+	uninstall()
+	kubectl("delete pods,pvc --all --wait=false")
+	kubectl(`patch pvc data-shop-0 -p {"metadata":{"finalizers":null}}`) // Its controller does not run here.
+	applyGives("auto")
 }
 
 // checkRefusals tries upgrades of five pods, of which it marks some as ready.

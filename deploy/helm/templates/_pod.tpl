@@ -61,7 +61,10 @@ spec:
         - name: SPOOLRAFT_ADVERTISE
           valueFrom: {fieldRef: {fieldPath: status.podIP}}
         - {name: SPOOLRAFT_JOIN, value: "{{ $name }}-nodes:7946"}
-        - {name: SPOOLRAFT_BOOTSTRAP, value: manual}
+        {{- if not (contains `"name":"SPOOLRAFT_BOOTSTRAP"` (toJson .Values.env)) }}
+        - name: SPOOLRAFT_BOOTSTRAP # A rollback to an earlier chart removes the key.
+          valueFrom: {configMapKeyRef: {name: {{ $name }}-size, key: bootstrap, optional: true}}
+        {{- end }}
         - name: SPOOLRAFT_EXPECT
           valueFrom: {configMapKeyRef: {name: {{ $name }}-size, key: nodes}}
         - {name: SPOOLRAFT_DATA, value: {{ .Values.dataDirectory }}}

@@ -2,7 +2,7 @@
 {{- $pod := include "spoolraft.pod" . }}
 {{- $checksum := fromYaml $pod | toJson | sha256sum | trunc 16 }}
 {{- include "spoolraft.check" (dict "Values" .Values "namespace" .Release.Namespace "name" $name "checksum" $checksum) -}}
-# At bootstrap, this must equal the number of replicas.
+# Only nodes without data need these settings, so a change restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -10,7 +10,10 @@ metadata:
   # Running pods still need it after a rollback to a chart without it.
   annotations: {helm.sh/resource-policy: keep}
 data:
+  # This must equal the number of replicas.
   nodes: "{{ .Values.replicas }}"
+  # With manual, empty pods wait for "spoolraft cluster bootstrap". With auto, they create a cluster.
+  bootstrap: {{ include "spoolraft.bootstrap" . }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -29,17 +29,21 @@ name of its machine, and defaults to NAME. The command contacts no server.
 DIR also gets the cluster's CA and an admin key, so keep it private. To use your own CA, put
 ca.crt and ca.key there first. The command saves a context for the cluster.
 
-The nodes wait until you run cluster bootstrap on one of them.
+For production, give --bootstrap manual and --separate-keys. DIR keeps both choices. Without
+--bootstrap, the nodes create a cluster by themselves, until a renewal that adds no host
+changes their mode to manual.
 
 Run the command again to add or remove a node, or to issue new certificates, which are valid
 for a year. It updates the addresses in every node's files, so install them all again.`,
-		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --host queue.internal
+		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --bootstrap manual --separate-keys
   spoolraft cluster prepare prod n4=10.0.0.4
-  spoolraft cluster prepare prod --renew`,
+  spoolraft cluster prepare prod --renew --host queue.internal`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	f := c.Flags()
 	f.StringSliceVar(&request.Add.Hosts, "host", nil, "further host names and IP addresses for every certificate, such as a load balancer's, separated by commas")
+	f.StringVar(&request.Bootstrap, "bootstrap", "", "`mode` in which nodes without data create a cluster: auto, by themselves, or manual, only with cluster bootstrap")
+	f.BoolVar(&request.SeparateKeys, "separate-keys", false, "serve clients with a TLS key that cannot join the cluster, in each node's subdirectory api")
 	f.BoolVar(&request.Renew, "renew", false, "issue new certificates for the existing nodes")
 	f.BoolVar(&request.NewKeys, "new-keys", false, "like --renew, but replace the certificates' private keys too")
 	f.StringVar(&request.NewCA, "new-ca", "", "take one `step` in changing the CA: add, then use, then finish; install the files on every node after each")
@@ -81,6 +85,12 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	}
 	for _, name := range result.Dropped {
 		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
+	}
+	if result.Bootstrap == "" && !result.IsForChart() {
+		notef(c.ErrOrStderr(), "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
+	}
+	if !result.SeparateKeys {
+		notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
 	}
 	// Update the addresses in the saved context (the CLI's connection settings for this cluster) only if they
 	// are still node addresses. The operator may have replaced them with the address of a load balancer or a

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -68,7 +69,7 @@ func prepares(t *testing.T, line string, code int, stderr string) (changed []str
 
 func TestPrepareNeverReplacesASecret(t *testing.T) {
 	inEmptyHome(t)
-	prepares(t, "prod n1=10.0.0.1 n2=n2.internal", ExitDone, "")
+	prepares(t, "prod n1=10.0.0.1 n2=n2.internal --bootstrap manual --separate-keys", ExitDone, "")
 	for _, step := range []struct{ line, changes string }{
 		{"prod n1=10.0.0.1 n2=n2.internal", ""},
 		{"prod n3=[fd00::3]", "backup.env backup.env cluster.json config.yaml config.yaml contexts.json"},
@@ -124,6 +125,8 @@ func TestPrepareRejectsMistakes(t *testing.T) {
 	prepares(t, "prod n1 n2", ExitDone, "")
 	prepares(t, "prod n1=10.0.0.9", ExitUsage, "already has the address")
 	prepares(t, "prod --host queue", ExitUsage, "--renew")
+	prepares(t, "prod --separate-keys", ExitUsage, "--renew")
+	prepares(t, "prod --bootstrap later", ExitUsage, "auto or manual")
 	prepares(t, "prod --remove n3", ExitUsage, "no node")
 	prepares(t, "prod --remove n1,n2 n3", ExitUsage, "last node")
 	prepares(t, "prod --new-ca now", ExitUsage, "must be")
@@ -223,7 +226,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 		_, err := b.Certificate().Leaf.Verify(x509.VerifyOptions{Roots: a.Authorities()})
 		return err == nil
 	}
-	first := after("prod n1")
+	first := after("prod n1 --separate-keys")
 	before, previous := allFiles(t), first
 	for _, step := range []string{"add", "add n2", "use", "add", "use n3", "finish"} {
 		next := after("prod --new-ca " + step)
@@ -251,7 +254,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 
 func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 	inEmptyHome(t)
-	prepares(t, "prod n1 n2", ExitDone, "")
+	prepares(t, "prod n1 n2 --bootstrap manual --separate-keys", ExitDone, "")
 	const path, custom = "prod/nodes/n1/config.yaml", "join: [\"all:7946\"]\nexpect: 2\nbootstrap: auto\ntls: ./public\n"
 	for before, want := range map[string]string{
 		"join: [\"n1:7946\"] # note\nexpect: 1\ntls: .\r\npeer-tls: .": "join: [\"n1:7946\", \"n2:7946\"] # note\nexpect: 2\nbootstrap: manual\ntls: api\r\npeer-tls: .",
@@ -263,5 +266,41 @@ func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 		if prepares(t, "prod", ExitDone, ""); allFiles(t)[path] != want {
 			t.Errorf("%q became %q", before, allFiles(t)[path])
 		}
+	}
+}
+
+func TestPrepareAddsSafeguardsOnRequestAndKeepsThem(t *testing.T) {
+	settings := regexp.MustCompile(`(?m)^(bootstrap|tls): .*`)
+	for runs, want := range map[string]string{
+		"n1; n1; n2; --renew --host queue":          "tls: .",
+		"n1 --renew":                                "tls: .",
+		"n1; --renew; n2":                           "bootstrap: manual, tls: .",
+		"n1; --bootstrap manual":                    "bootstrap: manual, tls: .",
+		"n1 --bootstrap auto; n2; --renew":          "bootstrap: auto, tls: .",
+		"n1 --bootstrap manual; --bootstrap auto":   "bootstrap: auto, tls: .",
+		"n1 --bootstrap manual --separate-keys; n2": "bootstrap: manual, tls: api",
+		"n1; --renew --separate-keys":               "bootstrap: manual, tls: api",
+		"queue-0 queue-1 --host queue":              "tls: api",
+		"queue-0 queue-1 --host queue.shop.svc":     "tls: api",
+		"queue-0 queue-1 --host queue.internal":     "tls: .",
+	} {
+		t.Run(runs, func(t *testing.T) {
+			inEmptyHome(t)
+			for line := range strings.SplitSeq(runs, ";") {
+				prepares(t, "prod "+line, ExitDone, "")
+			}
+			for path, text := range allFiles(t) {
+				node, isConfig := strings.CutSuffix(path, "config.yaml")
+				if !isConfig {
+					continue
+				}
+				if got := strings.Join(settings.FindAllString(text, -1), ", "); got != want {
+					t.Errorf("%s has %q, want %q", path, got, want)
+				}
+				if _, err := os.Stat(node + "api"); (err == nil) != strings.HasSuffix(want, "api") {
+					t.Errorf("the subdirectory of %s does not fit %q: %v", node, want, err)
+				}
+			}
+		})
 	}
 }

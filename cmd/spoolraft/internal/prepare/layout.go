@@ -123,8 +123,8 @@ func (l Layout) API() string {
 	return strings.Join(urls, ",")
 }
 
-// config returns the config.yaml of a node.
-func (l Layout) config(n Node) []byte {
+// config returns the config.yaml of a node, without its [Safeguards].
+func (l Layout) config(n Node) string {
 	// Set "advertise" only if the host is an IP address. A host name is unsafe, because a machine often
 	// resolves its own name to a loopback address.
 	advertise, listen := "# advertise: ADDRESS  # Set this if the machine has several private addresses.", ""
@@ -135,9 +135,8 @@ func (l Layout) config(n Node) []byte {
 		}
 	}
 	at := func(port string) string { return net.JoinHostPort(listen, port) }
-	return fmt.Appendf(nil, `# "spoolraft serve --help" lists all settings.
+	return fmt.Sprintf(`# "spoolraft serve --help" lists all settings.
 node-id: %q
-%s
 %s
 %s
 %s
@@ -151,8 +150,8 @@ gossip: %q
 keys: %s
 gossip-keys: %s
 sqs-keys: %s
-tls: %s
+tls: .
 peer-tls: .
-`, n.Name, advertise, l.joinLine(), l.expectLine(), bootstrapLine,
-		at(apiPort), at(sqsPort), at(peerPort), at(gossipPort), keysFile, gossipKeysFile, sqsKeysFile, apiDir)
+`, n.Name, advertise, l.joinLine(), l.expectLine(),
+		at(apiPort), at(sqsPort), at(peerPort), at(gossipPort), keysFile, gossipKeysFile, sqsKeysFile)
 }

@@ -44,11 +44,14 @@ type Request struct {
 	NewKeys bool     // like Renew, but with new private keys
 	NewCA   string   // the step to take in a change of the CA, or ""
 	Remove  []string // the names of the nodes whose directories to delete
+
+	Safeguards // those to add to the ones that Dir already has
 }
 
 // Result describes a prepared directory.
 type Result struct {
 	Layout
+	Safeguards
 	Added, Renewed []string // the names of the nodes that were added, and of those whose certificates were renewed
 	Dropped        []string // the nodes that were left out because their directories are missing
 	Previous       []Node   // the nodes that cluster.json listed before this run
@@ -94,6 +97,9 @@ func (r Request) Run() (result Result, err error) {
 
 // plan checks the request. It returns the prepared nodes that stay, and a result with the new layout.
 func (r Request) plan() (before Layout, result Result, err error) {
+	if !slices.Contains([]string{"", autoBootstrap, manualBootstrap}, r.Bootstrap) {
+		return before, result, inputErrorf("--bootstrap %q must be %s or %s", r.Bootstrap, autoBootstrap, manualBootstrap)
+	}
 	listed, err := r.readLayout()
 	if err != nil {
 		return before, result, err
@@ -129,6 +135,11 @@ func (r Request) plan() (before Layout, result Result, err error) {
 	if len(before.Nodes) > 0 && len(result.Hosts) > len(before.Hosts) && !r.Renew {
 		return before, result, inputErrorf("the existing certificates lack the new host: add --renew to issue them again")
 	}
+	sharesKey := func(n Node) bool { return !exists(filepath.Join(r.dirOf(n), apiDir)) }
+	if r.SeparateKeys && !r.Renew && slices.ContainsFunc(before.Nodes, sharesKey) {
+		return before, result, inputErrorf("the existing nodes have no separate certificates for clients: add --renew to issue them")
+	}
+	result.Safeguards = r.safeguards(before, result.Layout)
 	return before, result, nil
 }
 
@@ -157,14 +168,14 @@ func (r Request) writeNodes(before Layout, result *Result) error {
 	}
 	if r.Renew {
 		for _, n := range before.Nodes {
-			if err := r.certify(r.dirOf(n), n, result.Layout, ca); err != nil {
+			if err := r.certify(r.dirOf(n), n, *result, ca); err != nil {
 				return err
 			}
 			result.Renewed = append(result.Renewed, n.Name)
 		}
 	}
 	for _, n := range added {
-		if err := r.writeNode(n, result.Layout, ca, shared); err != nil {
+		if err := r.writeNode(n, *result, ca, shared); err != nil {
 			return err
 		}
 		result.Added = append(result.Added, n.Name)
@@ -172,15 +183,20 @@ func (r Request) writeNodes(before Layout, result *Result) error {
 	return nil
 }
 
-// certify issues a node's certificates for peers and for clients. The peer certificate names the hosts too,
-// because an installation from an earlier release presents it to clients until the node is reconfigured.
-func (r Request) certify(dir string, n Node, l Layout, ca *certs.Authority) error {
-	for _, c := range []struct{ dir, node string }{{dir, n.Name}, {filepath.Join(dir, apiDir), ""}} {
+// certify issues a node's certificates. The peer certificate always names the hosts too, because a node
+// presents it to clients until it is configured with a separate one.
+func (r Request) certify(dir string, n Node, result Result, ca *certs.Authority) error {
+	type certificate struct{ dir, node string }
+	needed := []certificate{{dir, n.Name}}
+	if result.SeparateKeys {
+		needed = append(needed, certificate{dir: filepath.Join(dir, apiDir)})
+	}
+	for _, c := range needed {
 		issue := ca.Renew
 		if r.NewKeys || !exists(filepath.Join(c.dir, certs.CertificateFile)) {
 			issue = ca.Issue
 		}
-		if err := issue(c.dir, c.node, append([]string{n.Name}, l.hostsOf(n)...)); err != nil {
+		if err := issue(c.dir, c.node, append([]string{n.Name}, result.hostsOf(n)...)); err != nil {
 			return err
 		}
 		// If the operator supplied the CA, its constraints may make every node reject the certificate.
@@ -282,13 +298,13 @@ func (r Request) readShared(nodes []Node) (map[string][]byte, error) {
 }
 
 // writeNode builds a node's directory under a temporary name, and then renames it.
-func (r Request) writeNode(n Node, l Layout, ca *certs.Authority, shared map[string][]byte) error {
+func (r Request) writeNode(n Node, result Result, ca *certs.Authority, shared map[string][]byte) error {
 	dir, err := os.MkdirTemp(filepath.Join(r.Dir, NodesDir), ".unfinished-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := r.certify(dir, n, l, ca); err != nil {
+	if err := r.certify(dir, n, result, ca); err != nil {
 		return err
 	}
 	for name, data := range shared {
@@ -296,7 +312,8 @@ func (r Request) writeNode(n Node, l Layout, ca *certs.Authority, shared map[str
 			return err
 		}
 	}
-	if err := durable.WriteFile(filepath.Join(dir, configFile), l.config(n)); err != nil {
+	config := r.refreshConfig(result.config(n), dir, n, result)
+	if err := durable.WriteFile(filepath.Join(dir, configFile), []byte(config)); err != nil {
 		return err
 	}
 	return os.Rename(dir, r.dirOf(n))

@@ -11,8 +11,6 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 )
 
-const bootstrapLine = "bootstrap: manual"
-
 func (l Layout) joinLine() string {
 	var addresses []string
 	for _, n := range l.Nodes {
@@ -25,21 +23,11 @@ func (n Node) joinAddress() string { return fmt.Sprintf("%q", net.JoinHostPort(n
 
 func (l Layout) expectLine() string { return fmt.Sprint("expect: ", min(len(l.Nodes), maxExpect)) }
 
-// refresh updates the lines of a node's files that depend on the other nodes, and adds those that earlier
-// releases did not write. It keeps addresses that the operator has chosen, such as a load balancer's.
+// refresh updates the lines of a node's files that depend on the other nodes or on the
+// safeguards. It keeps addresses that the operator has chosen, such as a load balancer's.
 // deploy/install.sh carries the same lines over to the installed files.
 func (r Request) refresh(n Node, result Result) error {
-	err := edit(filepath.Join(r.dirOf(n), configFile), func(text string) string {
-		text = replaceLine(text, `join: \[.*`+regexp.QuoteMeta(n.joinAddress())+`.*\]`, result.joinLine())
-		expect := result.expectLine()
-		if !regexp.MustCompile(`(?m)^bootstrap *:`).MatchString(text) {
-			expect += "\n" + bootstrapLine
-		}
-		if exists(filepath.Join(r.dirOf(n), apiDir)) {
-			text = replaceLine(text, `tls: \.`, "tls: "+apiDir)
-		}
-		return replaceLine(text, `expect: \d+`, expect)
-	})
+	err := edit(filepath.Join(r.dirOf(n), configFile), func(text string) string { return r.refreshConfig(text, r.dirOf(n), n, result) })
 	if err != nil {
 		return err
 	}
@@ -49,6 +37,22 @@ func (r Request) refresh(n Node, result Result) error {
 		}
 		return text
 	})
+}
+
+// refreshConfig returns the updated text of the config.yaml in dir.
+func (r Request) refreshConfig(text, dir string, n Node, result Result) string {
+	text = replaceLine(text, `join: \[.*`+regexp.QuoteMeta(n.joinAddress())+`.*\]`, result.joinLine())
+	expect, bootstrap := result.expectLine(), "bootstrap: "+result.Bootstrap
+	if r.Bootstrap != "" {
+		text = bootstrapSetting.ReplaceAllString(text, bootstrap)
+	}
+	if result.Bootstrap != "" && !bootstrapSetting.MatchString(text) {
+		expect += "\n" + bootstrap
+	}
+	if exists(filepath.Join(dir, apiDir)) {
+		text = replaceLine(text, `tls: \.`, "tls: "+apiDir)
+	}
+	return replaceLine(text, `expect: \d+`, expect)
 }
 
 // replaceLine replaces the lines that match a pattern, and keeps their comments.

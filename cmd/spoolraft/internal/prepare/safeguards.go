@@ -1,0 +1,59 @@
+package prepare
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The values of a node's setting "bootstrap".
+const (
+	autoBootstrap   = "auto"
+	manualBootstrap = "manual"
+)
+
+// bootstrapSetting matches that setting in config.yaml, and captures its value.
+var bootstrapSetting = regexp.MustCompile(`(?m)^bootstrap *: *["']?(\w*)["']?`)
+
+// Safeguards are the protections that change how a cluster is installed. They cannot be defaults, because
+// existing scripts do not run "cluster bootstrap", copy no subdirectory, and renew only tls.crt. A directory
+// that has a safeguard keeps it, and passes it on to new nodes.
+type Safeguards struct {
+	Bootstrap    string // the nodes' bootstrap mode, or "" if none was chosen
+	SeparateKeys bool   // whether clients get their own TLS key, in the subdirectory api
+}
+
+// safeguards returns the safeguards of the directory once the request has changed its layout.
+func (r Request) safeguards(before, after Layout) Safeguards {
+	s := r.Safeguards
+	s.SeparateKeys = s.SeparateKeys || after.IsForChart()
+	var modes []string
+	for _, n := range before.Nodes {
+		s.SeparateKeys = s.SeparateKeys || exists(filepath.Join(r.dirOf(n), apiDir))
+		config, _ := os.ReadFile(filepath.Join(r.dirOf(n), configFile)) // refresh reports an unreadable file.
+		if found := bootstrapSetting.FindSubmatch(config); found != nil {
+			modes = append(modes, string(found[1]))
+		}
+	}
+	// A renewal shows that the cluster exists, unless it adds a host, which may precede the installation.
+	clusterExists := r.Renew && len(before.Nodes) > 0 && len(after.Hosts) == len(before.Hosts)
+	switch {
+	case s.Bootstrap != "":
+	case slices.Contains(modes, manualBootstrap), len(modes) == 0 && clusterExists:
+		s.Bootstrap = manualBootstrap
+	case len(modes) > 0:
+		s.Bootstrap = autoBootstrap
+	}
+	return s
+}
+
+// IsForChart reports whether the layout names the Helm chart's first pod and its service. Such nodes always
+// get a key for clients, because the chart's values decide whether they use it.
+func (l Layout) IsForChart() bool {
+	return slices.ContainsFunc(l.Hosts, func(host string) bool {
+		service, domain, _ := strings.Cut(host, ".")
+		return l.has(service+"-0") && (domain == "" || strings.Contains(domain, ".svc"))
+	})
+}

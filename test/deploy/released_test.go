@@ -1,0 +1,27 @@
+package deploy
+
+import (
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
+)
+
+// The test follows the manual of 28ffecaa, which sets no value but the image, runs no "cluster bootstrap",
+// and restores into a subdirectory.
+func TestReleasedSteps(t *testing.T) {
+	testtool.Need(t, testtool.Helm)
+	in := newInstallation(t)
+	in.replacePods()
+	in.awaitProbes()
+	in.exec(0, "", "cluster bootstrap") // The manual of f7f9c4d2 adds this step, which must still succeed.
+	in.run("queue create orders")
+	in.run("send orders before-the-backup")
+	backup := in.run("backup -")
+	in.run("send orders after-the-backup")
+
+	in.replacePods("maintenance=true")
+	in.exec(0, backup, "restore - --node-id spoolraft-0 --data /data/2")
+	in.replacePods("dataDirectory=/data/2")
+	in.awaitProbes()
+	in.holds(1)
+}

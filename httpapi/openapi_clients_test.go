@@ -16,25 +16,29 @@ import (
 // object is a part of the OpenAPI document.
 type object = map[string]any
 
-// acceptedChanges lists, by release, the breaking changes that a later release has already made.
-var acceptedChanges = map[string][]string{
-	// Prefer was inserted before perGroup. The upgrade page tells users.
-	"7edd4ac": {"post /v1/spools/{spool}/queues/{queue}/recv-batch: the parameter perGroup is gone, has another place, or is required now"},
-}
-
 // TestDocumentKeepsClients checks that clients generated from each release's OpenAPI document still work
-// with the current API. Every addition to the document must therefore be optional.
+// with the current API, and that programs still compile with a client that is generated again.
+//
+// Generated methods take their parameters by position, and then the body or the request's options. Even an
+// optional parameter at the end therefore breaks their callers. Describe a new one in the operation's text, or
+// add a field to the body or a new operation.
 func TestDocumentKeepsClients(t *testing.T) {
 	releases.Each(t, func(t *testing.T, r releases.Release) {
 		if r == releases.All()[0] {
 			return // The second release restructured the document, and was the first to test generated clients.
 		}
-		got, want := compareDocuments(t, r.File(t, "httpapi/openapi.yaml"), openAPIDocument), acceptedChanges[r.Name]
-		if !slices.Equal(got, want) {
-			t.Errorf("these changes break clients:\n%s\nonly these are accepted: %q", strings.Join(got, "\n"), want)
+		problems := compareDocuments(t, r.File(t, "httpapi/openapi.yaml"), openAPIDocument)
+		if slices.Contains([]string{"175251d", "7edd4ac", "28ffecaa"}, r.Name) {
+			// These releases disagree with f7f9c4d2 about positions, so only its order can be kept.
+			problems = slices.DeleteFunc(problems, func(p string) bool { return strings.Contains(p, shifted) })
+		}
+		if len(problems) > 0 {
+			t.Errorf("these changes break clients:\n%s", strings.Join(problems, "\n"))
 		}
 	})
 }
+
+const shifted = "the positional arguments have changed"
 
 // TestBreakingChanges checks that the comparison reports breaking changes and no others.
 func TestBreakingChanges(t *testing.T) {
@@ -53,6 +57,8 @@ func TestBreakingChanges(t *testing.T) {
 		{"required: [message]\n      properties:", "required: [message]\n      properties:\n        docs: { type: string }", false},
 		{"- $ref: \"#/components/parameters/spoolName\"\n        - $ref: \"#/components/parameters/queueName\"", "- $ref: \"#/components/parameters/queueName\"\n        - $ref: \"#/components/parameters/spoolName\"", true},
 		{"name: waitSeconds\n          in: query", "name: waitSeconds\n          required: true\n          in: query", true},
+		{"- name: waitSeconds\n", "- { name: inserted, in: query }\n        - name: waitSeconds\n", true},
+		{"/queueName\"\n      responses:", "/queueName\"\n        - { name: appended, in: query }\n      responses:", true},
 		{"name: mode\n          in: query\n          required: true", "name: mode\n          in: query", false},
 	} {
 		changed := strings.ReplaceAll(openAPIDocument, tt.old, tt.new)
@@ -114,25 +120,22 @@ func (c *comparison) operation(at string, was, now object) {
 		c.breaks("%s: it is gone, or has another name", at)
 		return
 	}
-	old, _ := was["parameters"].([]any)
-	parameters, _ := now["parameters"].([]any)
-	for i := range parameters {
-		p := resolved(c.now, parameters[i].(object))
-		if i >= len(old) {
-			if p["required"] == true {
-				c.breaks("%s: the new parameter %v is required", at, p["name"])
-			}
-			continue
-		}
-		before := resolved(c.was, old[i].(object))
-		if p["name"] != before["name"] || p["in"] != before["in"] || p["required"] == true && before["required"] != true {
-			c.breaks("%s: the parameter %v is gone, has another place, or is required now", at, before["name"])
-			continue
-		}
-		c.schema(fmt.Sprintf("%s %v", at, p["name"]), member(before, "schema"), member(p, "schema"), false)
+	oldOrder, old := parametersOf(c.was, was)
+	order, parameters := parametersOf(c.now, now)
+	if !slices.Equal(oldOrder, order) {
+		c.breaks("%s: %s from %q to %q", at, shifted, oldOrder, order)
 	}
-	if len(parameters) < len(old) {
-		c.breaks("%s: it takes fewer parameters", at)
+	for name, p := range parameters {
+		if p["required"] == true && old[name]["required"] != true {
+			c.breaks("%s: the parameter %s is required now", at, name)
+		}
+	}
+	for name, before := range old {
+		if p := parameters[name]; p != nil {
+			c.schema(at+" "+name, member(before, "schema"), member(p, "schema"), false)
+		} else {
+			c.breaks("%s: the parameter %s is gone", at, name)
+		}
 	}
 	if was["requestBody"] != nil {
 		c.content(at, resolved(c.was, member(was, "requestBody")), resolved(c.now, member(now, "requestBody")), false)
@@ -142,6 +145,27 @@ func (c *comparison) operation(at string, was, now object) {
 			c.content(at+" "+status, resolved(c.was, answer.(object)), resolved(c.now, later), true)
 		}
 	}
+}
+
+// parametersOf returns the arguments of an operation's generated method, which takes the required parameters
+// first, and the parameters by name.
+func parametersOf(document, operation object) (order []string, byName map[string]object) {
+	var optional []string
+	byName = map[string]object{}
+	listed, _ := operation["parameters"].([]any)
+	for _, item := range listed {
+		p := resolved(document, item.(object))
+		name := fmt.Sprint(p["name"], " in ", p["in"])
+		if byName[name] = p; p["required"] == true {
+			order = append(order, name)
+		} else {
+			optional = append(optional, name)
+		}
+	}
+	if operation["requestBody"] != nil {
+		optional = append(optional, "body")
+	}
+	return append(order, optional...), byName
 }
 
 // content compares bodies and response headers.

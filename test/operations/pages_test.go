@@ -37,15 +37,18 @@ func TestPages(t *testing.T) {
 	t.Parallel()
 	binary := parts.Build(t)
 	for _, path := range pages(t, "docs") {
-		text := read(t, path)
-		if !strings.Contains(text, "\n```console\n") || strings.Contains(text, "\n<!-- run by: ") {
+		if !runsByItself(read(t, path)) {
 			continue
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
 			t.Parallel()
-			runPage(t, binary, filepath.Join(root, path), pageTimeout)
+			runPage(t, binary, checkout(t), filepath.Join(root, path), pageTimeout)
 		})
 	}
+}
+
+func runsByItself(page string) bool {
+	return strings.Contains(page, "\n```console\n") && !strings.Contains(page, "\n<!-- run by: ")
 }
 
 // Every command that a runbook mentions in its text must also appear in one of its examples. The tests run
@@ -63,12 +66,8 @@ func TestRunbooksRunTheirCommands(t *testing.T) {
 	}
 }
 
-// runPage runs the examples of a page in an empty directory and on free ports.
-func runPage(t *testing.T, binary, page string, timeout time.Duration) {
-	repo, err := filepath.Abs(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+// runPage runs the examples of a page in an empty directory and on free ports, with repo as $REPO.
+func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
 	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The shell below gets its own XDG_CONFIG_HOME, so it needs GOENV to find the user's Go settings.
 	if err != nil {
 		t.Fatal(err)

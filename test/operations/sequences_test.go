@@ -36,22 +36,41 @@ func TestSequences(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*sequences; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0))}
-			s.draw(release, seed%2 == 1)
-			page := filepath.Join(t.TempDir(), "sequence.md")
-			if err := os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			runPage(t, binary, page, time.Duration(2+*rounds)*pageTimeout)
+			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), manual: root, release: release}
+			s.draw(seed%2 == 1)
+			s.play(binary)
 		})
 	}
+}
+
+// TestSafeguardsComeLater prepares a cluster without flags. Copying tls.crt must renew it, also after an
+// upgrade, until the runbook has added the safeguards.
+func TestSafeguardsComeLater(t *testing.T) {
+	testtier.Need(t, testtier.Nightly, "restarts each node three times")
+	t.Parallel()
+	s := &sequence{t: t, manual: root}
+	s.simulate()
+	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
+	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.example(root, "maintenance.md", "Maintain a cluster under systemd")
+	s.run("eventually well 3")
+	s.follow("Upgrade", "n1")
+	s.follow("Finish the upgrade", "n1")
+	s.run("spoolraft cluster prepare prod --renew > /dev/null; on n2 'cat > /etc/spoolraft/tls.crt' < prod/nodes/n2/tls.crt")
+	s.run("eventually presents n2 tls.crt")
+	s.follow("Add the safeguards", "")
+	s.checkKeys()
+	s.loseDisks([]string{"n1", "n2", "n3"})
+	s.run("eventually responds n1 /readyz 'cluster bootstrap'")
+	s.play(parts.Build(t))
 }
 
 // sequence writes a script in the format of a page, and tracks the state that the script must produce.
 type sequence struct {
 	*rand.Rand
-	t      *testing.T
-	script string
+	t       *testing.T
+	script  string
+	manual  string // the source tree whose runbooks to follow
+	release string // the source tree of the latest release, with its binary
 
 	nodes    []string
 	machines int    // how many machines have been used
@@ -61,9 +80,19 @@ type sequence struct {
 	backedUp []int  // those in the backup
 }
 
-func (s *sequence) draw(release string, fromRelease bool) {
+func (s *sequence) play(binary string) {
+	page := filepath.Join(s.t.TempDir(), "sequence.md")
+	must(s.t, os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600))
+	runPage(s.t, binary, checkout(s.t), page, time.Duration(2+*rounds)*pageTimeout)
+}
+
+func (s *sequence) simulate() {
 	s.run("source $REPO/test/operations/testdata/machines/simulate.sh; source $REPO/test/operations/testdata/machines/checks.sh")
-	s.run("curl --version > /dev/null; OLD=%s NETWORK=%s", release, pageMachines) // Naming curl asks for it.
+	s.run("curl --version > /dev/null; OLD=%s NETWORK=%s", s.release, pageMachines) // Naming curl asks for it.
+}
+
+func (s *sequence) draw(fromRelease bool) {
+	s.simulate()
 	s.install(fromRelease)
 	if *rounds == 0 {
 		if fromRelease {
@@ -112,9 +141,11 @@ func (s *sequence) run(format string, args ...any) {
 }
 
 // example returns the first console block under a heading, without the line that chooses a node.
-func (s *sequence) example(page, heading string) string {
+func (s *sequence) example(source, page, heading string) string {
+	text, err := os.ReadFile(filepath.Join(source, "docs/operations", page))
+	must(s.t, err)
 	pattern := "(?s)# " + regexp.QuoteMeta(heading) + "\n.*?```console\n(?:\\$ N=n\\d\n)?(.*?)```"
-	found := regexp.MustCompile(pattern).FindStringSubmatch(read(s.t, "docs/operations/"+page))
+	found := regexp.MustCompile(pattern).FindStringSubmatch(string(text))
 	if found == nil {
 		s.t.Fatalf("%s has no example under %q", page, heading)
 	}
@@ -124,7 +155,7 @@ func (s *sequence) example(page, heading string) string {
 func (s *sequence) follow(heading, node string) {
 	s.t.Log(s.sent+1, heading, node)
 	s.run("N=%s", node)
-	s.script += s.example("maintenance.md", heading)
+	s.script += s.example(s.manual, "maintenance.md", heading)
 }
 
 func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
@@ -132,18 +163,16 @@ func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
 func (s *sequence) install(fromRelease bool) {
 	s.nodes, s.machines = []string{"n1", "n2", "n3"}, 3
 	s.run("path=$PATH repo=$REPO; use_subdirectory n3")
+	source := s.manual
 	if fromRelease {
-		s.heldBack = s.anyNode()
+		source, s.heldBack = s.release, s.anyNode()
 		s.run("PATH=$OLD:$PATH REPO=$OLD")
 	}
-	s.script += s.example("systemd.md", "1. Prepare the files") + s.example("systemd.md", "2. Install and start the nodes")
-	s.run("PATH=$path REPO=$repo")
-	create := s.example("systemd.md", "4. Create the cluster")
-	if fromRelease {
-		s.run("spoolraft cluster bootstrap --data machines/%s1/var/lib/spoolraft > /dev/null", pageMachines) // The release may lack this command.
-		create = create[strings.Index(create, "$ spoolraft context"):]
+	for _, heading := range []string{"1. Prepare the files", "2. Install and start the nodes", "4. Create the cluster"} {
+		s.script += s.example(source, "systemd.md", heading)
 	}
-	s.script += create + s.example("maintenance.md", "Maintain a cluster under systemd")
+	s.run("PATH=$path REPO=$repo")
+	s.script += s.example(s.manual, "maintenance.md", "Maintain a cluster under systemd")
 	s.take(func() { s.run("spoolraft queue create orders --dedup-window 24h > /dev/null") })
 }
 
@@ -190,7 +219,7 @@ func (s *sequence) changeCA() {
 
 func (s *sequence) checkKeys() {
 	if s.heldBack == "" {
-		s.run("for n in $(ls prod/nodes); do eventually presents_api_key $n || break; done")
+		s.run("for n in $(ls prod/nodes); do eventually presents $n api/tls.crt || break; done")
 	}
 }
 

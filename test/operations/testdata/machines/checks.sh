@@ -23,9 +23,9 @@ hold() {
   eventually well $(($# - 1))
 }
 
-# presents_api_key NODE checks that clients get the node's prepared key for clients.
-presents_api_key() {
-  curl -sS --cacert prod/ca.crt -o /dev/null -w '%{certs}' "https://$NETWORK${1#n}:8443/healthz" | grep -qF "$(sed -n 2p "prod/nodes/$1/api/tls.crt")"
+# presents NODE FILE checks that clients get this prepared certificate of the node.
+presents() {
+  curl -sS --cacert prod/ca.crt -o /dev/null -w '%{certs}' "https://$NETWORK${1#n}:8443/healthz" | grep -qF "$(sed -n 2p "prod/nodes/$1/$2")"
 }
 
 lose_disk() { on "$1" 'systemctl kill spoolraft && rm -r /var/lib/spoolraft'; }

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
-	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
 // This file checks the cluster while its faults last.
@@ -54,19 +52,10 @@ func (r *run) endure(Step) {
 	}
 }
 
-// serve requires that some node accepts a write, whatever the faults and the changes of membership.
-func (r *run) serve(Step) {
-	for begun := time.Now(); r.probe() == nil && r.wait(time.Second); {
-		if time.Since(begun) > recoveryTime {
-			r.violate(ruleService, "no node has accepted a write for %v", recoveryTime)
-		}
-	}
-}
-
 // probe writes through all nodes at once, and returns the first that succeeds, or nil. The write needs large
-// packets. It is a stale ack-and-send, because that enters the log even while a full disk stops sends.
+// packets.
 func (r *run) probe() *process {
-	write := fsm.Command{Op: fsm.OpAckAndSend, Spool: fsm.DefaultSpool, Queue: queues[0], Token: fsm.Token{Sort: fsm.Lease, Queue: 1}, Payload: filler.Text(simnet.MTU)}
+	write := staleWrite(simnet.MTU)
 	all := r.processes()
 	results := make(chan *process, len(all))
 	for _, p := range all {

@@ -103,6 +103,13 @@ var lastingFaults = []func(*generator){
 	func(g *generator) { // All nodes are far apart.
 		g.write("delay all %v; wait 6s; endure; kill leader; await term others 20s; steady 5s; failover 5s", g.between(100*time.Millisecond, maxRoundTrip/2)-g.Link)
 	},
+	func(g *generator) { // Only the leader is slow, within the supported limits.
+		g.write("%s; recover-speed", g.pick("slow-apply leader 400ms", "slow-apply leader 2s", "delay leader 250ms"))
+	},
+	func(g *generator) { // The leader returns with the longest log, while a candidate waits for slow voters.
+		g.write("slow-disk minority %v; wait 12s; await write leader 2s; isolate leader; wait 1s; reconnect; serve 4s", maxFsync)
+	},
+	func(g *generator) { g.write("overload") },
 }
 
 // someOf returns a random non-empty subset of the choices. The subset is often small.

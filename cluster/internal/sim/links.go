@@ -35,9 +35,13 @@ func (h distantHost) Dial(ctx context.Context, address string) (net.Conn, error)
 // healLinks leaves the links with only the bandwidth limit of the setup.
 func (r *run) healLinks() {
 	r.net.Heal()
+	r.limitLinks(r.Mbit)
+}
+
+func (r *run) limitLinks(mbit int) {
 	for _, from := range r.machines {
 		for _, to := range r.machines {
-			r.net.Limit(from.name, to.name, r.Mbit*1e6/8)
+			r.net.Limit(from.name, to.name, mbit*1e6/8)
 		}
 	}
 }

@@ -33,7 +33,7 @@ const (
 	ruleModel    rule = "model"    // Each command in the log has the result that the reference model gives it.
 	ruleRequests rule = "requests" // A response says what became of the command, which is applied at most once.
 	ruleOrder    rule = "order"    // The commands of a batch take effect in order.
-	ruleService  rule = "service"  // Writes succeed during any faults that leave a working quorum.
+	ruleService  rule = "service"  // Writes succeed, as fast as a working quorum allows. Overload is refused.
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
 	ruleHealth   rule = "health"   // The reported health agrees with what clients get.
 	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
@@ -89,7 +89,7 @@ type run struct {
 	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // No fault has been injected since the schedule last checked the cluster.
-	slowed  bool     // A disk has been slow since the last check.
+	slowed  bool     // A node or a link has been slow since the last check.
 	tenure  *tenure  // the leader and term that must stay unchanged; nil if a fault since the last check justifies an election
 	checks  int
 	bursts  int

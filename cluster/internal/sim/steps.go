@@ -27,7 +27,10 @@ var verbs = map[string]verb{
 	"check-without": {"NODES", fault(checkWithout)},
 	"failover":      {"DURATION", (*run).awaitFailover},
 	"endure":        {"", (*run).endure},
-	"serve":         {"", (*run).serve},
+	"serve":         {"[DURATION]", (*run).serve},
+	"recover-speed": {"", (*run).recoverSpeed},
+	"overload":      {"", (*run).overload},
+	"reconnect":     {"", func(r *run, _ Step) { r.healLinks() }},
 	"steady":        {"DURATION", (*run).steady},
 	"burst":         {"", (*run).burst},
 	"backup":        {"NODES", each(backUp)},
@@ -168,6 +171,7 @@ func (r *run) isolate(s Step) {
 
 // delayOutput delays whatever a machine sends.
 func delayOutput(m *machine, s Step) {
+	m.run.slowed = true
 	for _, to := range m.run.machines {
 		m.run.net.Delay(m.name, to.name, s.Duration)
 	}

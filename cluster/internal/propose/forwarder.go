@@ -97,7 +97,7 @@ func (f *Forwarder) pump() {
 		}
 		f.roundTrip = l.RoundTrip()
 		var b batch
-		if f.outBytes < min(maxForwardedBytes, f.queue.pace.window()) {
+		if f.outBytes < maxForwardedBytes {
 			b = f.queue.take()
 		} else {
 			b = f.queue.takeSmall()

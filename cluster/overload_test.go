@@ -75,6 +75,7 @@ func TestThreeTimesTheCapacity(t *testing.T) {
 		"bundles":                 {sendsOf(10, 2000, plain), "bc", false, testtier.Nightly},
 		"groups":                  {[]fsm.Command{fsm.SendInOrder(sendsOf(10, 5000, group))}, "abc", false, testtier.Nightly},
 		"publishes":               {slices.Repeat([]fsm.Command{publish}, 10), "abc", false, testtier.Nightly},
+		"large with slow disks":   {sendsOf(1, 1<<20, plain), "abc", true, testtier.Nightly},
 		"tenants with slow disks": {sendsOf(20, 5000, tenant), "abc", true, testtier.Nightly},
 	} {
 		runVirtual(t, shape, func(t *testing.T) {

@@ -75,9 +75,9 @@ type batch struct {
 
 // add moves an item into the batch, or drops the item if its caller has withdrawn it. It reports false if
 // the item does not fit into the batch.
-func (b *batch) add(from *commandQueue, i *Item) bool {
+func (b *batch) add(from *commandQueue, i *Item, maxBytes int) bool {
 	size := i.bytes()
-	if b.commands+i.cmd.Len() > maxBatchCommands || len(b.items) > 0 && b.bytes+size > MaxBatchBytes {
+	if b.commands+i.cmd.Len() > maxBatchCommands || len(b.items) > 0 && b.bytes+size > maxBytes {
 		return false
 	}
 	from.count(i, -1)
@@ -102,9 +102,9 @@ func (q *commandQueue) take() (b batch) {
 
 // fill moves the oldest commands into a batch, as many as fit, and reports whether there were any.
 func (q *commandQueue) fill(b *batch) bool {
-	n := 0
-	for n < len(q.items) && b.add(q, q.items[n]) {
-		n++
+	n, maxBytes := 0, 2*MaxBatchBytes // Even a full-sized command fits behind those that have overtaken it.
+	for n < len(q.items) && b.add(q, q.items[n], maxBytes) {
+		n, maxBytes = n+1, MaxBatchBytes
 	}
 	clear(q.items[:n])
 	if n == len(q.items) {
@@ -131,7 +131,7 @@ func (q *commandQueue) takeSmall() (b batch) {
 			passed[i.call] = true
 			return false
 		}
-		full = !b.add(q, i)
+		full = !b.add(q, i, MaxBatchBytes)
 		return !full
 	})
 	return b

@@ -8,10 +8,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/internal/releases"
 )
+
+const server = "github.com/spoolraft/spoolraft/cmd/spoolraft"
 
 // Build compiles the server with the given go build flags, and returns the path of the binary.
 // The binary is removed when the test ends.
@@ -21,14 +24,31 @@ func Build(t testing.TB, flags ...string) string {
 	if out, err := goBuild(binary, flags).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	if err := dependOnSources(); err != nil {
+		t.Fatal(err)
+	}
 	return binary
 }
+
+// dependOnSources looks at the server's files. Go's test cache knows only the files that a test itself has
+// looked at, and would otherwise report an old result after a change to the server.
+var dependOnSources = sync.OnceValue(func() error {
+	const paths = `{{if and .Module .Module.Main}}{{println .Module.GoMod}}{{println .Dir}}{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}` +
+		`{{range .EmbedFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`
+	out, err := exec.Command("go", "list", "-deps", "-f", paths, server).Output()
+	for line := range strings.Lines(string(out)) {
+		if _, err := os.Stat(strings.TrimSpace(line)); err != nil {
+			return err
+		}
+	}
+	return err
+})
 
 // goBuild returns a command that builds the server and copies it from Go's build cache to the path binary.
 // The command uses go run because, unlike go build, go run caches the linked program. That saves every
 // later test several seconds.
 func goBuild(binary string, flags []string) *exec.Cmd {
-	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{"github.com/spoolraft/spoolraft/cmd/spoolraft", binary})...)
+	return exec.Command("go", slices.Concat([]string{"run", "-exec", "cp"}, flags, []string{server, binary})...)
 }
 
 // These are the commits of early releases, for tests that need a server without a later feature. The list

@@ -9,12 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 func TestTheTourPrintsWhatTheREADMESays(t *testing.T) {
-	testtier.Need(t, testtier.All, "starts the binary")
 	nodes := parts.StartCluster(t, 3, "--faults")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -1,7 +1,10 @@
 # A three-node cluster on this machine, for evaluation:
 #
-#   make up
+#   docker compose up -d
 #   curl http://127.0.0.1:8081/readyz
+#
+# The first start builds the image, and --build builds it again. SPOOLRAFT_IMAGE names an existing
+# image to use instead. SPOOLRAFT_FAULTS=true enables fault injection.
 #
 # The API is at ports 8081, 8082 and 8083 of the loopback interface, and the Amazon SQS
 # API at 9324, 9325 and 9326. Both accept ANY API key.
@@ -36,12 +39,19 @@ x-environment: &environment
   SPOOLRAFT_JOIN: n1:7946,n2:7946,n3:7946
   SPOOLRAFT_EXPECT: "3"
   SPOOLRAFT_SQS: ":9324"
+  SPOOLRAFT_FAULTS: "${SPOOLRAFT_FAULTS:-false}"
   SPOOLRAFT_INSECURE_ANY_KEY: "true" # for evaluation only
 
 # Nodes reach each other by service name, because container addresses can change.
 services:
   n1:
     <<: *node
+    # One service builds the image for all three.
+    build:
+      context: .
+      args:
+        GO_IMAGE: "${GO_IMAGE:-golang:1.26}"
+        SPOOLRAFT_IMAGE: "${SPOOLRAFT_IMAGE:-source}"
     environment:
       <<: *environment
       SPOOLRAFT_NODE_ID: n1

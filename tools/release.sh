@@ -36,7 +36,7 @@ done
 for arch in amd64 arm64; do
   [ -e "dist/spoolraft-linux-$arch" ] || continue
   cp "dist/spoolraft-linux-$arch" out/image/spoolraft
-  need docker -- docker build --quiet --platform "linux/$arch" --target host --tag "spoolraft:$version-$arch" .
+  need docker -- docker build --quiet --platform "linux/$arch" --file tools/prebuilt.Dockerfile --tag "spoolraft:$version-$arch" out/image
   need docker -- docker save --output "dist/spoolraft-image-$arch.tar" "spoolraft:$version-$arch"
 done
 

@@ -3,7 +3,7 @@ name: Run
 on:
   workflow_call:
     inputs:
-      targets: {type: string, description: The default is lint and test.}
+      targets: {type: string, description: The default is test-all and lint.}
       keep: {type: string, description: The files to keep as an artifact.}
 jobs:
   run:

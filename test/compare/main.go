@@ -127,7 +127,7 @@ func parse(args []string) (*options, error) {
 			o.note += fmt.Sprintf("%s is omitted. It needs %s.\n\n", s.Name, needs)
 		}
 	}
-	offer(system.RabbitMQ("RabbitMQ", *rabbitMQ), *rabbitMQ != "", "conda-forge's `rabbitmq-server`, which `make compare` installs with micromamba")
+	offer(system.RabbitMQ("RabbitMQ", *rabbitMQ), *rabbitMQ != "", "conda-forge's `rabbitmq-server`, whose installation command `make compare` prints")
 	java, missing := exec.LookPath("java")
 	offer(system.Kafka("Kafka", java, *kafka), missing == nil && *kafka != "", "`java` on the PATH and its JAR files, which `make compare` downloads with Maven")
 	if *baseline != "" {

@@ -1,9 +1,10 @@
+//go:build docker
+
 package compose
 
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"sync"
 	"testing"
 
@@ -18,9 +19,6 @@ const progress = 9
 // Afterwards, every node must return the same id for each key, and each message must be stored
 // exactly once.
 func TestCompose(t *testing.T) {
-	if os.Getenv("SPOOLRAFT_TEST_COMPOSE") == "" {
-		t.Skip("needs Docker with Compose: run it with make test-compose")
-	}
 	p := start(t)
 	var harness sync.WaitGroup
 	defer harness.Wait()

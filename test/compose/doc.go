@@ -1,7 +1,7 @@
 // Package compose tests the image and the compose file as a user would run them. It kills,
 // pauses and disconnects the three containers.
 //
-// The tests need Docker with Compose, so they run only if SPOOLRAFT_TEST_COMPOSE=1, which `make
-// test` sets. They use their own project, image tag, volumes and ports, and remove them
-// afterwards.
+// The tests need Docker with Compose. `make test-compose` runs them with the build tag docker, which keeps
+// them from running beside the console's tests: Chromium drops its requests when a network interface appears.
+// They use their own project, image tag, volumes and ports, and remove them afterwards.
 package compose

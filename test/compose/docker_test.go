@@ -1,3 +1,5 @@
+//go:build docker
+
 package compose
 
 import (
@@ -33,8 +35,20 @@ type project struct {
 	urls map[string]string // the API URL of each service
 }
 
-// start builds the image and starts the cluster. Both are removed when the test ends.
+// start builds the image and starts the cluster.
 func start(t *testing.T) *project {
+	t.Helper()
+	p := newProject(t)
+	p.mustRun("make", "image", "IMAGE="+p.name+":test")
+	p.run("up", "--detach")
+	for _, service := range services {
+		p.containers[service] = p.run("ps", "--quiet", service)
+	}
+	return p
+}
+
+// newProject returns a project whose cluster and image are removed when the test ends.
+func newProject(t *testing.T) *project {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
@@ -58,11 +72,6 @@ func start(t *testing.T) *project {
 			t.Errorf("docker rmi: %v\n%s", err, out)
 		}
 	})
-	p.mustRun("make", "image", "IMAGE="+image)
-	p.run("up", "--detach")
-	for _, service := range services {
-		p.containers[service] = p.run("ps", "--quiet", service)
-	}
 	return p
 }
 

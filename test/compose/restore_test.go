@@ -1,3 +1,5 @@
+//go:build docker
+
 package compose
 
 import (
@@ -5,7 +7,6 @@ import (
 	"crypto/rand"
 	"flag"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,9 +27,6 @@ var inContainer = []string{"--network", "none", "--memory", "128m", "--memory-sw
 // container of the Docker image, with the image's default user and directories, and with less memory than
 // the size of the backup.
 func TestRestoreInImage(t *testing.T) {
-	if os.Getenv("SPOOLRAFT_TEST_COMPOSE") == "" {
-		t.Skip("needs Docker: run it with make test-restore")
-	}
 	p := &project{t: t, began: time.Now(), name: "spoolraft-test-" + strings.ToLower(rand.Text()[:8]), root: "../.."}
 	image, source, target := p.name+":test", p.name+"-source", p.name+"-target"
 	p.mustRun("make", "image", "IMAGE="+image)

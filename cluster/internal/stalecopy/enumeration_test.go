@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // condition is the initial situation of one member.
@@ -273,6 +274,7 @@ func (e *explorer) settle(w world) world {
 // or started on an old copy of the data. It skips combinations that differ only in the members' names, and
 // those that the function selected excludes.
 func TestEnumeration(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	var scenarios, states, ends, undetectable int
 	var orders float64
 	for a := range conditions {

@@ -1,0 +1,154 @@
+#!/usr/bin/env bash
+# Usage: suites.sh SUITE [ARGUMENT...]
+# Defines the test suites, and runs one with additional arguments. test.sh calls it.
+#
+# No suite sets a compiler flag other than -race, so that all share the build cache of a plain go test.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+suite=$1
+shift
+
+export TEST_TIER=${TEST_TIER:-all}
+# A program with the race detector otherwise sleeps for a second before it exits.
+export GORACE="${GORACE:-} atexit_sleep_ms=0"
+faults=${FAULTS:-kill-leader pause partition hung-fsync power-all wipe clock}
+pace=(--time "${FAULTTIME:-20s}" --every 4s)
+results=out/$suite-$(date +%Y%m%d-%H%M%S)
+
+need() { go run ./internal/testtool/need "$@"; }
+
+# Building the server first keeps the tests that need it from compiling the same packages at the same time.
+build_server() { GOGC=400 go run -exec true ./cmd/spoolraft; }
+
+# go_test runs the tests of a module, and keeps their events for the list of skipped tests. Vet is part of lint.
+# The compiler and the linker collect garbage less often, which saves CPU time. The tests keep the default.
+go_test() {
+  GOGC=400 go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
+    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -exec 'env -u GOGC' -timeout 2h "${@:2}"
+}
+
+# long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.
+long_test() { TEST_TIER=nightly go -C "$1" test -count=1 -v -timeout 2h "${@:2}"; }
+
+# race_test tests the packages that start goroutines, but not those that only drive other processes.
+race_test() {
+  local packages
+  read -ra packages <<<"$(go list ./... | grep -vE '/(fsm|snapshot|stalecopy|docs|test)(/|$)' | xargs)"
+  go_test . -race -p 3 ./cluster ./httpapi "${packages[@]}" "$@"
+}
+
+harness() {
+  make --no-print-directory build
+  go run ./jepsen "$1" --binary bin/spoolraft --out "$results" "${@:2}"
+}
+
+case $suite in
+## The suites of make test-all
+quick) ## The tests of a plain go test
+  build_server
+  TEST_TIER=quick go_test . -p 4 ./... "$@"
+  ;;
+slow) ## The other Go tests: processes, the simulator, the manual, the browser, Kafka and Redis
+  build_server
+  # These tests mostly wait, so more run at a time than there are cores. The longest start first, so that none ends up alone.
+  go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers ./... "$@"
+  ;;
+race) ## The quick tests of concurrent code, with the race detector
+  TEST_TIER=quick race_test "$@"
+  go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
+  ;;
+compose) ## The image and the Compose file, through kills, pauses and partitions
+  go_test . -count=1 -tags docker ./test/compose "$@" ;;
+clients) ## The OpenAPI document, against a node and generated clients
+  need python3 node npm java javac mvn -- test/clients/run.sh ;;
+deploy) ## The Helm chart and the systemd units
+  go_test test/deploy -count=1 ./... "$@" ;; # The cache would miss a change to the chart.
+python) ## The Python package
+  need python3 -- sh -c 'make -s python-env && cd clients/python &&
+    ../../tools/hide-tools.sh ../../out/python/venv/bin/python -B -m pytest -q -p no:cacheprovider "$@"' sh "$@" ;;
+typescript) ## The TypeScript package
+  export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft
+  go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY" # Unlike go build, go run caches the linked program.
+  need node npm -- sh -c 'make -s typescript && cd clients/typescript &&
+    node --test --test-reporter spec --test-timeout 600000 "$@" test/*.test.mjs' sh "$@"
+  ;;
+sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
+  go_test test/sqs -count=1 -parallel 8 . "$@" ;;
+compare) ## The program behind make compare
+  go_test test/compare ./... "$@" ;;
+lint) make --no-print-directory lint ;;
+
+## The suites of make nightly
+vulncheck) ## Go's vulnerability database
+  go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/spoolraft ;;
+platforms) ## Builds for macOS and Windows
+  GOOS=darwin go build -o /dev/null ./cmd/spoolraft
+  GOOS=windows go build -o /dev/null ./cmd/spoolraft
+  GOOS=windows go vet ./durable ./cmd/spoolraft/internal/...
+  ;;
+simulate) ## New simulator seeds for SOAK (5m)
+  go run ./cluster/internal/sim/simulate -time "${SOAK:-5m}" "$@" ;;
+planted-fsm) ## Planted bugs that the state machine's tests must find
+  go run ./fsm/internal/planted "$@" ;;
+planted) ## Planted bugs that the fault harness or the simulator must find
+  go run ./jepsen planted --out out/planted "$@" ;;
+fuzz) ## Each fuzz target for FUZZTIME (10s)
+  for found in $(git grep -oE '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | sed 's/func //'); do
+    echo "$found"
+    go test -vet=off -run '^$' -fuzz "^${found##*:}\$" -fuzztime "${FUZZTIME:-10s}" -fuzzminimizetime 20x "./${found%/*}"
+  done
+  ;;
+crashpoints) ## A power loss after each disk operation of a node
+  CRASHPOINTS=all long_test . -run TestCrashPoints ./cluster "$@" ;;
+faults) ## Each of FAULTS for FAULTTIME (20s)
+  harness matrix --workloads mixed,delivery --faults "$faults" -- "${pace[@]}" "$@" ;;
+faults-delayed) ## FAULTS and more power losses, with LINKDELAY (5ms) between nodes and slow fsyncs
+  harness matrix --workloads mixed,delivery --faults "$faults power-majority power-hung power-one,kill-leader lossy,transfer" -- \
+    "${pace[@]}" --link-delay "${LINKDELAY:-5ms}" --fsync-delay 20ms "$@" ;;
+race-slow) ## The slow tests with the race detector, which also watches the servers of cmd/spoolraft
+  race_test -count=1 ./test/workers ./test/fanout "$@" ;;
+releases) ## The programs, manuals and public tests of every release
+  long_test . ./cmd/spoolraft ./test/operations -run 'TestReleased|TestSafeguardsComeLater' "$@" ;;
+upgrades) ## Upgrades from every release through every mix of old and new nodes, with rollbacks
+  long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@" ;;
+runbooks) ## The systemd runbooks in long random sequences
+  long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 "$@" ;;
+schedules) ## A schedule through 20 leader kills, 20 partitions and a full restart
+  long_test . ./cmd/spoolraft -run TestScheduleThroughFaults -schedule-kills 20 "$@" ;;
+sqs-clients) ## The SQS and SNS clients of every language, with their linters
+  test/sqs/clients/lint.sh
+  long_test test/sqs -run 'TestClients|TestTheDeathOfALeader' . -all-clients "$@"
+  ;;
+workers) ## The scenarios for all workers, with STOPS (100) stops under load
+  long_test . ./test/workers -stops "${STOPS:-100}" "$@" ;;
+npm-git) ## The tutorial, with the TypeScript package from a Git URL
+  FROM_GIT=1 long_test . ./test/operations -run TestPages/tutorial "$@" ;;
+limits) ## Requests at several limits at once, on small nodes
+  long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@" ;;
+overload) ## Overloaded tenants with 200 seeds
+  long_test . ./fsm -run TestOverload -overload-seeds 200 "$@" ;;
+fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
+  long_test . ./test/fanout -publishes 20000 -kills 10 "$@" ;;
+kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail
+  long_test . ./cmd/spoolraft -timeout 0 -run '^TestKafka$' -soak "${SOAK:-5m}" "$@" ;;
+kubernetes) ## The chart and its page, on a real API server
+  long_test test/deploy -tags apiserver -run TestAPIServer . "$@" ;;
+restore) ## A backup and a restore of 1 GiB, in containers with 128 MiB of memory
+  long_test . -tags docker ./test/compose -run '^TestRestoreInImage$' -backup-mib 1024 "$@" ;;
+
+## Suites that run only on request
+elections) ## A saturated cluster must keep its leader for 30 minutes
+  harness elections "$@" ;;
+faults-backlog) ## Replaced nodes and damaged payloads under a large backlog on full disks; needs 4 GiB
+  harness matrix --workloads backlog --faults "replace kill lag partition power-one power-all" -- --time 2m --every 4s --patience 5m "$@" ;;
+faults-sqs) ## FAULTS against standard and FIFO queues of the SQS API
+  harness matrix --workloads sqs-standard,sqs-fifo --faults "$faults drop-answers lossy,lag" -- "${pace[@]}" "$@" ;;
+faults-all) ## Every workload with every fault: about 10 hours, divided by PARALLEL (2)
+  harness matrix --parallel "${PARALLEL:-2}" -- --time 60s --rate 50 "$@" ;;
+
+help) awk -F '[) ]*## ' '/^## / { print $2 ":" } /^[a-z-]+\) ## / { printf "  make test-%-15s %s\n", $1, $2 }' tools/suites.sh ;;
+*)
+  echo "There is no suite \"$suite\". \"make test-help\" lists them." >&2
+  exit 2
+  ;;
+esac

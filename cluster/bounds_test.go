@@ -67,6 +67,7 @@ func TestALargeOrderedBatchOnSlowLinks(t *testing.T) {
 // The requests arrive at the same moment, so no measurement shows any of them. Only the followers are short
 // of room.
 func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, on := range []string{fsm.OnDisk, fsm.OnMemory} {
 		runVirtual(t, on, func(t *testing.T) {
@@ -106,6 +107,7 @@ func TestRequestsAreChargedBeforeTheyAreProposed(t *testing.T) {
 }
 
 func TestOnlyTheLargestHolderOfKeysIsRefused(t *testing.T) {
+	long(t)
 	virtual(t, func(t *testing.T) {
 		u := newUsage(map[string]int64{"a": 8})
 		c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })

@@ -253,6 +253,7 @@ func TestASplitElectionDoesNotWaitForABlockedVoter(t *testing.T) {
 }
 
 func TestOverloadedHardwareStillCompletesSends(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, x := range []struct {
 		through string

@@ -72,7 +72,6 @@ func TestFakeBugsCanBePlanted(t *testing.T) {
 	}
 }
 
-// Unlike TestRealServer, this run of the harness also takes place under the race detector.
 func TestRunAndCheckAgain(t *testing.T) {
 	testtier.Need(t, testtier.All, "builds a server and starts processes")
 	t.Parallel()

@@ -16,7 +16,7 @@ type Bug struct {
 	Run      string   // the flags of a run of the fault harness
 	Checkers []string // the checkers, of which at least one must report that run
 	Rules    []string // the rules of the simulator, of which at least one must be violated
-	Quick    bool     // whether the harness or the simulator needs only seconds, so that make test includes the bug
+	Quick    bool     // whether the harness or the simulator needs only seconds, so that make test-all includes the bug
 }
 
 // Edit replaces a text in a file, whose path is relative to the module's root. In New, OLD stands for the

@@ -3,5 +3,3 @@
 image: spoolraft:your-version
 clientTLS: false
 sqs: false
-# A manifest cannot tell a new cluster from an existing one, which must stay protected.
-bootstrap: manual

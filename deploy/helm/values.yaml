@@ -18,7 +18,7 @@ replicas: 3
 
 # With manual, pods with empty volumes join a cluster or wait for "spoolraft cluster bootstrap". With
 # auto, they create a cluster if they find none, even after the loss of all volumes. The default is
-# manual if clientTLSSecret is set or an upgrade finds that the cluster exists, and otherwise auto.
+# auto only if clientTLSSecret is empty and Helm can see that no cluster exists yet.
 bootstrap: ""
 
 # Clients use TLS on port 8443. With false, they use plain HTTP on port 8080.

@@ -151,9 +151,9 @@ func TestBootstrapModeWithoutLookups(t *testing.T) {
 	}
 	check("the plain manifest", read(t, "kubernetes.yaml"), "manual")
 	for values, want := range map[string]string{
-		"replicas=3": "auto", "bootstrap=manual": "manual", "maintenance=true": "manual",
+		"replicas=3": "manual", "bootstrap=auto": "auto", "maintenance=true": "manual",
 		"clientTLSSecret=api": "manual", "clientTLSSecret=api,bootstrap=auto": "auto",
-		"env[0].name=SPOOLRAFT_BOOTSTRAP,env[0].value=manual": "manual",
+		"env[0].name=SPOOLRAFT_BOOTSTRAP,env[0].value=auto": "auto",
 	} {
 		check(values, render(t, values), want)
 	}

@@ -10,7 +10,7 @@ import (
 // and restores into a subdirectory.
 func TestReleasedSteps(t *testing.T) {
 	testtool.Need(t, testtool.Helm)
-	in := newInstallation(t)
+	in := newInstallation(t, "bootstrap=auto") // TestAPIServer shows that "helm install" chooses this mode.
 	in.replacePods()
 	in.awaitProbes()
 	in.exec(0, "", "cluster bootstrap") // The manual of f7f9c4d2 adds this step, which must still succeed.

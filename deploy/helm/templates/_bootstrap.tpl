@@ -1,9 +1,8 @@
 {{/*
-The bootstrap mode. Without the value, a first installation creates its cluster by itself, because
-scripts wait for that, and the mode becomes manual once Helm finds that the cluster exists.
+The bootstrap mode. Without the value, it is auto only while Helm can see that no cluster exists yet,
+because scripts wait for a first installation to create its cluster by itself.
 
-clientTLSSecret implies manual. No chart had that value and bootstrapped by itself, and it is the
-only sign of such an installation under "helm template", where lookups find nothing.
+clientTLSSecret implies manual, because no chart had that value and bootstrapped by itself.
 */}}
 {{- define "spoolraft.bootstrap" -}}
 {{- if or .Values.bootstrap .Values.clientTLSSecret .Values.maintenance }}
@@ -18,6 +17,8 @@ only sign of such an installation under "helm template", where lookups find noth
     {{- $installed = lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print "data-" $name "-0") }}
   {{- end }}
   {{- $starting := and (eq (dig "data" "bootstrap" "" $settings) "auto") (not (dig "status" "readyReplicas" 0 $set)) }}
-  {{- if and $installed (not $starting) }}manual{{ else }}auto{{ end }}
+  {{- /* Even an empty list is true, except under "helm template". Helm itself needs the right to list secrets. */}}
+  {{- $canSee := or $set (lookup "v1" "Secret" .Release.Namespace "") }}
+  {{- if or (not $canSee) (and $installed (not $starting)) }}manual{{ else }}auto{{ end }}
 {{- end }}
 {{- end }}

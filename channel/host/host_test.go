@@ -418,6 +418,22 @@ func (x *topic) Replay(context.Context) channel.Replayed {
 }
 func (x *topic) Stop(context.Context) { close(x.stopped) }
 
+func TestStatusHasTheLag(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, false)
+	h := host.Start(host.Config{Node: n, Logger: slog.New(slog.DiscardHandler), Kafka: func(_ *channel.KafkaIngress, in channel.Intake) (channel.Ingress, error) {
+		return &topic{in, make(chan struct{})}, nil
+	}})
+	defer h.Close(t.Context())
+	for want, ingress := range map[int64]string{-1: "", 7: `, "ingress": {"kafka": {"brokers": ["b:1"], "topic": "t", "group": "g"}}`} {
+		n.do(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "in", Payload: `{"steps": [{"enqueue": {"queue": "q"}}]` + ingress + "}"})
+		await.Until(t, "the status has the lag", func() bool {
+			s, _ := h.Status("in")
+			return s.Lag == want
+		})
+	}
+}
+
 func TestRecordsKeepTheHeaderThatNamesTheirTenant(t *testing.T) {
 	t.Parallel()
 	n, started := newNode(t, false), make(chan channel.Intake, 1)

@@ -26,6 +26,8 @@ type Status struct {
 	Kafka  *channel.KafkaStatus // nil if the channel reads no Kafka topic
 
 	Warning string // a risk to the channel's keys, such as a Redis that can evict them
+
+	Lag int64 // the same as Kafka.Lag, or -1 if the channel reads no Kafka topic
 }
 
 // Status returns a channel's status. It reports false if this node has no channel with that name.
@@ -59,10 +61,10 @@ func (h *Host) backend(c *connection) string {
 }
 
 func (x *hosted) status() Status {
-	s := Status{State: StateLoaded, Since: x.since, Warning: x.warning()}
+	s := Status{State: StateLoaded, Since: x.since, Warning: x.warning(), Lag: -1}
 	if x.ingress != nil {
 		kafka := x.ingress.Status()
-		s.Kafka = &kafka
+		s.Kafka, s.Lag = &kafka, kafka.Lag
 	}
 	s.Reason, s.Detail = x.quarantined()
 	switch {

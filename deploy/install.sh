@@ -79,9 +79,11 @@ id spoolraft >/dev/null 2>&1 || useradd --system --user-group --shell /usr/sbin/
 programs 755 "$bin" "$binary" "$deploy/spoolraft-backup"
 programs 644 "$units" "$deploy"/spoolraft*.service "$deploy"/spoolraft*.timer
 install -d -m 750 "$etc"
-for file in "$node"/* "$node"/api/*; do
+# Without --separate-keys, the key for clients is prepared in .api. Either one is installed as api.
+for file in "$node"/* "$node"/.api/* "$node"/api/*; do
   [ -f "$file" ] || continue
-  target=$etc/${file#"$node"/}
+  name=${file#"$node"/}
+  target=$etc/${name#.}
   case $file in
   *.crt) replace 644 spoolraft "$file" "$target" ;;
   */tls.key) replace 640 spoolraft "$file" "$target" ;;

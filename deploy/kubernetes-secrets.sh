@@ -32,10 +32,12 @@ if [ -z "$existing" ]; then
     --from-file="$first/keys" --from-file="$first/gossip.keys" --from-file="$first/sqs.keys"
 fi
 save "$name" "$first" ca.crt
-if [ -d "$first/api" ]; then
-  save "$name-api" "$first/api" tls.crt tls.key ca.crt
+api=$first/api
+[ -d "$api" ] || api=$first/.api
+if [ -d "$api" ]; then
+  save "$name-api" "$api" tls.crt tls.key ca.crt
 else
-  echo "The secret $name-api was left out. If clientTLSSecret names it, run spoolraft cluster prepare with --renew --separate-keys, and then this script again." >&2
+  echo "The secret $name-api was left out. If clientTLSSecret names it, run spoolraft cluster prepare with --renew, and then this script again." >&2
 fi
 for node in "$nodes/$name"-*; do
   save "${node##*/}" "$node" tls.crt tls.key ca.crt

@@ -53,6 +53,7 @@ func TestSafeguardsComeLater(t *testing.T) {
 	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
 	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.example(root, "maintenance.md", "Maintain a cluster under systemd")
 	s.run("eventually well 3")
+	s.run("on n1 cat /etc/spoolraft/api/tls.key | cmp -s - prod/nodes/n1/.api/tls.key || echo there is no key for a load balancer")
 	s.follow("Upgrade", "n1")
 	s.follow("Finish the upgrade", "n1")
 	s.run("spoolraft cluster prepare prod --renew > /dev/null; on n2 'cat > /etc/spoolraft/tls.crt' < prod/nodes/n2/tls.crt")
@@ -162,7 +163,7 @@ func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
 
 func (s *sequence) install(fromRelease bool) {
 	s.nodes, s.machines = []string{"n1", "n2", "n3"}, 3
-	s.run("path=$PATH repo=$REPO; use_subdirectory n3")
+	s.run("path=$PATH repo=$REPO; use_subdirectory n3 || echo failed")
 	source := s.manual
 	if fromRelease {
 		source, s.heldBack = s.release, s.anyNode()
@@ -174,6 +175,7 @@ func (s *sequence) install(fromRelease bool) {
 	s.run("PATH=$path REPO=$repo")
 	s.script += s.example(s.manual, "maintenance.md", "Maintain a cluster under systemd")
 	s.take(func() { s.run("spoolraft queue create orders --dedup-window 24h > /dev/null") })
+	s.run("on n3 test -d /var/lib/spoolraft/recovered || echo n3 does not use its subdirectory")
 }
 
 func (s *sequence) grow() {

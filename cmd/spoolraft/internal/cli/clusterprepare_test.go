@@ -304,3 +304,20 @@ func TestPrepareAddsSafeguardsOnRequestAndKeepsThem(t *testing.T) {
 		})
 	}
 }
+
+func TestPrepareAlwaysIssuesAKeyForLoadBalancers(t *testing.T) {
+	inEmptyHome(t)
+	const node = "prod/nodes/n1/"
+	var key string
+	for _, line := range []string{"n1", "--new-ca add", "--new-ca use", "--new-ca finish"} {
+		prepares(t, "prod "+line, ExitDone, "")
+		files := allFiles(t)
+		if key = files[node+".api/tls.key"]; key == "" || key == files[node+"tls.key"] || files[node+".api/ca.crt"] != files["prod/ca.crt"] {
+			t.Fatalf("after %q, there is no separate key under the cluster's CA", line)
+		}
+	}
+	prepares(t, "prod --renew --separate-keys", ExitDone, "")
+	if files := allFiles(t); files[node+"api/tls.key"] != key || files[node+".api/tls.key"] != "" {
+		t.Error("the key was not moved to api")
+	}
+}

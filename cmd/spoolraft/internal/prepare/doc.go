@@ -5,7 +5,7 @@
 //	ca.crt, ca.key   the cluster's CA
 //	admin.key        the first API key
 //	cluster.json     the addresses of the nodes, and the host names that all nodes share
-//	nodes/NAME/      everything that one node needs; a separate certificate for clients is in api/
+//	nodes/NAME/      everything that one node needs; a separate certificate for clients is in api/ or .api/
 //	next-ca/         the new CA, while the CA is being changed
 //
 // A secret is replaced only on request. Each node's directory is created atomically, so an

@@ -52,7 +52,7 @@ func (r Request) changeCA(nodes []Node) error {
 	}
 	var holders []string // the directories that hold a certificate
 	for _, n := range nodes {
-		holders = append(holders, r.dirOf(n), filepath.Join(r.dirOf(n), apiDir))
+		holders = append(holders, r.dirOf(n), filepath.Join(r.dirOf(n), apiDir), filepath.Join(r.dirOf(n), spareAPIDir))
 	}
 	holders = slices.DeleteFunc(holders, func(dir string) bool { return !exists(dir) })
 	before, after, added := bytes.Cut(trusted, next.Trusted)

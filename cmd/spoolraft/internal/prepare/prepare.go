@@ -25,6 +25,7 @@ const (
 	layoutFile   = "cluster.json"
 
 	apiDir         = "api"
+	spareAPIDir    = ".api" // apiDir until the node uses it; earlier installers fail on a visible subdirectory
 	configFile     = "config.yaml"
 	keysFile       = "keys"
 	gossipKeysFile = certs.GossipKeysFile
@@ -137,7 +138,7 @@ func (r Request) plan() (before Layout, result Result, err error) {
 	}
 	sharesKey := func(n Node) bool { return !exists(filepath.Join(r.dirOf(n), apiDir)) }
 	if r.SeparateKeys && !r.Renew && slices.ContainsFunc(before.Nodes, sharesKey) {
-		return before, result, inputErrorf("the existing nodes have no separate certificates for clients: add --renew to issue them")
+		return before, result, inputErrorf("the existing nodes serve clients with their peer certificates: add --renew to change that")
 	}
 	result.Safeguards = r.safeguards(before, result.Layout)
 	return before, result, nil
@@ -186,12 +187,11 @@ func (r Request) writeNodes(before Layout, result *Result) error {
 // certify issues a node's certificates. The peer certificate always names the hosts too, because a node
 // presents it to clients until it is configured with a separate one.
 func (r Request) certify(dir string, n Node, result Result, ca *certs.Authority) error {
-	type certificate struct{ dir, node string }
-	needed := []certificate{{dir, n.Name}}
-	if result.SeparateKeys {
-		needed = append(needed, certificate{dir: filepath.Join(dir, apiDir)})
+	forClients, err := result.placeClientKey(dir)
+	if err != nil {
+		return err
 	}
-	for _, c := range needed {
+	for _, c := range []struct{ dir, node string }{{dir, n.Name}, {forClients, ""}} {
 		issue := ca.Renew
 		if r.NewKeys || !exists(filepath.Join(c.dir, certs.CertificateFile)) {
 			issue = ca.Issue

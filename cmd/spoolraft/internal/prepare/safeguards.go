@@ -49,8 +49,21 @@ func (r Request) safeguards(before, after Layout) Safeguards {
 	return s
 }
 
+// placeClientKey returns the subdirectory of a node's directory for the key that cannot join the cluster. Every
+// node gets that key, so that a load balancer never needs a peer key. It moves to apiDir once the node is to use it.
+func (s Safeguards) placeClientKey(dir string) (string, error) {
+	spare, used := filepath.Join(dir, spareAPIDir), filepath.Join(dir, apiDir)
+	switch {
+	case !s.SeparateKeys:
+		return spare, nil
+	case exists(spare) && !exists(used):
+		return used, os.Rename(spare, used)
+	}
+	return used, os.RemoveAll(spare)
+}
+
 // IsForChart reports whether the layout names the Helm chart's first pod and its service. Such nodes always
-// get a key for clients, because the chart's values decide whether they use it.
+// get the subdirectory api, because the chart's values decide whether they use it.
 func (l Layout) IsForChart() bool {
 	return slices.ContainsFunc(l.Hosts, func(host string) bool {
 		service, domain, _ := strings.Cut(host, ".")

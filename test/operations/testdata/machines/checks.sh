@@ -38,9 +38,10 @@ refuses() {
   eventually on "$1" '! systemctl is-active spoolraft' && eventually grep "$2" "$NETWORK${1#n}.log"
 }
 
-# use_subdirectory NODE configures a machine as a recovery by an earlier release left it.
+# use_subdirectory NODE configures a machine as a recovery by an earlier release left it. It runs before
+# the manual defines "on".
 use_subdirectory() {
-  on "$1" 'mkdir -p /etc/spoolraft && printf "SPOOLRAFT_DATA=%s\n" /var/lib/spoolraft/recovered > /etc/spoolraft/environment'
+  ssh "root@$NETWORK${1#n}" 'mkdir -p /etc/spoolraft && printf "SPOOLRAFT_DATA=%s\n" /var/lib/spoolraft/recovered > /etc/spoolraft/environment'
 }
 
 # waits_for_health NODE... checks that an upgrade or a rollback restarts no node of an unhealthy cluster.

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 suite=$1
 shift
 
-export TEST_TIER=${TEST_TIER:-all}
+export TEST_TIER=all
 # A program with the race detector otherwise sleeps for a second before it exits.
 export GORACE="${GORACE:-} atexit_sleep_ms=0"
 faults=${FAULTS:-kill-leader pause partition hung-fsync power-all wipe clock}
@@ -23,8 +23,8 @@ build_server() { GOGC=400 go run -exec true ./cmd/spoolraft; }
 # go_test runs the tests of a module, and keeps their events for the list of skipped tests. Vet is part of lint.
 # The compiler and the linker collect garbage less often, which saves CPU time. The tests keep the default.
 go_test() {
-  GOGC=400 go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
-    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -exec 'env -u GOGC' -timeout 2h "${@:2}"
+  go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
+    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -toolexec 'env GOGC=400' -timeout 2h "${@:2}"
 }
 
 # long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.
@@ -38,8 +38,10 @@ race_test() {
 }
 
 harness() {
+  local command=$1
+  shift
   make --no-print-directory build
-  go run ./jepsen "$1" --binary bin/spoolraft --out "$results" "${@:2}"
+  go run ./jepsen "$command" --binary bin/spoolraft --out "$results" "$@"
 }
 
 case $suite in
@@ -125,8 +127,10 @@ npm-git) ## The tutorial, with the TypeScript package from a Git URL
   FROM_GIT=1 long_test . ./test/operations -run TestPages/tutorial "$@" ;;
 limits) ## Requests at several limits at once, on small nodes
   long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@" ;;
-overload) ## Overloaded tenants with 200 seeds
-  long_test . ./fsm -run TestOverload -overload-seeds 200 "$@" ;;
+overload) ## Overloaded tenants with 200 seeds, and an overloaded cluster with requests of every shape
+  long_test . ./fsm -run TestOverload -overload-seeds 200 "$@"
+  long_test . ./cluster -run TestThreeTimesTheCapacity "$@"
+  ;;
 fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
   long_test . ./test/fanout -publishes 20000 -kills 10 "$@" ;;
 kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail

@@ -5,6 +5,7 @@
 # arguments. The names all, ci and nightly stand for the lists below.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+[ -z "${GO:-}" ] || PATH=$("$GO" env GOROOT)/bin:$PATH
 
 # The suites of the last stage mostly wait. Docker must not run beside the browser of the suite "slow", because
 # Chromium drops its requests when a network interface appears.
@@ -19,7 +20,7 @@ while [ $# -gt 0 ] && [ "$1" != -- ]; do
   ci) stages+=("${all[@]}" lint) ;;
   nightly) stages+=("${nightly[@]}") ;;
   help) exec tools/suites.sh help ;;
-  *) stages+=("$1") ;;
+  *) stages+=("${1#test-}") ;;
   esac
   shift
 done
@@ -30,6 +31,7 @@ run_suite() {
   printf '\n== %s\n' "$1"
   tools/suites.sh "$@" || result=FAILED
   printf '%-16s %s in %d s\n' "$1" $result $SECONDS | tee -a out/test/times.txt
+  [ $result = passed ]
 }
 export -f run_suite
 
@@ -43,8 +45,9 @@ skipped_go_tests() {
 }
 
 rm -rf out/test && mkdir -p out/test
+status=0
 for stage in "${stages[@]}"; do
-  tr , '\n' <<<"$stage" | xargs -P 3 -I @SUITE@ bash -c 'run_suite "$@"' bash @SUITE@ "$@"
+  tr , '\n' <<<"$stage" | xargs -P 3 -I @SUITE@ bash -c 'run_suite "$@"' bash @SUITE@ "$@" || status=1
 done
 
 printf '\n== summary, after %d s\n' $SECONDS
@@ -60,4 +63,4 @@ if [ "${stages[*]}" = quick ]; then
   echo 'Left to "make test-all": the slow tests of real processes, the simulator, the race detector, the manual,'
   echo 'Compose, Helm, the browser, Kafka, Redis, the Python and TypeScript clients, and the AWS SDKs.'
 fi
-! grep -q FAILED out/test/times.txt
+exit $status

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -18,7 +19,7 @@ var releaseBuilds sync.Map
 func programOf(t *testing.T, r releases.Release) string {
 	t.Helper()
 	needsProcesses(t)
-	if r != releases.Latest() {
+	if fsm.Version(r.LogVersion)+1 < fsm.LastVersion { // CI keeps an upgrade that changes the log version.
 		testtier.Need(t, testtier.Nightly, "builds an older release")
 	}
 	r.Need(t)

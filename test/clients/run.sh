@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the OpenAPI document against a node, with schemathesis and with clients generated
 # in Python, TypeScript and Java. Each client takes messages through their lifecycle.
-# The Makefile asks for the tools. If a package registry is unavailable, the test is recorded as skipped.
+# tools/suites.sh asks for the tools. If a package registry is unavailable, the test is recorded as skipped.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)

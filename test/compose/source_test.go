@@ -24,7 +24,9 @@ func TestGuide(t *testing.T) {
 	t.Cleanup(func() { p.mustRun("docker", "rmi", "--force", goImage) })
 
 	// A copy of the Compose file with another default image leaves this machine's spoolraft:latest alone.
-	local := strings.NewReplacer("spoolraft:latest", built, "context: .", "context: "+p.root)
+	// The copy also keeps Compose from asking a registry, and the build from needing a network.
+	local := strings.NewReplacer("spoolraft:latest", built, "context: .", "context: "+p.root+"\n      network: none",
+		"  restart:", "  pull_policy: never\n  restart:")
 	file, fileErr := os.ReadFile("../../docker-compose.yml")
 	guide, guideErr := os.ReadFile("../../docs/guides/testing-retries.md")
 	page := filepath.Join(p.dir, "page.md")

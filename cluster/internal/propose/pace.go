@@ -1,7 +1,6 @@
 package propose
 
 import (
-	"cmp"
 	"math"
 	"time"
 )
@@ -26,7 +25,7 @@ type pace struct {
 	completed int     // the bytes that have had a result so far
 	rate      float64 // in bytes per second
 	measured  time.Time
-	slowSince time.Time // zero while commands are quick
+	slowSince paceMark // the end of the first slow command, or zero while commands are quick
 }
 
 // lane is what the pace allows a command to do.
@@ -56,10 +55,10 @@ func pacedBytes(i *Item) int {
 
 // limits reports whether commands are slow enough for the limit to apply.
 func (p *pace) limits() bool {
-	if p.slowSince.IsZero() {
+	if p.slowSince.at.IsZero() {
 		return false
 	}
-	mayBeHiccup := time.Since(p.slowSince) < slowCommand // Fast hardware clears its backlog in that time.
+	mayBeHiccup := time.Since(p.slowSince.at) < slowCommand // Fast hardware clears its backlog in that time.
 	outdated := time.Since(p.measured) > paceLife
 	return !mayBeHiccup && !outdated
 }
@@ -139,13 +138,21 @@ func (p *pace) complete(m paceMark, stored int) {
 	if stored == 0 || mayHaveOvertaken {
 		return
 	}
+	wasHiccup := p.open == 0 && !p.limits() // The backlog has cleared without a limit.
 	p.measured = time.Now()
 	took := p.measured.Sub(m.at)
-	if took < slowCommand {
-		p.slowSince = time.Time{}
+	if took < slowCommand || wasHiccup {
+		p.slowSince = paceMark{}
 		return
 	}
-	p.slowSince = cmp.Or(p.slowSince, p.measured)
+	if p.slowSince.at.IsZero() {
+		p.slowSince = paceMark{at: p.measured, completed: p.completed}
+	}
 	// Light traffic does not show the capacity. A full entry, behind another, might have taken no longer.
 	p.rate = float64(max(p.completed-m.completed, 2*MaxBatchBytes)) / took.Seconds()
+	if m.at.Before(p.slowSince.at) {
+		// These commands may have waited through a hiccup, so the rate since its end can be far higher.
+		since := max(p.measured.Sub(p.slowSince.at), slowCommand)
+		p.rate = max(p.rate, float64(p.completed-p.slowSince.completed)/since.Seconds())
+	}
 }

@@ -49,3 +49,53 @@ func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 		}
 	})
 }
+
+func largeSend() *Item {
+	return &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", MaxBatchBytes/10)}}
+}
+
+// offer submits an item several times, and returns the marks of those that are admitted.
+func (p *pace) offer(i *Item, times int) (admitted []paceMark) {
+	for range times {
+		if p.assign([]*Item{i}, 0); i.lane != laneClosed {
+			admitted = append(admitted, p.enter(i))
+		}
+	}
+	return admitted
+}
+
+func TestABurstIsAdmittedAfterOneSlowCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pace
+		slow := p.enter(largeSend())
+		time.Sleep(2 * time.Second)
+		p.complete(slow, slow.bytes)
+		time.Sleep(time.Second)
+		if admitted := len(p.offer(largeSend(), 200)); admitted < 200 {
+			t.Errorf("only %d of 200 sends were admitted", admitted)
+		}
+	})
+}
+
+// The load is half of the capacity, and nothing completes for the first four seconds.
+func TestSendsAreAdmittedWhileTheBacklogOfAHiccupClears(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pace
+		var open []paceMark
+		send, refused := largeSend(), 0
+		for begun := time.Now(); time.Since(begun) < 10*time.Second; time.Sleep(20 * time.Millisecond) {
+			admitted := p.offer(send, 1)
+			open, refused = append(open, admitted...), refused+1-len(admitted)
+			if time.Since(begun) < 4*time.Second {
+				continue
+			}
+			for range min(len(open), 2) {
+				p.complete(open[0], open[0].bytes)
+				open = open[1:]
+			}
+		}
+		if refused > 0 {
+			t.Errorf("%d of 500 sends were refused", refused)
+		}
+	})
+}

@@ -20,7 +20,8 @@ import (
 
 func (n *Node) healthReport() health.Report {
 	now := time.Now()
-	r := health.Report{Stalled: time.Duration(n.stalled.Load()), Resting: n.backoff.Load().Resting(now), Work: n.meter.Recent(now)}
+	r := health.Report{Stalled: time.Duration(n.stalled.Load()), Resting: n.backoff.Load().Resting(now)}
+	r.Work = max(n.meter.Recent(now), 1) // Zero stands for an earlier release.
 	r.RoundTrip = n.quorumRoundTrip(func(l *peer.Link) time.Duration { return n.mesh.RoundTrip(l.Peer) })
 	r.FsyncLow, r.FsyncHigh, _ = n.store.Watch.FsyncTimes()
 	r.Preparing = (n.raft.IsLeader() || n.store.Log.WriteFailure() != nil) && !n.raft.Serving()

@@ -38,12 +38,20 @@ func (vs Voters) Faster(leader WriteTime) []member.ID {
 	urgent := vs.leader().exceedsLimit()
 	return vs.candidates(urgent, func(candidate, v Voter) bool {
 		offer := WriteTime{Local: max(v.FsyncHigh, v.Work), Network: candidate.RoundTrip}
-		if offer.Network == 0 {
-			// An earlier release reports only the round trips that exceed the limit.
-			offer.Network = min(leader.Network, maxRoundTrip)
+		own := leader
+		// An earlier release reports only its fsyncs, and the round trips that exceed the limit. In all else, it may be
+		// as slow as the leader.
+		if candidate.RoundTrip == 0 {
+			offer.Network = leader.Network
+			if excessive(leader.Network) {
+				offer.Network = maxRoundTrip
+			}
+		}
+		if v.Work == 0 {
+			own.Local = vs.leader().slowFsync()
 		}
 		diskWorks := v.Measured() && !v.exceedsLimit()
-		return v.able() && v.Well && diskWorks && leader.farLongerThan(offer)
+		return v.able() && v.Well && diskWorks && own.farLongerThan(offer)
 	})
 }
 

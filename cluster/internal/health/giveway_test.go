@@ -112,3 +112,29 @@ func TestAttemptsToGiveWayBecomeRare(t *testing.T) {
 		t.Error("old attempts still count")
 	}
 }
+
+// Earlier releases report neither their work nor their round trips within the limit.
+func TestALeaderComparesOnlyWhatTheOthersReport(t *testing.T) {
+	for name, c := range map[string]struct {
+		fsync     time.Duration // of every voter
+		leader    WriteTime
+		followers WriteTime // zero for an earlier release
+		moves     bool
+	}{
+		"loaded among earlier releases":         {ms, WriteTime{80 * ms, ms}, WriteTime{}, false},
+		"at the limit among earlier releases":   {ms, WriteTime{ms, 370 * ms}, WriteTime{}, false},
+		"over the limit among earlier releases": {ms, WriteTime{ms, 380 * ms}, WriteTime{}, true},
+		"all are loaded":                        {ms, WriteTime{80 * ms, ms}, WriteTime{60 * ms, ms}, false},
+		"only the leader applies slowly":        {ms, WriteTime{80 * ms, ms}, WriteTime{ms, ms}, true},
+		"over the limit with slow disks":        {300 * ms, WriteTime{300 * ms, 600 * ms}, WriteTime{300 * ms, ms}, true},
+		"over the limit, but still faster":      {ms, WriteTime{ms, 600 * ms}, WriteTime{900 * ms, ms}, false},
+	} {
+		vs := withDisks(c.fsync, c.fsync, c.fsync)
+		for i := 1; i < len(vs); i++ {
+			vs[i].Work, vs[i].RoundTrip = c.followers.Local, c.followers.Network
+		}
+		if to := vs.Faster(c.leader); (len(to) > 0) != c.moves {
+			t.Errorf("%s: the candidates are %q", name, to)
+		}
+	}
+}

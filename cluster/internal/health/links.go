@@ -23,7 +23,7 @@ type Link struct {
 // AddLink adds a link to the report if it exceeds a supported limit. A rate of 0 is unknown. The node's peers
 // may share its bandwidth.
 func (r *Report) AddLink(l Link, peers int) {
-	if l.RoundTrip <= maxRoundTrip+roundTripMargin {
+	if !excessive(l.RoundTrip) {
 		l.RoundTrip = 0
 	}
 	if l.BytesPerSecond*peers >= minBytesPerSecond {
@@ -86,3 +86,6 @@ func (vs Voters) fullyLinked() int {
 func (v Voter) linked(other Voter) bool {
 	return !slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID) && v.excessiveRoundTrip(other) == 0
 }
+
+// excessive reports whether a round trip is clearly beyond the supported limit.
+func excessive(roundTrip time.Duration) bool { return roundTrip > maxRoundTrip+roundTripMargin }

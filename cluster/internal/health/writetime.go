@@ -18,11 +18,15 @@ type WriteTime struct {
 func (r Report) LeastWriteTime(work, roundTrip, cpuWait time.Duration) WriteTime {
 	// A leader needs more CPU time than a follower, so its successor would wait as long.
 	busy := wakeupsPerCommit * cpuWait
-	t := WriteTime{Local: max(work-busy, 0), Network: max(roundTrip-busy, 0)}
-	if r.FsyncLow >= harmlessFsync {
-		t.Local = max(t.Local, r.FsyncLow) // So slow a disk shows within seconds, and without any traffic.
+	return WriteTime{Local: max(work-busy, r.slowFsync()), Network: max(roundTrip-busy, 0)}
+}
+
+// slowFsync returns the time of an fsync, or 0 if it is harmless. It shows within seconds, and without any traffic.
+func (r Report) slowFsync() time.Duration {
+	if r.FsyncLow < harmlessFsync {
+		return 0
 	}
-	return t
+	return r.FsyncLow
 }
 
 // String describes the time of a leader to an operator.
@@ -39,7 +43,8 @@ func (t WriteTime) total() time.Duration { return t.Local + t.Network }
 func (t WriteTime) farLongerThan(offer WriteTime) bool {
 	saving := WriteTime{t.Local - offer.Local, t.Network - offer.Network}
 	beyondNoise := t.total() >= noiseFactor(t.Local)*offer.Local+offer.Network
-	return beyondNoise && !saving.Harmless()
+	tooDistant := excessive(t.Network) // That is no noise, however slow the disks are.
+	return (beyondNoise || tooDistant) && !saving.Harmless()
 }
 
 // meterSeconds is how far a [Meter] looks back.
@@ -111,8 +116,7 @@ func (m *Meter) Lasting(now time.Time) time.Duration {
 // pings may have queued behind it, and only the link's shortest round trip is certain.
 func (m *Meter) Distance(now time.Time, recent, shortest time.Duration) time.Duration {
 	loaded := m.sum(now, 0, meterSeconds/4).bytes >= minBytesPerSecond
-	supported := recent <= maxRoundTrip+roundTripMargin
-	if loaded && supported {
+	if loaded && !excessive(recent) {
 		return min(recent, shortest)
 	}
 	return recent

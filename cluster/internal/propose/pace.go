@@ -9,6 +9,9 @@ const (
 	// targetDelay is how long an accepted command should take at most. A forwarded command passes two queues,
 	// and both must fit into its request's timeout with time to spare.
 	targetDelay = 3 * time.Second
+	// overloadDelay is the backlog from which a queue is overloaded. Refusing a shorter one would only make busy
+	// clients repeat their requests.
+	overloadDelay = 5 * time.Second
 	// slowCommand is the time from which a command counts as slow.
 	slowCommand = 500 * time.Millisecond
 	// paceLife is how long a measurement limits a queue.
@@ -20,12 +23,13 @@ const (
 // pace limits the bytes that are queued or in flight to what the disks and links complete within
 // targetDelay. The zero value sets no limit.
 type pace struct {
-	open      int     // the bytes that are queued or in flight
-	express   int     // the part of them that may overtake
-	completed int     // the bytes that have had a result so far
-	rate      float64 // in bytes per second
-	measured  time.Time
-	slowSince paceMark // the end of the first slow command, or zero while commands are quick
+	open       int     // the bytes that are queued or in flight
+	express    int     // the part of them that may overtake
+	completed  int     // the bytes that have had a result so far
+	rate       float64 // in bytes per second
+	measured   time.Time
+	slowSince  paceMark // the end of the first slow command, or zero while commands are quick
+	overloaded bool     // whether the backlog has reached overloadDelay since then
 }
 
 // lane is what the pace allows a command to do.
@@ -71,6 +75,18 @@ func (p *pace) limit() int {
 	return int(min(p.rate*targetDelay.Seconds(), math.MaxInt32))
 }
 
+// refuses reports whether further commands must be refused, and notes the start of an overload.
+func (p *pace) refuses() bool {
+	if p.open < p.limit() {
+		return false
+	}
+	rateIsKnown := time.Since(p.slowSince.at) >= targetDelay/2 // The start of a burst understates it.
+	if rateIsKnown && float64(p.open) >= p.rate*overloadDelay.Seconds() {
+		p.overloaded = true
+	}
+	return p.overloaded
+}
+
 // window returns how many bytes may be in flight. The rest stays in the queue, where consumers can overtake it.
 func (p *pace) window() int { return p.limit() / 2 }
 
@@ -87,13 +103,13 @@ func (p *pace) assign(items []*Item, n int) {
 	for n++; n < len(items) && sameCall(items[n]); n++ {
 		bytes += pacedBytes(items[n])
 	}
-	limit := p.limit()
+	refused := p.refuses()
 	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
-	trickle := first.small() && p.express+bytes <= limit/expressPart
+	trickle := first.small() && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
 	switch {
 	case bytes == 0, trickle:
 		first.lane = laneExpress
-	case p.open < limit:
+	case !refused:
 		first.lane = laneOrdinary
 	default:
 		first.lane = laneClosed
@@ -142,12 +158,13 @@ func (p *pace) complete(m paceMark, stored int) {
 	p.measured = time.Now()
 	took := p.measured.Sub(m.at)
 	if took < slowCommand || wasHiccup {
-		p.slowSince = paceMark{}
+		p.slowSince, p.overloaded = paceMark{}, false
 		return
 	}
 	if p.slowSince.at.IsZero() {
 		p.slowSince = paceMark{at: p.measured, completed: p.completed}
 	}
+	p.overloaded = p.overloaded || took > overloadDelay
 	// Light traffic does not show the capacity. A full entry, behind another, might have taken no longer.
 	p.rate = float64(max(p.completed-m.completed, 2*MaxBatchBytes)) / took.Seconds()
 	if m.at.Before(p.slowSince.at) {

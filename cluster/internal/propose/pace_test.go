@@ -99,3 +99,18 @@ func TestSendsAreAdmittedWhileTheBacklogOfAHiccupClears(t *testing.T) {
 		}
 	})
 }
+
+func TestClientsThatEachWaitFourSecondsAreNoOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pace
+		send := largeSend()
+		open := p.offer(send, 200)
+		for n := range 1000 {
+			time.Sleep(20 * time.Millisecond)
+			p.complete(open[0], open[0].bytes)
+			if open = append(open[1:], p.offer(send, 1)...); len(open) < 200 {
+				t.Fatalf("send %d was refused", n)
+			}
+		}
+	})
+}

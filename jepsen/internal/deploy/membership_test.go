@@ -6,8 +6,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
 	"slices"
+	"strconv"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 func TestNodesJoinAndLeave(t *testing.T) {
@@ -56,6 +60,11 @@ func TestNodesJoinAndLeave(t *testing.T) {
 func TestPausedRemovedNodeIsKilled(t *testing.T) {
 	p := startStubs(t, false)
 	must(t, p.Pause("n2", true))
+	await.Until(t, "the signal has stopped n2", func() bool {
+		state, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(p.node("n2").cmd.Process.Pid)).Output()
+		must(t, err)
+		return slices.Contains(state, 'T')
+	})
 	byItself, err := p.Retire(context.Background(), "n2", false)
 	if must(t, err); byItself || p.Running("n2") {
 		t.Errorf("n2 ended by itself: %v, is up: %v", byItself, p.Running("n2"))

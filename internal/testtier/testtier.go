@@ -43,7 +43,7 @@ func Runs(tier Tier) bool {
 func Need(t testing.TB, tier Tier, reason string) {
 	t.Helper()
 	if _, isBenchmark := t.(*testing.B); !isBenchmark && !Runs(tier) {
-		t.Skip(fmt.Sprintf("needs TEST_TIER=%s: %s", tier, reason))
+		t.Skipf("needs TEST_TIER=%s: %s", tier, reason)
 	}
 }
 

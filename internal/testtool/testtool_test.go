@@ -17,6 +17,8 @@ type skipRecorder struct {
 
 func (r *skipRecorder) Skip(args ...any) { r.reason = fmt.Sprint(args...) }
 
+func (r *skipRecorder) Skipf(format string, args ...any) { r.reason = fmt.Sprintf(format, args...) }
+
 // machineWith makes these shell scripts the only programs that the package can find.
 func machineWith(t *testing.T, scripts map[string]string) (dir string) {
 	dir = t.TempDir()

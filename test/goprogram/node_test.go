@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 A released program may use deprecated names.
+
 package goprogram
 
 import (

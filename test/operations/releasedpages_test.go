@@ -23,6 +23,9 @@ func TestReleasedPages(t *testing.T) {
 	t.Parallel()
 	binary := parts.Build(t)
 	releases.Each(t, func(t *testing.T, r releases.Release) {
+		if r != releases.Latest() {
+			testtier.Need(t, testtier.Nightly, "runs the manual of an older release")
+		}
 		excluded, source := exclusions(t, r, "page"), unpack(t, r)
 		all := matching(t, source, "docs/*.md")
 		maps.Copy(all, matching(t, source, "docs/*/*.md"))
@@ -36,7 +39,7 @@ func TestReleasedPages(t *testing.T) {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
-				if firstSteps := name == "tutorial.md" || name == installationPage; !firstSteps || r != releases.Latest() {
+				if firstSteps := name == "tutorial.md" || name == installationPage; !firstSteps {
 					testtier.Need(t, testtier.Nightly, "runs the whole manual of each release")
 				}
 				t.Parallel()

@@ -145,8 +145,8 @@ func stateOf(n client.Node) string {
 	}
 }
 
-// maxVoterLag is how many entries a voter may lag and still count as up to date. It matches the
-// server's threshold.
+// maxVoterLag is the lag beyond which a voter is shown as catching up. Earlier releases count it as
+// unhealthy.
 const maxVoterLag = 4096
 
 func printCluster(c *cobra.Command, o client.Cluster) error {

@@ -51,6 +51,9 @@ quick) ## The tests of a plain go test
   TEST_TIER=quick go_test . -p 4 ./... "$@"
   ;;
 slow) ## The other Go tests: processes, the simulator, the manual, the browser, Kafka and Redis
+  # Several packages use these, and would otherwise install them over each other.
+  need python3 -- make -s python-env
+  need node npm -- make -s typescript
   build_server
   # These tests mostly wait, so more run at a time than there are cores. The longest start first, so that none ends up alone.
   go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers ./... "$@"

@@ -123,7 +123,8 @@ func (f *reference) compare(c *fsm.Command, got *fsm.Result) {
 		f.model.LearnTopicUID(got.Topic.Number, got.Topic.UID)
 	}
 	if err != nil || !reflect.DeepEqual(*got, want) {
-		f.violate(ruleModel, "%s has the result %s, but %s in the model (error: %v)", show(c), show(got), show(want), err)
+		ours, models := contrast(*got, want)
+		f.violate(ruleModel, "%s has the result %s, but %s in the model (error: %v)", show(c), ours, models, err)
 	}
 }
 

@@ -1,12 +1,9 @@
 package sim
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"reflect"
-	"regexp"
 	"slices"
 	"time"
 
@@ -155,15 +152,4 @@ func (f *reference) checkAnswer(q fsm.Query, got fsm.Answer, w *window) {
 	if !w.ever(func(m *model.Model) bool { return reflect.DeepEqual(m.Read(q), got) }) {
 		f.violate(ruleReads, "%s got %s, but the model began with %s", show(q), show(got), show(w.states[0].At(w.fromMs).Read(q)))
 	}
-}
-
-var zeroFields = regexp.MustCompile(`"\w+":(0|false|null|""|\[0(,0)*\])(,|(}))`)
-
-// show prints the beginning of a value, without its zero fields.
-func show(v any) string {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return err.Error()
-	}
-	return fmt.Sprintf("%.2000s", zeroFields.ReplaceAll(text[:min(len(text), 20_000)], []byte("$4")))
 }

@@ -15,26 +15,29 @@ import (
 
 // trouble is a reason for a leader to give way.
 type trouble struct {
-	cause  string
-	better mesh.Eligibility // accepts the voters that would not have this trouble
+	cause    string
+	better   mesh.Eligibility // accepts the voters that would not have this trouble
+	transfer func(to member.ID) error
 }
 
 // troubles returns this leader's troubles, the worst first.
 func (n *Node) troubles(own health.Report) (found []trouble) {
+	handOver := func(to member.ID) error { return n.leader.HandOver(context.Background(), mesh.OneOf(to)) }
 	if own.Stuck() {
-		return []trouble{{"its writes are stalled", mesh.OneOf(n.voters().Unstuck()...)}}
+		// A handover would wait in vain for the successor to get the whole log.
+		found = append(found, trouble{"its writes are stalled", mesh.OneOf(n.voters().Unstuck()...), n.transport.RequestElection})
 	}
 	if n.raft.Serving() && n.disk.Full() {
-		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace})
+		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace, handOver})
 	}
 	if n.raft.Serving() && n.repair.Status().MissingBytes > 0 {
-		found = append(found, trouble{"it lacks payloads", mesh.UpToDate})
+		found = append(found, trouble{"it lacks payloads", mesh.UpToDate, handOver})
 	}
 	if hasRightClock, wrong := n.clock.Wrong(); wrong {
-		found = append(found, trouble{"its clock is wrong", hasRightClock})
+		found = append(found, trouble{"its clock is wrong", hasRightClock, handOver})
 	}
 	if t := n.leastWriteTime(own); !t.Harmless() {
-		found = append(found, trouble{t.String(), mesh.OneOf(n.voters().Faster(t)...)})
+		found = append(found, trouble{t.String(), mesh.OneOf(n.voters().Faster(t)...), handOver})
 	}
 	return found
 }
@@ -60,7 +63,7 @@ func (n *Node) giveWay(stop <-chan struct{}) {
 		for _, t := range n.troubles(own) {
 			if to := n.leader.Successor(t.better); to != "" && n.raft.IsLeader() {
 				n.log.Warn("this leader gives way, because another voter can do better", "cause", t.cause, "to", to, "warnings", n.ownView().Warnings)
-				if err := n.giveWayTo(to, own); err != nil {
+				if err := t.transfer(to); err != nil {
 					n.log.Warn("cannot transfer leadership", "error", err)
 				}
 				n.backoff.Store(new(backoff.After(time.Now(), term)))
@@ -68,13 +71,6 @@ func (n *Node) giveWay(stop <-chan struct{}) {
 			}
 		}
 	})
-}
-
-func (n *Node) giveWayTo(to member.ID, own health.Report) error {
-	if own.Stuck() {
-		return n.transport.RequestElection(to) // A transfer would wait in vain for the successor to get the whole log.
-	}
-	return n.leader.HandOver(context.Background(), mesh.OneOf(to))
 }
 
 // outranked reports whether another follower is fitter to lead, and should therefore stand for election first.

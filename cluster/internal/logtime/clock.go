@@ -31,7 +31,7 @@ type comparison struct {
 	at     time.Time     // when the clocks were compared, by the monotonic clock
 	own    time.Time     // this node's wall clock at that moment
 	time   time.Time     // log time at that moment
-	offset time.Duration // how far the quorum's clocks are ahead of this node's
+	offset time.Duration // how far the quorum's clocks are ahead of this node's, or 0 if this node's agrees with them
 	basis  basis
 
 	behind  bool     // log time may be lagging: no reachable voter's wall clock agrees with it, and at least one is ahead of it

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,10 +32,7 @@ type Config struct {
 
 // Monitor compares the voters' clocks, and decides whether log time can be trusted. Log time is the time
 // that stamps log entries; see [Clock].
-type Monitor struct {
-	cfg     Config
-	wrongBy atomic.Int64 // the offset of the quorum's clocks while this leader's clock is wrong, and otherwise 0
-}
+type Monitor struct{ cfg Config }
 
 // NewMonitor returns a monitor.
 func NewMonitor(cfg Config) *Monitor { return &Monitor{cfg: cfg} }
@@ -90,21 +86,19 @@ func (c *Monitor) Check() error {
 	return nil
 }
 
-const clockCheckInterval = 2 * time.Second
-
-// Wrong reports whether this leader's clock is far from the quorum's clocks, and which voters agree with those.
+// Wrong reports whether this node's clock is far from the quorum's clocks, and which voters agree with those.
 // Log time follows the leader's clock, so one of them should lead.
 func (c *Monitor) Wrong() (hasRightClock mesh.Eligibility, wrong bool) {
-	offset := time.Duration(c.wrongBy.Load())
+	offset := c.cfg.Clock.last.Load().offset
 	return func(_ member.ID, v mesh.View) bool { return (v.Offset - offset).Abs() <= c.cfg.Clock.limit }, offset != 0
 }
 
-// Run compares the clocks periodically. A leader's clock counts as wrong once it has been off twice in a row.
+// Run compares the clocks periodically.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	disputed := false
-	for off := 0; ; {
+	for {
 		select {
-		case <-time.After(min(clockCheckInterval, 4*c.cfg.PingInterval)):
+		case <-time.After(4 * c.cfg.PingInterval):
 		case <-stop:
 			return
 		}
@@ -117,17 +111,9 @@ func (c *Monitor) Run(stop <-chan struct{}) {
 				c.cfg.Log.Info("a majority of the voters agrees on the time again")
 			}
 		}
-		if err != nil || offset.Abs() <= c.cfg.Clock.limit || !c.cfg.Raft.IsLeader() {
-			off = 0
-			c.wrongBy.Store(0)
-			continue
+		if _, wrong := c.Wrong(); wrong && err == nil && c.cfg.Raft.IsLeader() {
+			c.cfg.Log.Error("this leader's clock is far from the other voters' clocks: check time synchronisation", "offset", offset.String())
 		}
-		if off++; off < 2 {
-			continue
-		}
-		off = 0
-		c.cfg.Log.Error("this leader's clock is far from the other voters' clocks: check time synchronisation", "offset", offset.String())
-		c.wrongBy.Store(int64(offset))
 	}
 }
 

@@ -135,7 +135,7 @@ func TestImportDirections(t *testing.T) {
 // nodeParts lists the packages under cluster/internal that make up a node. Each package may import only
 // the packages before it in the list, so that it can be read and tested without the later ones.
 var nodeParts = []string{
-	"seam", "simnet", "peer", "stalecopy", "health", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
+	"seam", "simnet", "health", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
 	"capacity", "admission", "snapshotter", "repair", "leadership", "membership",
 }
 

@@ -23,7 +23,7 @@ func (vs Voters) Unstuck() []member.ID {
 			// The leader may be the only node that cannot reach it. The candidate would report a broken link.
 			return candidate.Measured()
 		}
-		diskWorks := v.FsyncHigh <= maxFsync+fsyncMargin
+		diskWorks := !beyond(maxFsync, v.FsyncHigh)
 		// If all entries are committed, one is slow to apply, and may be just as slow on the others.
 		sharesStall := leader.Committed >= leader.Last && v.Applied <= leader.Applied
 		// A stuck leader cannot complete the candidate's log, and nobody votes for a shorter one.

@@ -8,11 +8,6 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-const (
-	maxRoundTrip    = 300 * time.Millisecond
-	roundTripMargin = maxRoundTrip / 4
-)
-
 // Link has those measurements of the link to a peer that exceed a supported limit. The others are zero.
 type Link struct {
 	Peer           member.ID
@@ -88,4 +83,4 @@ func (v Voter) linked(other Voter) bool {
 }
 
 // excessive reports whether a round trip is clearly beyond the supported limit.
-func excessive(roundTrip time.Duration) bool { return roundTrip > maxRoundTrip+roundTripMargin }
+func excessive(roundTrip time.Duration) bool { return beyond(maxRoundTrip, roundTrip) }

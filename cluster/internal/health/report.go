@@ -28,18 +28,22 @@ type Report struct {
 }
 
 const (
-	// maxFsync is the longest supported fsync. A disk exceeds the limit only beyond fsyncMargin, because the
-	// measurement includes the write.
-	maxFsync    = time.Second
-	fsyncMargin = maxFsync / 4
+	// These are the limits of the supported hardware.
+	maxFsync     = time.Second
+	maxRoundTrip = 300 * time.Millisecond
+
 	// harmlessFsync is the time below which a disk is never slow, however fast the others are.
 	harmlessFsync = 100 * time.Millisecond
 )
 
+// beyond reports whether a time clearly exceeds a supported limit. A measurement also includes other work, such as
+// the write before an fsync.
+func beyond(limit, measured time.Duration) bool { return measured > limit+limit/4 }
+
 // Measured reports whether the node measures its health. Earlier releases do not.
 func (r Report) Measured() bool { return r.FsyncHigh > 0 }
 
-func (r Report) exceedsLimit() bool { return r.FsyncLow > maxFsync+fsyncMargin }
+func (r Report) exceedsLimit() bool { return beyond(maxFsync, r.FsyncLow) }
 
 // FarSlowerThan compares the best case of one disk with the worst case of another, so that noise does not
 // make either look slower.
@@ -56,7 +60,7 @@ func (r Report) OftenFarSlowerThan(other Report) bool {
 
 // noiseFactor returns how many times as fast as a slow node another must be to count as faster.
 func noiseFactor(slow time.Duration) time.Duration {
-	if slow > maxFsync+fsyncMargin {
+	if beyond(maxFsync, slow) {
 		return 2 // Beyond the supported limit, a smaller gain is worth having.
 	}
 	return 4

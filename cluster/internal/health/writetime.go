@@ -2,7 +2,6 @@ package health
 
 import (
 	"fmt"
-	"sync"
 	"time"
 )
 
@@ -45,79 +44,4 @@ func (t WriteTime) farLongerThan(offer WriteTime) bool {
 	beyondNoise := t.total() >= noiseFactor(t.Local)*offer.Local+offer.Network
 	tooDistant := excessive(t.Network) // That is no noise, however slow the disks are.
 	return (beyondNoise || tooDistant) && !saving.Harmless()
-}
-
-// meterSeconds is how far a [Meter] looks back.
-const meterSeconds = 40
-
-// Meter measures a node's share of the work for each write, which is the same on a leader and on its followers.
-// The zero value is ready to use.
-type Meter struct {
-	mu      sync.Mutex
-	origin  time.Time
-	seconds [meterSeconds]tally
-}
-
-// tally sums up the work that ended in one second, or in several.
-type tally struct {
-	second       int
-	took, square float64
-	bytes        int
-}
-
-// mean weights each time by its length, because a long one holds up all the writes that arrive meanwhile.
-func (t tally) mean() time.Duration { return time.Duration(t.square / max(t.took, 1)) }
-
-// Record notes how long it took to store or apply entries, and how many bytes of messages crossed the network.
-func (m *Meter) Record(now time.Time, took time.Duration, bytes int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.origin.IsZero() {
-		m.origin = now
-	}
-	second := m.secondOf(now)
-	t := &m.seconds[second%meterSeconds]
-	if t.second != second {
-		*t = tally{second: second}
-	}
-	t.took += float64(took)
-	t.square += float64(took) * float64(took)
-	t.bytes += bytes
-}
-
-func (m *Meter) secondOf(t time.Time) int { return max(int(t.Sub(m.origin)/time.Second), 0) }
-
-// sum adds up the seconds whose age is at least from and less than to.
-func (m *Meter) sum(now time.Time, from, to int) (sum tally) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	current := m.secondOf(now)
-	for _, t := range m.seconds {
-		if age := current - t.second; from <= age && age < to {
-			sum.took += t.took
-			sum.square += t.square
-			sum.bytes += t.bytes
-		}
-	}
-	return sum
-}
-
-// Recent returns the mean time of the last ten seconds.
-func (m *Meter) Recent(now time.Time) time.Duration { return m.sum(now, 0, meterSeconds/4).mean() }
-
-// Lasting returns the shortest mean time of three periods, so that neither a hiccup nor a spell that has ended
-// counts. It skips the latest two seconds, which the other nodes may not have reported yet.
-func (m *Meter) Lasting(now time.Time) time.Duration {
-	latest, earlier, earliest := m.sum(now, 2, 4), m.sum(now, 4, meterSeconds/2), m.sum(now, meterSeconds/2, meterSeconds)
-	return min(latest.mean(), earlier.mean(), earliest.mean())
-}
-
-// Distance returns the part of a recent round trip that load cannot explain. If the traffic could fill a slow link,
-// pings may have queued behind it, and only the link's shortest round trip is certain.
-func (m *Meter) Distance(now time.Time, recent, shortest time.Duration) time.Duration {
-	loaded := m.sum(now, 0, meterSeconds/4).bytes >= minBytesPerSecond
-	if loaded && !excessive(recent) {
-		return min(recent, shortest)
-	}
-	return recent
 }

@@ -23,9 +23,6 @@ const (
 	// term, their last log index and whether they have lost the leader too. It thus also limits the age of the
 	// reports on which the follower bases an election.
 	canvassTime = 200 * time.Millisecond
-	// rivalTime is how long a follower delays its own election for each rival, so that the rival can start
-	// first. A rival is a voter that would be a better candidate; see [tally].
-	rivalTime = 200 * time.Millisecond
 )
 
 // FailoverConfig holds what a [Failover] needs from its node.
@@ -118,20 +115,21 @@ func (f *Failover) Run(stop <-chan struct{}) {
 			supported = time.Time{}
 		case supported.IsZero() && rivals > 0:
 			supported = time.Now()
-		case time.Since(supported) >= time.Duration(rivals)*(rivalTime+f.grace()):
+		case time.Since(supported) >= time.Duration(rivals)*f.canvassLimit(): // Each rival gets the time for one canvass.
 			f.stand()
 		}
 	}
 }
 
-// grace returns how much longer canvassTime and rivalTime are because of the most distant follower.
-func (f *Failover) grace() (longest time.Duration) {
+// canvassLimit returns canvassTime, lengthened for the most distant follower.
+func (f *Failover) canvassLimit() time.Duration {
+	var grace time.Duration
 	for _, id := range f.cfg.Raft.PeerVoters() {
 		if id != f.cfg.Raft.RemoteLeader() && f.cfg.Mesh.Responds(id) {
-			longest = max(longest, f.cfg.Mesh.Grace(id))
+			grace = max(grace, f.cfg.Mesh.Grace(id))
 		}
 	}
-	return longest
+	return canvassTime + grace
 }
 
 // pause waits until this node may have lost its leader. It reports false if stop is closed first.
@@ -195,7 +193,7 @@ func (f *Failover) ask(voters []member.ID, stop <-chan struct{}) map[member.ID]p
 			}))
 		}
 	}
-	positions, begun, limit := make(map[member.ID]position), time.Now(), canvassTime+f.grace()
+	positions, begun, limit := make(map[member.ID]position), time.Now(), f.canvassLimit()
 	for timeout := time.After(limit); open > 0; open-- {
 		select {
 		case r := <-responses:

@@ -150,7 +150,7 @@ func (p *pipeline) awaitOldest() {
 func (p *pipeline) readResponses() {
 	defer p.t.delays.forget(p)
 	defer p.conn.Close()
-	link, responded := p.t.bandwidthTo(member.ID(p.follower)), time.Now()
+	responded := time.Now()
 	for r := newStreamReader(p.conn, 512); ; {
 		response, err := r.response()
 		if err != nil {
@@ -166,7 +166,7 @@ func (p *pipeline) readResponses() {
 		now := time.Now()
 		arrived := now.Add(-response.held)
 		p.t.delays.observe(p, arrived.Sub(s.start))
-		link.observe(dataBytes(s.request.Entries), s.start, responded, arrived)
+		p.t.measureLink(member.ID(p.follower), dataBytes(s.request.Entries), s.start, responded, arrived)
 		responded = now
 		s.response = raft.AppendEntriesResponse{Term: response.term, Success: response.success}
 		select {

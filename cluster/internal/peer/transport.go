@@ -81,7 +81,7 @@ type Transport struct {
 
 	notices    notices
 	heartbeats sync.Map // the latest *sentHeartbeat of each distant follower, by raft.ServerID
-	bandwidths sync.Map // the *bandwidth of each follower, by member.ID
+	bandwidths sync.Map // the *health.Meter of the link to each follower, by member.ID
 }
 
 // NewTransport returns a transport. It delivers requests to Raft while [Transport.Run] runs.

@@ -26,12 +26,13 @@ while [ $# -gt 0 ] && [ "$1" != -- ]; do
 done
 [ $# = 0 ] || shift
 
+# shellcheck disable=SC2317 # xargs calls it.
 run_suite() {
   local result=passed
   printf '\n== %s\n' "$1"
   tools/suites.sh "$@" || result=FAILED
-  printf '%-16s %s in %d s\n' "$1" $result $SECONDS | tee -a out/test/times.txt
-  [ $result = passed ]
+  printf '%-16s %s in %d s\n' "$1" "$result" "$SECONDS" | tee -a out/test/times.txt
+  [ "$result" = passed ]
 }
 export -f run_suite
 

@@ -15,7 +15,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # A release never changes, so its API is kept for as long as the tools stay the same.
-cache=$PWD/out/api/$(go env GOVERSION | cat - tools/go.mod | git hash-object --stdin)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/spoolraft-test/api-$(go env GOVERSION | cat - tools/go.mod | git hash-object --stdin)
 mkdir -p "$cache"
 
 describe_release() {

@@ -89,6 +89,9 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	if result.Bootstrap == "" && !result.IsForChart() {
 		notef(c.ErrOrStderr(), "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
 	}
+	if request.Bootstrap != "" && len(result.Previous) > 0 {
+		notef(c.ErrOrStderr(), "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
+	}
 	if !result.SeparateKeys {
 		notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
 	}

@@ -142,6 +142,7 @@ func TestPrepareRejectsMistakes(t *testing.T) {
 	}
 	prepares(t, "prod --renew", ExitFailed, "private key is needed")
 	prepares(t, "prod --context again", ExitDone, "")
+	prepares(t, "prod --bootstrap manual", ExitDone, "an installed node keeps its bootstrap mode")
 	if err := os.Remove("prod/cluster.json"); err != nil {
 		t.Fatal(err)
 	}

@@ -132,7 +132,7 @@ func (n *Node) ownView() Overview {
 // survey returns the cluster's status as this node sees it, and the faults among its warnings.
 func (n *Node) survey() (Overview, []health.Fault) {
 	leader := n.raft.LeaderID()
-	o := Overview{ClusterID: n.identity.ClusterID(), Term: n.raft.Term(), Leader: leader.Node(), SeenBy: n.self.Node()}
+	o := Overview{ClusterID: n.acceptedCluster(), Term: n.raft.Term(), Leader: leader.Node(), SeenBy: n.self.Node()}
 	for _, s := range n.raft.Servers() {
 		id := member.ID(s.ID)
 		m := n.member(id)
@@ -157,7 +157,7 @@ func (n *Node) survey() (Overview, []health.Fault) {
 
 // warnings returns the known problems that the members' fields do not show.
 func (n *Node) warnings() (texts []string) {
-	if why := n.joiner.Waiting(); why != nil && n.identity.ClusterID() == "" {
+	if why := n.joiner.Waiting(); why != nil && n.raft.Instance() == nil {
 		texts = append(texts, why.Error())
 	}
 	if d := n.logTime.Dispute(); d != nil {
@@ -175,6 +175,9 @@ func (n *Node) warnings() (texts []string) {
 		}
 	}
 	if text := n.splitBrain(); text != "" {
+		texts = append(texts, text)
+	}
+	if text := n.waitingNodes(); text != "" {
 		texts = append(texts, text)
 	}
 	if full := n.capacity.Full(); full != nil {

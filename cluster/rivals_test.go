@@ -3,9 +3,11 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -52,29 +54,131 @@ func TestManualBootstrapHappensOnce(t *testing.T) {
 	})
 }
 
+func recoverInPlace(t *testing.T, c *testCluster, name string) {
+	t.Helper()
+	dir := filepath.Join(c.dir, name)
+	if _, err := examined(t, dir).Recover(dir); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// keepsWaiting checks that the node does not serve, and says why.
+func keepsWaiting(t *testing.T, n *Node, why string) {
+	t.Helper()
+	time.Sleep(2 * discoveryTime)
+	if n.raft.Instance() != nil || !warnsOf(n, why) || !warnsOf(n, "cluster reset") {
+		t.Fatalf("%s does not wait: %v", name(n), n.Ready())
+	}
+}
+
+// recoveredBeside returns a cluster that keeps running while a is recovered by mistake. That node is stopped.
+func recoveredBeside(t *testing.T) *testCluster {
+	c := newCluster(t, 3, nil)
+	makeQueue(t, c.nodes["a"], "q")
+	c.settled()
+	c.stop("a")
+	recoverInPlace(t, c, "a")
+	retryUntilKnown(t, c.leader(), keyed("q", "later", ""))
+	time.Sleep(2 * discoveryTime)
+	return c
+}
+
+// remembers waits until the three nodes form one cluster, and reports whether that knows the key.
+func remembers(t *testing.T, c *testCluster, key string) bool {
+	c.votersAre(c.ids()...)
+	return retryUntilKnown(t, c.nodes["a"], keyed("q", key, "")).Code == fsm.CodeDuplicate
+}
+
+func TestARecoveredNodeLeavesAWorkingClusterAlone(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := recoveredBeside(t)
+		keepsWaiting(t, c.start("a"), "b, c of the cluster")
+		if b := c.nodes["b"]; !warnsOf(b, "waits on a") || warnsOf(b, "split brain") {
+			t.Errorf("the cluster warns: %q", b.ownView().Warnings)
+		}
+		c.stopAll() // After a power failure, the recovered node starts first.
+		keepsWaiting(t, c.start("a"), "was running on b, c")
+		c.start("b")
+		c.start("c")
+		c.leader("a")
+		c.stop("a")
+		c.empty("a")
+		c.start("a")
+		if !remembers(t, c, "later") {
+			t.Error("the working cluster lost a message")
+		}
+	})
+}
+
+func TestAWaitingNodeServesAfterAnExplicitAct(t *testing.T) {
+	for way, gone := range map[string]bool{"reset": false, "bootstrap": true} {
+		t.Run(way, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := recoveredBeside(t)
+				a := c.start("a")
+				c.stop("b")
+				c.stop("c")
+				c.reset("b")
+				c.start("b")
+				keepsWaiting(t, a, "was running on c and")
+				if gone {
+					if id, err := storage.RequestBootstrap(within(t), a.cfg.DataDir); err != nil || id != a.ClusterID() {
+						t.Fatalf("a is in the cluster %q: %v", id, err)
+					}
+					ready(t, a)
+				}
+				c.reset("c")
+				c.start("c")
+				if remembers(t, c, "later") {
+					t.Error("the nodes do not serve the recovered data")
+				}
+			})
+		})
+	}
+}
+
+func TestARecoveredNodeYieldsToAClusterThatItCouldNotSee(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := recoveredBeside(t)
+		view := &blindfolded{Service: c.hub.Service()}
+		c.change = func(_ string, cfg *Config) { cfg.Discovery = view }
+		a := c.start("a")
+		ready(t, a)
+		c.change = nil
+		c.stop("b")
+		c.start("b")
+		retryUntilKnown(t, c.leader("a"), keyed("q", "after a restart", ""))
+		view.sees.Store(true)
+		await.Until(t, "the recovered node stops", a.life.HasFailed)
+		c.stop("a")
+		keepsWaiting(t, c.start("a"), "b, c of the cluster")
+	})
+}
+
+// blindfolded finds no nodes at first.
+type blindfolded struct {
+	discovery.Service
+	sees atomic.Bool
+}
+
+func (b *blindfolded) Peers() []discovery.Peer {
+	if !b.sees.Load() {
+		return nil
+	}
+	return b.Service.Peers()
+}
+
 func TestAReplacedClusterDoesNotReturn(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		makeQueue(t, c.nodes["a"], "q")
 		mustDo(t, c.nodes["a"], keyed("q", "k", ""))
 		c.settled()
-		time.Sleep(2 * discoveryTime)
-		c.stop("a")
+		c.stopAll()
 		for range 2 { // The second cluster must know that it replaces the first one too.
-			dir := filepath.Join(c.dir, "a")
-			if _, err := examined(t, dir).Recover(dir); err != nil {
-				t.Fatal(err)
-			}
+			recoverInPlace(t, c, "a")
 		}
-
-		// The recovery may be the mistake, so nodes that have been serving only warn.
 		c.start("a")
-		await.Until(t, "both sides warn", func() bool { return warnsOf(c.nodes["a"], "split brain") && warnsOf(c.nodes["b"], "split brain") })
-		time.Sleep(discoveryTime)
-		mustDo(t, c.leader("a"), keyed("q", "still serving", ""))
-
-		c.stop("b")
-		c.stop("c")
 		for _, n := range []*Node{c.start("b"), c.start("c")} {
 			ends(t, n, storage.RetiredReplaced)
 		}
@@ -83,16 +187,17 @@ func TestAReplacedClusterDoesNotReturn(t *testing.T) {
 			c.reset(name)
 			c.start(name)
 		}
-		c.votersAre(c.ids()...)
-		if r := retryUntilKnown(t, c.nodes["c"], keyed("q", "k", "")); r.Code != fsm.CodeDuplicate || warnsOf(c.nodes["a"], "split brain") {
-			t.Errorf("after the reset: %+v", r)
+		if !remembers(t, c, "k") || warnsOf(c.nodes["a"], "split brain") {
+			t.Errorf("after the reset: %q", c.nodes["a"].ownView().Warnings)
 		}
 
-		c.stopAll()
 		for _, name := range c.names {
 			if _, err := storage.Prune(filepath.Join(c.dir, name)); err != nil {
 				t.Fatal(err)
 			}
+		}
+		c.stopAll()
+		for _, name := range c.names {
 			c.reset(name)
 		}
 		c.startAll()

@@ -16,7 +16,7 @@ import (
 )
 
 // open opens the node's ports. It then starts Raft if the data directory belongs to a cluster. Otherwise
-// it starts the joiner, which bootstraps a cluster or joins one.
+// it starts the joiner, which bootstraps a cluster or joins one. With restored data, the joiner decides when Raft starts.
 func (n *Node) open() error {
 	ln, err := n.cfg.Network.Listen(n.cfg.PeerListen)
 	if err != nil {
@@ -41,6 +41,9 @@ func (n *Node) open() error {
 		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
 	})
 	n.life.Tasks().Go(n.transport.Run)
+	if n.identity.Current().Unstarted {
+		return n.joiner.Look(n.lookTime())
+	}
 	if exists := n.store.HasState(); exists || n.identity.ClusterID() != "" {
 		return n.run(exists)
 	}
@@ -51,11 +54,15 @@ func (n *Node) open() error {
 // announcement is what this node publishes through discovery.
 func (n *Node) announcement() discovery.Peer {
 	id := n.identity.Current()
-	return discovery.Peer{
+	p := discovery.Peer{
 		NodeID: id.NodeID, InstanceID: id.InstanceID, ClusterID: id.ClusterID, HasState: id.ClusterID != "",
 		Expect: n.cfg.Expect, Address: n.peerAddress(), Started: id.Started, Version: peer.ProtocolVersion,
 		Knows: n.cfg.tuning.version, Replaces: id.Replaces, Manual: id.ClusterID == "" && (n.cfg.ManualBootstrap || id.JoinOnly),
 	}
+	if id.Unstarted {
+		p.Phase, p.Replaces = discovery.Waiting, ""
+	}
+	return p
 }
 
 // peerAddress returns the address at which peers dial this node. If the address has no host, gossip
@@ -110,7 +117,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.mesh.Run,        // dials and pings the peers
 		n.membership.Run,  // adds, promotes and replaces members
 		n.watchMembers,    // logs members that are unreachable or outdated
-		n.watchRivals,     // reports a split brain, and retires this node if its cluster was replaced
+		n.watchRivals,     // reports a split brain, and stops this node if its cluster must give way to another
 		n.trackProgress,   // samples the leader's applied index, to tell which members lag behind
 		n.watchWrites,     // detects that the leader completes no writes
 		n.giveWay,         // transfers leadership if another voter can do better

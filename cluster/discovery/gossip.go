@@ -364,7 +364,7 @@ func (g *Gossip) NodeMeta(limit int) []byte {
 	data, err := json.Marshal(g.self)
 	if len(data) > limit {
 		short := g.self
-		short.Replaces, short.Rival = "", ""
+		short.Replaces, short.Rival, short.Phase = "", "", 0
 		data, err = json.Marshal(short)
 	}
 	if err != nil || len(data) > limit {

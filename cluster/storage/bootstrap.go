@@ -40,7 +40,8 @@ func createLocked(path string) (*os.File, error) {
 }
 
 // RequestBootstrap lets the node that runs on dir bootstrap a cluster, until ctx ends. It returns as soon as
-// the node is in a cluster, which may be one that already existed.
+// the node is in a cluster, which may be one that already existed. A restored node takes the request as the
+// permission to stop waiting for nodes that no longer answer.
 func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err error) {
 	request := filepath.Join(dir, requestFile)
 	var held *os.File
@@ -55,7 +56,7 @@ func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err er
 			err = fmt.Errorf("no node has started on %s", dir)
 		case err != nil:
 			return "", err
-		case id.ClusterID != "":
+		case id.ClusterID != "" && (!id.Unstarted || id.Ended(dir) != nil):
 			return id.ClusterID, id.Ended(dir)
 		default:
 			if !isLocked(request) {
@@ -66,6 +67,9 @@ func RequestBootstrap(ctx context.Context, dir string) (clusterID string, err er
 				}
 			}
 			err = errors.New("check that exactly --expect nodes are running and reach each other. The node's log says what it waited for")
+			if id.Unstarted {
+				err = errors.New("check that this restored node is running, and that no node of another cluster is. The node's log names them")
+			}
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):

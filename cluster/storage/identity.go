@@ -44,18 +44,23 @@ type Identity struct {
 	Removed      bool        `json:"removed,omitempty"`   // the node was permanently removed from the cluster
 	Retired      Retirement  `json:"retired,omitempty"`   // why the node stopped to protect the cluster's data and must not run again; a removal sets Removed instead
 	Successor    string      `json:"successor,omitempty"` // the id of the new cluster that an operator's recovery created from this directory
-	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and no node has run on it yet
+	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and its cluster has yet to be cleared to serve
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
 	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
 	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
+	Restored     bool        `json:"restored,omitempty"`  // a restore or a recovery created the cluster on this node
+	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
 	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
 	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
 }
 
 // fenced reports whether a node of an earlier release could create or revive a cluster on the directory.
 func (i *Identity) fenced() bool {
-	return i.Swapping || i.Retired == RetiredReplaced || i.JoinOnly && i.ClusterID == ""
+	return i.Swapping || i.Retired == RetiredReplaced || i.Awaits != "" || i.JoinOnly && i.ClusterID == ""
 }
+
+// SeeRecovery ends a message about a lost node or cluster.
+const SeeRecovery = "See docs/operations/quorum-loss.md"
 
 // ErrRemoved says that the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster and cannot rejoin with this data directory. To add it again, " +
@@ -78,7 +83,7 @@ const (
 func (r Retirement) Error() string {
 	const (
 		replace = "If the cluster has a leader without this node, you can instead run spoolraft cluster reset --data DIR and start the node. "
-		undo    = "To undo the retirement, run: spoolraft cluster reinstate --data DIR"
+		undo    = "To undo the retirement, run: spoolraft cluster reinstate --data DIR. " + SeeRecovery
 	)
 	switch r {
 	case RetiredReplaced:
@@ -162,7 +167,6 @@ func (i *Identity) start(dir string, now time.Time) error {
 	if len(before) == 0 && i.Started > 0 { // The first release stored only the latest start (Started), and no list of starts.
 		before = []int64{i.Started}
 	}
-	i.Unstarted = false
 	i.Started = max(i.Started+1, now.UnixMilli())
 	i.Starts = append(slices.Clone(before[max(0, len(before)+1-startsKept):]), i.Started)
 	err := i.Save(dir)
@@ -299,7 +303,7 @@ func (e DamagedError) Error() string {
 	}
 	return s + "; this node will not start on it. Keep the data directory. If the cluster has a leader without this node, " +
 		"run spoolraft cluster reset --data DIR, which keeps the data, and start the node. It rejoins under its name. Do not restore an older copy, " +
-		"which lacks what the node has acknowledged since"
+		"which lacks what the node has acknowledged since. " + SeeRecovery
 }
 
 func (e DamagedError) Unwrap() error { return e.Err }

@@ -51,7 +51,7 @@ func otherData(dir, nodeID string) map[string]*Identity {
 }
 
 // checkNothingRestoredNearby fails if dir, which holds no cluster's data, is next to restored or recovered data
-// on which no node has run yet. The operator probably meant to start the node on that data.
+// that has not served yet. The operator probably meant to start the node on that data.
 func checkNothingRestoredNearby(dir, nodeID string) error {
 	nearby := dataInside(dir)
 	maps.Copy(nearby, otherData(dir, nodeID))

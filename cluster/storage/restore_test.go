@@ -44,6 +44,7 @@ func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		id.Unstarted = false
 		if err := id.start(inside, time.Now()); err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,8 @@ func startOn(t *testing.T, dir string) (*Identity, error) {
 	if err := s.ID.Ended(dir); err != nil || s.ID.ClusterID == "" {
 		return s.ID, err
 	}
-	return s.ID, s.RetireOtherData()
+	s.ID.Unstarted = false
+	return s.ID, errors.Join(s.ID.Save(dir), s.RetireOtherData())
 }
 
 // releasesRefuse reports whether the directory has a format that no earlier release accepts.
@@ -158,6 +159,7 @@ func TestOnlyTheLatestOfNestedDirectoriesServes(t *testing.T) {
 		restoreInto(t, dir, false)
 		id, err := readIdentity(dir)
 		noError(t, err)
+		id.Unstarted = false
 		noError(t, id.start(dir, time.Now().Add(time.Duration(i)*time.Minute)))
 	}
 	refused(second)

@@ -265,6 +265,7 @@ func (s *sequence) recover() {
 	away := strings.Join(majority, " ")
 	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
 	s.follow("Recover from quorum loss", nodes[0])
+	s.run(`eventually responds %s /readyz '"ready":true'`, nodes[0])
 	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
 	s.run("for n in %s; do eventually on $n '! systemctl is-active spoolraft'; refuses $n 'cluster reset'; done", away)
 	for _, node := range majority {

@@ -84,7 +84,7 @@ func (j *Joiner) Waiting() error {
 const (
 	notJoined    = "this node has not joined the existing cluster yet: "
 	notRequested = "this node has no data, and waits to join a cluster. If there was one before, start its nodes, or recover or restore it. " +
-		"To create a new, empty cluster, run on one node: spoolraft cluster bootstrap --data DIR"
+		"To create a new, empty cluster, run on one node: spoolraft cluster bootstrap --data DIR. " + storage.SeeRecovery
 )
 
 // Run waits until the node can bootstrap or join a cluster, and then starts Raft.

@@ -7,26 +7,53 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-func TestARehearsedRestoreIsNoSuccessor(t *testing.T) {
-	old := func(name string) discovery.Peer {
-		return discovery.Peer{NodeID: name, InstanceID: "1", ClusterID: "old"}
-	}
-	restored := func(name string, seed bool) discovery.Peer {
-		return discovery.Peer{NodeID: name, InstanceID: "2", ClusterID: "new", Replaces: "old", Seed: seed}
-	}
+// The nodes a and b of the cluster "old" meet the node c, which was restored and has been serving.
+func TestWhichClusterGivesWay(t *testing.T) {
 	members := []member.ID{member.IDOf("a", "1"), member.IDOf("b", "1"), member.IDOf("c", "1")}
 	for name, c := range map[string]struct {
-		peers    []discovery.Peer
-		replaced bool
+		a, b, c         discovery.Phase
+		replaces        string
+		retires, yields bool
 	}{
-		"in a member's place":         {[]discovery.Peer{old("b"), restored("c", false)}, true},
-		"at a join address":           {[]discovery.Peer{old("b"), restored("b", true)}, true},
-		"beside a member":             {[]discovery.Peer{old("b"), restored("b", false)}, false},
-		"beside this node, c is down": {[]discovery.Peer{restored("c", false), restored("a", false)}, false},
-		"under another name":          {[]discovery.Peer{restored("d", false)}, false},
+		"the old nodes start":                 {0, 0, discovery.Alone, "old", true, false},
+		"they elect before gossip finds c":    {discovery.Elected, discovery.Elected, discovery.Alone, "old", true, false},
+		"they have been serving":              {discovery.Serving, discovery.Serving, discovery.Alone, "old", false, true},
+		"one of them restarts":                {0, discovery.Serving, discovery.Alone, "old", false, true},
+		"one restarts, and others joined c":   {0, discovery.Serving, discovery.Serving, "old", false, false},
+		"c replaces nothing, and they start":  {0, 0, discovery.Alone, "", false, false},
+		"c replaces nothing, and they elect":  {discovery.Elected, 0, discovery.Alone, "", false, true},
+		"a was restored too, and began first": {discovery.Alone, 0, discovery.Alone, "old", false, true},
 	} {
-		if by := Successor(old("a"), members, c.peers); (by != "") != c.replaced {
+		a := discovery.Peer{NodeID: "a", InstanceID: "1", ClusterID: "old", Seed: true, Started: 1, Phase: c.a}
+		b := discovery.Peer{NodeID: "b", InstanceID: "1", ClusterID: "old", Seed: true, Started: 1, Phase: c.b}
+		restored := discovery.Peer{NodeID: "c", InstanceID: "2", ClusterID: "new", Seed: true, Started: 2, Phase: c.c, Replaces: c.replaces}
+		if by := Successor(a, members, []discovery.Peer{b, restored}); (by != "") != c.retires {
 			t.Errorf("%s: the successor is %q", name, by)
 		}
+		if to := YieldsTo(restored, []discovery.Peer{a, b}); (len(to) > 0) != c.yields {
+			t.Errorf("%s: c yields to %v", name, to)
+		}
+		if to := YieldsTo(a, []discovery.Peer{b, restored}); len(to) > 0 {
+			t.Errorf("%s: a yields to %v", name, to)
+		}
+	}
+}
+
+func TestAStrangerCannotStopARestoredNode(t *testing.T) {
+	self := discovery.Peer{NodeID: "a", ClusterID: "new", Phase: discovery.Alone}
+	stranger := discovery.Peer{NodeID: "x", ClusterID: "other", Phase: discovery.Serving, Rival: "new"}
+	if to := YieldsTo(self, []discovery.Peer{stranger}); len(to) > 0 {
+		t.Errorf("it yields to %v", to)
+	}
+}
+
+func TestAnEmptyNodeIgnoresWaitingData(t *testing.T) {
+	self := discovery.Peer{NodeID: "a", InstanceID: "1", Expect: 2}
+	waiting := discovery.Peer{NodeID: "b", ClusterID: "new", HasState: true, Seed: true, Phase: discovery.Waiting}
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", Expect: 2}}); v.why == "" || v.join != "" {
+		t.Errorf("beside another empty node: %+v", v)
+	}
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", ClusterID: "old", HasState: true, Seed: true}}); v.join != "old" {
+		t.Errorf("beside a running cluster: %+v", v)
 	}
 }

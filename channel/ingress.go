@@ -102,6 +102,7 @@ type KafkaStatus struct {
 
 	UnreadPartitions  int // partitions that no member of the group reads, or whose lag this node cannot measure
 	WaitingPartitions int // this node's partitions whose next record cannot be located, fetched, delivered or dead-lettered yet
+	ForeignPartitions int // partitions that another spoolraft cluster reads, so that this one misses their records
 	MissingTopics     []string
 	ForbiddenTopics   []string // topics that the Kafka user may not access
 	BrokersAway       int

@@ -113,6 +113,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if n.store.ID.Private {
 		n.cfg.PeerListen, n.cfg.Gossip.Listen = loopbackAddress(n.cfg.PeerListen), loopbackAddress(n.cfg.Gossip.Listen)
 	}
+	if n.Isolated() {
+		n.cfg.PeerListen, n.cfg.Gossip.Listen = "127.0.0.1:0", "127.0.0.1:0"
+		n.cfg.Advertise, n.cfg.Discovery = "", discovery.NewHub().Service()
+	}
 	err = n.store.ID.Ended(cfg.DataDir)
 	if err == nil && n.store.ID.ClusterID == "" && !n.store.HasState() {
 		err = cfg.mayBootstrapAlone(net.LookupHost)
@@ -137,6 +141,10 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	return n, nil
 }
+
+// Isolated reports whether the node runs a copy for a drill. It then ignores its peer and gossip settings, and
+// the program must keep its channels from outside systems.
+func (n *Node) Isolated() bool { return n.store.ID.Isolated }
 
 // Failed yields an error when the node cannot continue. Its process should exit.
 func (n *Node) Failed() <-chan error { return n.life.Failed() }

@@ -160,6 +160,9 @@ func (n *Node) warnings() (texts []string) {
 	if why := n.joiner.Waiting(); why != nil && n.raft.Instance() == nil {
 		texts = append(texts, why.Error())
 	}
+	if n.Isolated() {
+		texts = append(texts, "this is an isolated copy for a drill: no node can join it, and its channels reach no outside system")
+	}
 	if d := n.logTime.Dispute(); d != nil {
 		texts = append(texts, d.Error())
 	}

@@ -236,6 +236,8 @@ func (h *Host) storeOf(d *channel.Deduplication) (*connection, problem) {
 		return h.inMemory, problem{}
 	case c.Backend == channel.BackendMemory:
 		return nil, problem{reason: fmt.Sprintf("its connector %s keeps keys in the memory of one node, but this cluster has several nodes", name)}
+	case h.config.Isolated:
+		return nil, problem{reason: fmt.Sprintf("its connector %s is an outside system, and %s", name, isolatedCopy)}
 	case h.links[name] == nil:
 		return nil, problem{reason: fmt.Sprintf("its connector %s needs the %s backend, which this node does not support", name, c.Backend)}
 	}

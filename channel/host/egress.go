@@ -67,8 +67,11 @@ func (e *Egress) has(ip netip.Addr) bool {
 	return slices.ContainsFunc(e.networks, func(n netip.Prefix) bool { return n.Contains(ip.Unmap()) })
 }
 
+const isolatedCopy = "this node is an isolated copy"
+
 // These errors explain why a step may not call a server.
 var (
+	errIsolated  = errors.New(isolatedCopy + ", which calls no server")
 	errNotListed = errors.New("the server is not listed in this node's --channel-allow")
 	errLinkLocal = errors.New("the server has a link-local address that is not listed in this node's --channel-allow")
 )
@@ -124,6 +127,9 @@ func markOf(clusterID string) string {
 // dial connects to a server. Unless the allowlist names the server, dial checks the resolved IP address
 // against the egress rules at the time of the connection.
 func (t *stepTransport) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if t.config.Isolated {
+		return nil, errIsolated
+	}
 	d := net.Dialer{Timeout: 30 * time.Second}
 	if !t.config.Egress.lists(address) {
 		d.ControlContext = func(_ context.Context, _, address string, _ syscall.RawConn) error { return t.check(address) }

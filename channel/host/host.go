@@ -49,9 +49,11 @@ type Config struct {
 	Egress   Egress
 	// Open relaxes the security rules for development. A channel's steps may then contain literal secrets, and
 	// may call link-local addresses and the cluster itself.
-	Open   bool
-	Logger *slog.Logger
-	Tracer trace.Tracer // nil disables tracing
+	Open bool
+	// Isolated keeps channels from connecting to Kafka, external key stores and the servers of http steps.
+	Isolated bool
+	Logger   *slog.Logger
+	Tracer   trace.Tracer // nil disables tracing
 }
 
 // Host runs the channels of a node. It is safe for concurrent use.
@@ -95,6 +97,9 @@ type table struct {
 
 // Start begins to load the channels that are configured.
 func Start(config Config) *Host {
+	if config.Isolated {
+		config.Stores = nil
+	}
 	h := &Host{config: config, links: make(map[string]*link), wake: make(chan struct{}, 1), stop: make(chan struct{}), memory: channel.NewMemoryStore(time.Now)}
 	h.previousLinks = make(map[location]*link)
 	h.metrics = newMetrics(h)

@@ -62,6 +62,8 @@ func (h *Host) plan(d fsm.DocumentInfo, config *channel.Config) plan {
 	case config == nil:
 		_, err := channel.Parse([]byte(d.Document))
 		p.problem = problem{"its configuration needs a different version of spoolraft", err.Error()}
+	case h.config.Isolated && config.Kafka != nil:
+		p.problem = problem{reason: "it reads from Kafka, and " + isolatedCopy}
 	case config.Signature.Missing() != nil:
 		p.problem = problem{"a signature secret is missing or invalid on this node", config.Signature.Missing().Error()}
 	case config.Deduplication != nil:

@@ -30,6 +30,8 @@ var kafkaMetrics = []kafkaMetric{
 		func(s *channel.KafkaStatus) float64 { return float64(s.TopicLag) }),
 	kafkaGauge("unread_partitions", "Partitions of the channel's topics that no member of its group reads, or whose lag this node cannot measure.",
 		func(s *channel.KafkaStatus) float64 { return float64(s.UnreadPartitions) }),
+	kafkaGauge("foreign_partitions", "Partitions of the channel's topics that another spoolraft cluster reads in the same consumer group.",
+		func(s *channel.KafkaStatus) float64 { return float64(s.ForeignPartitions) }),
 	kafkaGauge("waiting_partitions", "Partitions of this node whose next record cannot be read, delivered or dead-lettered yet.",
 		func(s *channel.KafkaStatus) float64 { return float64(s.WaitingPartitions) }),
 	kafkaGauge("missing_topics", "Topics of the channel that do not exist in Kafka, or that its Kafka user may not access. The same on every node.",

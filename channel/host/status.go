@@ -1,6 +1,8 @@
 package host
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
@@ -87,6 +89,21 @@ func (h *Host) Quarantined() map[string]string { return h.reasons((*hosted).quar
 // Degraded returns the reason for each channel that cannot deduplicate deliveries as
 // configured.
 func (h *Host) Degraded() map[string]string { return h.reasons((*hosted).degraded) }
+
+// SharedGroups returns a warning for each channel whose Kafka partitions another cluster reads.
+func (h *Host) SharedGroups() (warnings []string) {
+	for name, x := range h.table.Load().channels {
+		if x.ingress == nil {
+			continue
+		}
+		if n := x.ingress.Status().ForeignPartitions; n > 0 {
+			warnings = append(warnings, fmt.Sprintf("another spoolraft cluster reads %d Kafka partitions of the channel %s in the group %q, so this cluster "+
+				"misses their records: stop that cluster, and run drills with spoolraft restore --isolated", n, name, x.config.Kafka.Group))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
 
 func (h *Host) reasons(of func(*hosted) (reason, detail string)) map[string]string {
 	var all map[string]string

@@ -21,16 +21,19 @@ const checkEvery = 10 * time.Second
 // lastCheck holds what one check of the Kafka topics and their lag ([ingress.check]) must remember for the
 // next check.
 type lastCheck struct {
-	mu                  sync.Mutex // held during a check
-	brokers, partitions int        // the counts in Kafka's last response
-	unavailable         []string   // the topics that were missing or forbidden in Kafka's last response
-	failed, reported    bool       // whether the last check failed, and whether that has been logged
+	mu                  sync.Mutex       // held during a check
+	brokers, partitions int              // the counts in Kafka's last response
+	unavailable         []string         // the topics that were missing or forbidden in Kafka's last response
+	failed, reported    bool             // whether the last check failed, and whether that has been logged
+	foreign             map[place]string // see [lag.foreign]
 }
 
 // lag is the result of measuring the uncommitted records of the channel's partitions.
 type lag struct {
 	own, all int64 // the lag of this node's partitions and of all partitions; -1 if unknown
 	unread   int   // partitions that have no reader or could not be measured
+
+	foreign map[place]string // the readers of the partitions whose last commit is another cluster's
 }
 
 // check asks the brokers for the state of the topics and updates the consumer's status. If the brokers do
@@ -53,6 +56,7 @@ func (i *ingress) check() {
 		i.count(func(s *channel.KafkaStatus) { s.BrokersAway = max(1, last.brokers) })
 	}
 	i.count(func(s *channel.KafkaStatus) { s.Lag, s.TopicLag, s.UnreadPartitions = l.own, l.all, l.unread })
+	i.noteForeign(l.foreign)
 	switch {
 	case err == nil:
 		last.reported = false
@@ -62,6 +66,24 @@ func (i *ingress) check() {
 		last.reported = true
 	}
 	last.failed = err != nil
+}
+
+var errForeign = errors.New("it takes records that this cluster never gets: stop it, or give its channel another group")
+
+// noteForeign counts the partitions that another cluster reads. A reader commits as soon as it gets a partition,
+// so a commit from before a restore does not outlast two checks with the same reader.
+func (i *ingress) noteForeign(now map[place]string) {
+	var taken, before int
+	for at, reader := range now {
+		if i.lastCheck.foreign[at] == reader {
+			taken++
+		}
+	}
+	i.lastCheck.foreign = now
+	i.count(func(s *channel.KafkaStatus) { before, s.ForeignPartitions = s.ForeignPartitions, taken })
+	if taken > 0 && before == 0 {
+		i.warn(errForeign, "another spoolraft cluster is consuming this channel's Kafka partitions", "group", i.config.Group, "partitions", taken)
+	}
 }
 
 // noteTopics records the unavailable brokers and topics in the status.
@@ -108,6 +130,7 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 		self, _ = s.member.GroupMetadata()
 	}
 	ownKnown := true
+	l.foreign = map[place]string{}
 	for _, topic := range m.topics {
 		if topic.Err != nil && !missing(topic.Err) && !forbidden(topic.Err) {
 			l.unread++
@@ -123,7 +146,11 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 				failure, ownKnown = err, ownKnown && !own
 				continue
 			}
-			records := max(0, end.Offset-max(start.Offset, i.commitOf(commits, at, topic.ID).Offset))
+			committed := i.commitOf(commits, at, topic.ID)
+			if committed.by == otherCluster && readers[at] != "" && !own {
+				l.foreign[at] = readers[at]
+			}
+			records := max(0, end.Offset-max(start.Offset, committed.Offset))
 			l.all += records
 			if own {
 				l.own += records

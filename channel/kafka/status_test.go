@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -70,4 +71,28 @@ func TestDeletedUnreadRecordsAreReported(t *testing.T) {
 	if n := i.Status().DeletedRecords; n != 1 {
 		t.Errorf("%d deleted records are counted, want 1", n)
 	}
+}
+
+func TestAnotherClusterInTheGroupIsReported(t *testing.T) {
+	w := newWorld(t, 2)
+	w.produce(0, "a")
+	w.produce(1, "b")
+	consume := func(cluster string) *ingress {
+		in := channel.Intake{Channel: "in", Logger: slog.New(slog.DiscardHandler), ClusterID: func() string { return cluster }, Deliver: fail}
+		i, err := start(w.config, in, new(clock).after)
+		w.must(err)
+		return i
+	}
+	production, drill := consume("production"), consume("drill")
+	defer production.Stop(over())
+	foreign := func(want int) func() bool {
+		return func() bool {
+			production.check()
+			return production.Status().ForeignPartitions == want
+		}
+	}
+	await.Until(w, "each cluster has a partition", func() bool { return w.members() == 2 })
+	await.Until(w, "a status that says so", foreign(1))
+	drill.Stop(over())
+	await.Until(w, "the end of the warning", foreign(0))
 }

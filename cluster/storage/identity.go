@@ -50,13 +50,14 @@ type Identity struct {
 	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
 	Restored     bool        `json:"restored,omitempty"`  // a restore or a recovery created the cluster on this node
 	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
+	Isolated     bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself
 	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
 	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
 }
 
-// fenced reports whether a node of an earlier release could create or revive a cluster on the directory.
+// fenced reports whether a node of an earlier release could do harm on the directory.
 func (i *Identity) fenced() bool {
-	return i.Swapping || i.Retired == RetiredReplaced || i.Awaits != "" || i.JoinOnly && i.ClusterID == ""
+	return i.Swapping || i.Retired == RetiredReplaced || i.Awaits != "" || i.Isolated || i.JoinOnly && i.ClusterID == ""
 }
 
 // SeeRecovery ends a message about a lost node or cluster.

@@ -14,13 +14,13 @@ import (
 // keeps a node from serving the wrong one.
 
 // dataInside returns the identities of the subdirectories of dir that hold a cluster's data, by path. It
-// skips whatever it cannot read.
+// skips drills, and whatever it cannot read.
 func dataInside(dir string) map[string]*Identity {
 	found := make(map[string]*Identity)
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
 		inside := filepath.Join(dir, e.Name())
-		if id, err := readIdentity(inside); err == nil && id.Bootstrapped && !isAuxiliary(inside) {
+		if id, err := readIdentity(inside); err == nil && id.Bootstrapped && !id.Isolated && !isAuxiliary(inside) {
 			found[inside] = id
 		}
 	}
@@ -36,11 +36,11 @@ func isAuxiliary(dir string) bool {
 // the node, the result includes that one and the others in it.
 func otherData(dir, nodeID string) map[string]*Identity {
 	dir = filepath.Clean(dir)
-	if isAuxiliary(dir) {
+	if own, err := readIdentity(dir); isAuxiliary(dir) || err == nil && own.Isolated {
 		return nil
 	}
 	found, parent := dataInside(dir), filepath.Dir(dir)
-	if id, err := readIdentity(parent); err == nil && id.NodeID == nodeID {
+	if id, err := readIdentity(parent); err == nil && id.NodeID == nodeID && !id.Isolated {
 		maps.Copy(found, dataInside(parent))
 		found[parent] = id
 	}

@@ -169,7 +169,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	if err != nil {
 		return "", err
 	}
-	s := succession{m: m, nodeID: r.NodeID, logStore: r.logStore, lastIndex: r.LastIndex, lastTerm: r.LastTerm}
+	s := succession{m: m, nodeID: r.NodeID, logStore: r.logStore, lastIndex: r.LastIndex, lastTerm: r.LastTerm, isolated: r.id.Isolated}
 	if replace {
 		s.replaces = replacedIn(into, r.NodeID, r.ClusterID)
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -14,6 +15,7 @@ type Restoration struct {
 	DataDir  string // must be absent or empty, unless Replace is set
 	LogStore string // as in [Config], but defaults to the store of the data that is replaced
 	Replace  bool   // replace the old cluster, and move any existing data into a subdirectory
+	Isolated bool   // make a copy for a drill, which replaces no cluster; see [Identity.Isolated]
 }
 
 // Restore bootstraps a single-node cluster from a backup. The leases and message handles that the old
@@ -36,6 +38,9 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 		return "", "", err
 	}
 	defer to.close()
+	if r.Isolated && !fitsADrill(to.dir) {
+		return "", "", fmt.Errorf("%s belongs to a real node, which an isolated copy must not replace: choose another directory", r.DataDir)
+	}
 	m, err := loadInto(ctx, to.building, load, nil)
 	if err != nil {
 		return "", "", err
@@ -43,11 +48,11 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	if m.ClusterID() == "" {
 		return "", "", errors.New("the backup has no cluster ID")
 	}
-	s := succession{m: m, nodeID: r.NodeID, logStore: r.LogStore, lastIndex: m.AppliedIndex(), lastTerm: 1}
+	s := succession{m: m, nodeID: r.NodeID, logStore: r.LogStore, lastIndex: m.AppliedIndex(), lastTerm: 1, isolated: r.Isolated}
 	if r.LogStore == "" && Exists(filepath.Join(to.dir, BoltFile)) {
 		s.logStore = Bolt
 	}
-	if r.Replace {
+	if r.Replace && !r.Isolated {
 		s.replaces = replacedIn(to.dir, r.NodeID, m.ClusterID())
 	}
 	if clusterID, err = s.Found(to.building); err != nil {
@@ -60,4 +65,11 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 		return "", "", err
 	}
 	return clusterID, aside, nil
+}
+
+// fitsADrill reports whether dir is absent, empty or the directory of an earlier drill.
+func fitsADrill(dir string) bool {
+	empty, _ := isEmpty(dir)
+	id, err := readIdentity(dir)
+	return empty || err == nil && id.Isolated
 }

@@ -110,3 +110,28 @@ func TestANodeWithDataWarnsOfRestoredDataInside(t *testing.T) {
 		t.Errorf("the node logged %q", &log)
 	}
 }
+
+func TestADrillLeavesTheNodesDataAlone(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	_, err := startOn(t, dir)
+	noError(t, err)
+	drill := func(into string) error {
+		m := fsm.New()
+		m.Apply(1, fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpInit, ClusterID: "c"}}})
+		_, _, err := Restoration{NodeID: "a", DataDir: into, Replace: true, Isolated: true}.Restore(m)
+		return err
+	}
+	if drill(dir) == nil {
+		t.Fatal("a drill has replaced the node's data")
+	}
+	inside := filepath.Join(dir, "drill")
+	for range 2 {
+		noError(t, drill(inside))
+		if id, err := startOn(t, inside); err != nil || id.Replaces != "" || !releasesRefuse(inside) {
+			t.Errorf("the drill has %+v: %v", id, err)
+		}
+	}
+	_, err = startOn(t, dir)
+	noError(t, err)
+}

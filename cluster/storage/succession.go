@@ -27,6 +27,7 @@ type succession struct {
 	nodeID, logStore    string
 	lastIndex, lastTerm uint64 // the last entry that the state includes
 	replaces            string // see [Identity.Replaces]
+	isolated            bool
 }
 
 // maxReplaced is how many replaced clusters a cluster remembers. Their ids must fit into a gossip message.
@@ -106,7 +107,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 		return "", err
 	}
 	store.ID.ClusterID, store.ID.Bootstrapped, store.ID.Unstarted = clusterID, true, true
-	store.ID.Replaces, store.ID.Restored = s.replaces, true
+	store.ID.Replaces, store.ID.Restored, store.ID.Isolated = s.replaces, true, s.isolated
 	// Record the newest versions so that an earlier release, which may be unable to read the state, refuses to
 	// start on this directory.
 	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion

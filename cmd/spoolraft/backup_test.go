@@ -1,16 +1,24 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
 	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/snapshot"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -182,5 +190,53 @@ func TestBackupsInADirectory(t *testing.T) {
 	}
 	if r := runCLI(t, env, "backup", filepath.Join(dir, "a-file"), "--keep", "2"); r.code != 2 {
 		t.Errorf("--keep with a file: %+v", r)
+	}
+}
+
+// One listener stands in for Kafka, Redis, the server of an http step and the production nodes.
+func TestAnIsolatedCopyTouchesNothing(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	var calls atomic.Int64
+	outside := httptest.NewUnstartedServer(http.NotFoundHandler())
+	outside.Config.ConnState = func(net.Conn, http.ConnState) { calls.Add(1) }
+	outside.Start()
+	defer outside.Close()
+	at := outside.Listener.Addr().String()
+
+	m := fsm.New()
+	put := func(kind fsm.DocumentKind, name, text string) fsm.Command {
+		return fsm.Command{Op: fsm.OpPutDocument, Kind: kind, Name: name, Payload: strings.ReplaceAll(text, "OUTSIDE", at)}
+	}
+	m.Apply(1, fsm.Batch{Commands: []fsm.Command{
+		{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, false),
+		put(fsm.ConnectorDocument, "keys", `{"type":"cache","backend":"redis","url":"redis://OUTSIDE"}`),
+		put(fsm.ChannelDocument, "web", `{"deduplication":{"header":"Key","window_secs":60,"connector":"keys"},"steps":[{"http":{"url":"http://OUTSIDE"}}]}`),
+		put(fsm.ChannelDocument, "records", `{"steps":[{"enqueue":{"queue":"q"}}],"ingress":{"kafka":{"brokers":["OUTSIDE"],"topic":"t","group":"g"}}}`),
+	}})
+	var backup bytes.Buffer
+	file, drill := filepath.Join(t.TempDir(), "backup"), newMember(t, "n1")
+	if err := errors.Join(snapshot.Write(&backup, m.Image()), os.WriteFile(file, backup.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if r := runCLI(t, nil, "restore", file, "--isolated", "--node-id", drill.id, "--data", drill.data); r.code != 0 {
+		t.Fatalf("restore: %+v", r)
+	}
+	drill.start("--join", at, "--expect", "3")
+	drill.awaitReady()
+	env := []string{"SPOOLER_API=http://" + drill.http, "SPOOLER_KEY=any"}
+	await.UntilState(t, "both channels say why they do not run as configured", func() (bool, string) {
+		r := runCLI(t, env, "channel", "list")
+		return strings.Count(r.stdout, "isolated copy") == 2, r.stdout
+	})
+	delivery, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+drill.http+"/v1/channels/web/deliver", nil)
+	delivery.Header = http.Header{"Authorization": {"Bearer any"}, "Key": {"1"}}
+	response, err := http.DefaultClient.Do(delivery)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	if response.StatusCode < 500 || calls.Load() > 0 {
+		t.Errorf("a delivery got %d, and the outside saw %d events", response.StatusCode, calls.Load())
 	}
 }

@@ -382,6 +382,14 @@ groups:
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is not reading all of its Kafka topics"
           description: "A topic is missing or forbidden, partitions have no reader, or a node cannot measure the lag, as when Kafka rejects its credentials. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause."
 
+      - alert: SpoolraftChannelGroupShared
+        expr: max by (job, channel) (spoolraft_channel_kafka_foreign_partitions) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster takes Kafka records of channel {{ $labels.channel }} of {{ $labels.job }}"
+          description: "A restored copy, or another cluster with the same consumer group, reads some of its partitions. Stop that cluster. See docs/guides/kafka.md#another-cluster-in-the-group."
+
       - alert: SpoolraftChannelPartitionWaiting
         expr: spoolraft_channel_kafka_waiting_partitions > 0
         for: 10m

@@ -228,6 +228,7 @@ tests:
       - {series: 'spoolraft_channel_degraded{job="spoolraft", instance="a", channel="failed-once"}', values: 1x4 0x36}
       - {series: 'spoolraft_channel_kafka_unread_partitions{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
       - {series: 'spoolraft_channel_kafka_missing_topics{job="spoolraft", instance="a", channel="payments"}', values: 0x40}
+      - {series: 'spoolraft_channel_kafka_foreign_partitions{job="spoolraft", instance="a", channel="payments"}', values: 0x20 3x20}
       - {series: 'spoolraft_channel_warning{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
       - {series: 'spoolraft_channel_quarantined{job="spoolraft", instance="a", channel="payments"}', values: 0x20 1x20}
       - {series: 'spoolraft_schedule_blocked{job="spoolraft", instance="a", spool="default", schedule="nightly"}', values: 0x20 1x30}
@@ -240,6 +241,7 @@ tests:
           - {labels: '{alertname="SpoolraftBacklogOld"}', value: 1}
           - {labels: '{alertname="SpoolraftCertificateExpires"}', value: 1}
           - {labels: '{alertname="SpoolraftChannelDegraded"}', value: 1}
+          - {labels: '{alertname="SpoolraftChannelGroupShared"}', value: 1}
           - {labels: '{alertname="SpoolraftChannelKeysAtRisk"}', value: 1}
           - {labels: '{alertname="SpoolraftChannelQuarantined"}', value: 1}
           - {labels: '{alertname="SpoolraftChannelTopicUnread"}', value: 1}

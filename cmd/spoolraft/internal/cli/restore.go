@@ -116,7 +116,12 @@ owner of the directory.
 Messages, deduplication keys, spools and channels are restored as of the backup. Delays
 and retention periods that have ended since take effect when the node starts. All leases
 end, and their messages are delivered again. The new cluster has its own ID and secret,
-and its message IDs continue far above those in the backup, so it can run beside the old one.
+and its message IDs continue far above those in the backup.
+
+The node serves only if it finds no other cluster at its --join addresses. Its channels use the
+same Kafka groups, Redis keys and HTTP servers as the old cluster's, and the command lists them.
+For a drill, give --isolated. That copy is a single node that reaches none of them, and ignores
+--join, --peer and --gossip.
 
 API keys revoked since the backup become valid again. The command lists the keys that it
 restores. With --without-keys it omits them, and only the nodes' --keys files apply.
@@ -130,7 +135,7 @@ and no node starts on it. After a crash, run the command again.
 
 Exit codes: 0 if the backup was restored; 1 if it was not.`,
 		Example: `  spoolraft restore cluster.backup --node-id n1 --data /var/lib/spoolraft
-  spoolraft backup - | spoolraft restore - --node-id copy --data copy`,
+  spoolraft backup - | spoolraft restore - --isolated --node-id drill --data drill`,
 		GroupID: groupServer,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -139,7 +144,11 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 	f.StringVar(&to.LogStore, "log-store", "", "Raft log store that the node will use: wal or bolt (env SPOOLRAFT_LOG_STORE; default: that of the replaced data, or wal)")
 	f.BoolVar(&withoutKeys, "without-keys", false, "do not restore the API keys stored in the cluster")
 	f.BoolVar(&to.Replace, "force", false, "replace the old cluster, and move the directory's data aside")
+	f.BoolVar(&to.Isolated, "isolated", false, "make a copy for a drill, which contacts no other node and no outside system; needs --data")
 	return onData(c, func(c *cobra.Command, dir string) error {
+		if to.Isolated && !f.Changed("data") {
+			return usagef("--isolated needs --data, so that the copy does not take the place of a real node")
+		}
 		to.LogStore = cmp.Or(to.LogStore, os.Getenv("SPOOLRAFT_LOG_STORE"))
 		if to.DataDir, to.NodeID = dir, cmp.Or(to.NodeID, os.Getenv("SPOOLRAFT_NODE_ID")); to.NodeID == "" {
 			return usagef("--node-id and --data are required: they name the first node and its new data directory")
@@ -160,26 +169,30 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 				leaveKeysOut(m, keys)
 				keys = nil
 			}
-			notes = notesOn(m, s, time.Now()) + notesOnKafka(m) + notesOnKeys(keys)
+			notes = notesOn(m, time.Now()) + notesOnChannels(m, to.Isolated) + notesOnKeys(keys)
 			return m, nil
 		})
 		if err != nil {
 			return notReplaced("nothing was restored", err)
 		}
 		notes += noteOnAside(dir, aside)
+		next := "Then start the others with empty directories, or after spoolraft cluster reset."
+		if to.Isolated {
+			next = "It is an isolated copy, which contacts no other node and no outside system. Give it its own --http address."
+		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), `Restored from %s.
 %sThe cluster %s was made in %s. Start its node:
 
   spoolraft serve --node-id %s --data %s ...
 
-Then start the others with empty directories, or after spoolraft cluster reset.
-`, contents(s), notes, made, to.DataDir, to.NodeID, to.DataDir)
+%s
+`, contents(s), notes, made, to.DataDir, to.NodeID, to.DataDir, next)
 		return outputError(err)
 	})
 }
 
 // notesOn returns the warnings that the operator should read before starting the restored node.
-func notesOn(m *fsm.Machine, s snapshot.Summary, now time.Time) (notes string) {
+func notesOn(m *fsm.Machine, now time.Time) (notes string) {
 	if n := expiredBy(m, now); n > 0 {
 		notes = fmt.Sprintf("%d of the messages are past their retention and will expire when the node starts.\n", n)
 	}
@@ -189,9 +202,6 @@ func notesOn(m *fsm.Machine, s snapshot.Summary, now time.Time) (notes string) {
 	schedules := len(m.Read(m.NowMs(), fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ScheduleDocument, Limit: fsm.MaxDocuments}).Documents)
 	if schedules > 0 {
 		notes += "The backup's schedules will run in the new cluster. Ticks since the backup can be sent again, with the same spoolraft.tick.\n"
-	}
-	if s.Channels > uint64(schedules) { // A snapshot stores a schedule as a channel.
-		notes += "The backup's channels will run in the new cluster. While the old cluster is running, both consume the same sources.\n"
 	}
 	return notes
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/snapshot"
 )
 
 func TestScheduleCommands(t *testing.T) {
@@ -32,7 +31,7 @@ func TestRestoreWarnsAboutSchedules(t *testing.T) {
 		{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, true),
 		{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: fsm.ScheduleID(fsm.DefaultSpool, "s")},
 	}})
-	if notes := notesOn(m, snapshot.Summary{Channels: 1}, time.Now()); !strings.Contains(notes, "same spoolraft.tick") || strings.Contains(notes, "channels") {
+	if notes := notesOn(m, time.Now()) + notesOnChannels(m, false); !strings.Contains(notes, "same spoolraft.tick") || strings.Contains(notes, "channels") {
 		t.Errorf("the notes are %q", notes)
 	}
 }

@@ -3,20 +3,25 @@ package server
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"github.com/spoolraft/spoolraft/channel/host"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
 // administration adapts a node to the interface that the API's cluster routes use.
-type administration struct{ *cluster.Node }
+type administration struct {
+	*cluster.Node
+	channels *host.Host
+}
 
 // Overview implements httpapi.Cluster.
 func (a administration) Overview(ctx context.Context) httpapi.ClusterOverview {
 	o := a.Node.Overview(ctx)
 	out := httpapi.ClusterOverview{
 		ClusterID: o.ClusterID, Term: o.Term, Leader: o.Leader, SeenBy: o.SeenBy, Voters: o.Voters, Well: o.Well,
-		Healthy: o.Healthy, MayFail: o.MayFail, Warnings: append(o.Warnings, fileWarnings(a.Notes())...), Nodes: make([]httpapi.ClusterNode, len(o.Members)),
+		Healthy: o.Healthy, MayFail: o.MayFail, Warnings: slices.Concat(o.Warnings, fileWarnings(a.Notes()), a.channels.SharedGroups()), Nodes: make([]httpapi.ClusterNode, len(o.Members)),
 	}
 	for i, m := range o.Members {
 		out.Nodes[i] = httpapi.ClusterNode(m)

@@ -84,7 +84,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
 	n.channels = host.Start(host.Config{
 		Node: member, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Start, Name: config.NodeID,
-		InMemory: all.trial, Egress: all.egress, Open: all.dev, Logger: config.Logger, Tracer: config.Tracer,
+		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: config.Logger, Tracer: config.Tracer,
 	})
 	schedules := schedule.NewRunner(member, config.Logger)
 	var scheduling context.Context
@@ -92,7 +92,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	go schedules.Run(scheduling)
 	n.broker = &declaring{Node: member}
 	go n.broker.declare(ctx, all.queues, config.Logger)
-	api.Broker, api.Cluster, api.Channels = n.broker, administration{member}, n.channels
+	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))
 	if err != nil {

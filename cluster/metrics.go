@@ -132,6 +132,7 @@ var (
 	descKeyLimit = desc("dedup_key_limit_bytes", "The memory that the smallest member has for deduplication keys, or 0 if it is unlimited.")
 	descKeyTrend = desc("dedup_key_projected_bytes", "The memory that deduplication keys will need if they keep arriving at their recent rate for a whole window.")
 	descStored   = desc("payload_bytes", "The size of stored payloads, by where this node keeps them: memory or disk.", "place")
+	descOldData  = desc("disk_old_data_bytes", "The disk space of old data from a restore, a recovery or a reset, which spoolraft cluster prune frees.")
 	descKept     = desc("disk_reserved_bytes", "The disk reserve. With less free space than this, the node is full.")
 	descFree     = desc("disk_free_bytes", "Free space on the disk of the data directory.")
 	descLog      = desc("log_bytes", "The size of the Raft log on disk, including preallocated space.")
@@ -150,7 +151,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descFree, descLog, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descClocks, descAhead, descSplit, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descOldData, descFree, descLog, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descClocks, descAhead, descSplit, descSetBack} {
 		ch <- d
 	}
 	for _, d := range slices.Concat(queueDescs, topicDescs) {
@@ -193,6 +194,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descStored, float64(stored.InMemory), "memory")
 	gauge(descStored, float64(stored.Placed), "disk")
 	gauge(descKept, float64(c.n.disk.ReservedBytes()))
+	gauge(descOldData, float64(c.n.disk.OldBytes()))
 	gauge(descFree, float64(c.n.disk.FreeBytes()))
 	gauge(descLog, float64(c.n.disk.LogBytes()))
 	c.members(gauge, flag)

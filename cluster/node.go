@@ -133,6 +133,7 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.store.Close()
 		return nil, err
 	}
+	n.store.KeepSpareRoom()
 	n.self = n.store.ID.MemberID()
 	n.wire(payloads)
 	if err := n.open(); err != nil {

@@ -186,6 +186,11 @@ func (n *Node) warnings() (texts []string) {
 	if full := n.capacity.Full(); full != nil {
 		texts = append(texts, full.Name+" has too little "+full.On+" left, so sends are rejected: ack or delete messages, or give it more "+full.On)
 	}
+	for _, id := range n.raft.Members() {
+		if s := n.statusOf(id); s.DiskOld > 0 && (s.Lacks == fsm.OnDisk || s.Full) {
+			texts = append(texts, id.Node()+" is short of disk space, and its "+fsm.OldDataAdvice(s.DiskOld))
+		}
+	}
 	return texts
 }
 

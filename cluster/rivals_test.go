@@ -3,6 +3,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -202,5 +203,27 @@ func TestAReplacedClusterDoesNotReturn(t *testing.T) {
 		}
 		c.startAll()
 		c.allWait()
+	})
+}
+
+func TestAFullNodeNamesItsOldData(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		c.stop("a")
+		recoverInPlace(t, c, "a")
+		c.change = func(_ string, cfg *Config) {
+			cfg.tuning.diskSpace = func(string) (free, size uint64, err error) { return 100 << 20, 100 << 30, nil }
+		}
+		n := c.start("a")
+		await.Until(t, "the status names it", func() bool { return warnsOf(n, "MiB, which spoolraft cluster prune") })
+		r := mustDo(t, c.leader(), keyed("q", "k", ""))
+		if full := r.FullNode(); full == nil || !strings.Contains(full.Advice(), "cluster prune") {
+			t.Errorf("a send gets %+v", r)
+		}
+		if _, err := storage.Prune(n.cfg.DataDir); err != nil {
+			t.Fatal(err)
+		}
+		await.Until(t, "the warning ends", func() bool { return !warnsOf(n, "old data") })
 	})
 }

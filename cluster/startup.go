@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -118,6 +119,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.membership.Run,  // adds, promotes and replaces members
 		n.watchMembers,    // logs members that are unreachable or outdated
 		n.watchRivals,     // reports a split brain, and stops this node if its cluster must give way to another
+		n.releaseOldData,  // lets the operator delete the old data of a reset, once this node has replaced it
 		n.trackProgress,   // samples the leader's applied index, to tell which members lag behind
 		n.watchWrites,     // detects that the leader completes no writes
 		n.giveWay,         // transfers leadership if another voter can do better
@@ -134,6 +136,21 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.advanceTime,     // proposes empty entries in an idle cluster, so that the state machine's clock advances
 		n.runJobs,         // proposes the next steps of bulk jobs and of moves to dead-letter queues
 		n.history.run,     // samples the queue statistics
+	}
+}
+
+// releaseOldData clears [storage.Identity.JoinOnly], which [storage.Prune] waits for, once the node votes and has
+// all payloads. A member that is short of disk space cannot get that far while it keeps the old data.
+func (n *Node) releaseOldData(stop <-chan struct{}) {
+	for n.identity.Current().JoinOnly {
+		select {
+		case <-time.After(n.cfg.tuning.pingInterval):
+		case <-stop:
+			return
+		}
+		if n.Ready() == nil || n.disk.Low() && !n.identity.Joining() {
+			_ = n.identity.Update(func(id *storage.Identity) { id.JoinOnly = false }) // The loop repeats a failed update.
+		}
 	}
 }
 

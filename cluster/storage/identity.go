@@ -47,7 +47,7 @@ type Identity struct {
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and its cluster has yet to be cleared to serve
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
 	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
-	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
+	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request; cleared once it no longer needs that data
 	Restored     bool        `json:"restored,omitempty"`  // a restore or a recovery created the cluster on this node
 	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
 	Isolated     bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself
@@ -129,6 +129,9 @@ func (i *Identity) Ended(dir string) error {
 // unsafe to use. It returns the node's ID and the reason for the retirement. If the node was not retired,
 // the reason is empty and nothing is changed.
 //
+// If a reset, a restore or a recovery has moved the node's data aside, and the node has not served or joined a
+// cluster since, Reinstate first moves that data back.
+//
 // Reinstate also clears the directory's list of the node's recent starts. If a node was started on a copy
 // of the directory, peers remember that start. They would reject this node if they found that start
 // missing from its list. Peers still reject the node if its log lacks entries that it had applied, or if
@@ -137,6 +140,9 @@ func Reinstate(dir string) (nodeID string, was Retirement, err error) {
 	path := filepath.Join(dir, IdentityFile)
 	if _, err := os.Stat(path); err != nil {
 		return "", "", fmt.Errorf("%s is not a data directory: %w", dir, err)
+	}
+	if err := bringBack(dir); err != nil {
+		return "", "", err
 	}
 	lock, err := lockDir(dir)
 	if err != nil {

@@ -1,10 +1,10 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spoolraft/spoolraft/durable"
 )
@@ -20,6 +20,7 @@ func Reset(dir string) (aside string, err error) {
 		return "", err
 	}
 	defer to.close()
+	to.useSpareRoom()
 	if err := durable.MakeDir(to.building); err != nil {
 		return "", err
 	}
@@ -32,27 +33,42 @@ func Reset(dir string) (aside string, err error) {
 	return to.settle()
 }
 
-// Prune deletes the old data that restores, recoveries and resets have kept in dir, and returns the deleted
-// subdirectories. The node may be running, and must have become a member of a cluster.
-func Prune(dir string) (deleted []string, err error) {
-	id, err := readIdentity(dir)
+// bringBack undoes the reset, restore or recovery that dir has had last, if there is one to undo. The
+// identity that it brings back is still retired.
+func bringBack(dir string) error {
+	now, err := readIdentity(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if !id.Bootstrapped || id.Unstarted || id.Ended(dir) != nil {
-		return nil, fmt.Errorf("the node in %s is not a member of a cluster, so its old data may still be needed: start the node and wait until it votes", dir)
-	}
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), asidePrefix) {
-			if inUse(path) {
-				return deleted, fmt.Errorf("another process uses %s: stop it first", path)
-			}
-			if err := os.RemoveAll(path); err != nil {
-				return deleted, err
-			}
-			deleted = append(deleted, path)
+	wasReset := now.JoinOnly && now.ClusterID == ""
+	var from string
+	for _, path := range oldPaths(dir) {
+		if old, err := readIdentity(path); err == nil && old.ClusterID != "" && (wasReset || now.Unstarted && !old.Unstarted) {
+			from = path
 		}
 	}
-	return deleted, err
+	if from == "" {
+		return nil
+	}
+	to, err := openSite(dir, true)
+	if err != nil {
+		return err
+	}
+	defer to.close()
+	to.useSpareRoom()
+	if inUse(from) {
+		return fmt.Errorf("another process uses %s: stop it first", from)
+	}
+	// The swap takes the files through a link, because a crash before it commits deletes the building directory.
+	if err := os.Symlink(filepath.Base(from), to.building); err != nil {
+		return err
+	}
+	aside, err := to.settle()
+	if err != nil {
+		return err
+	}
+	if wasReset {
+		err = os.RemoveAll(aside) // A node without a cluster has stored nothing.
+	}
+	return errors.Join(err, os.RemoveAll(from))
 }

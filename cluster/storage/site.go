@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -51,6 +52,23 @@ func openSite(dir string, replace bool) (_ *site, err error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+// spareRoom is the size of the lock file of a running node. A reset frees that space for the few small files
+// that it must write, so it works on a full disk.
+const spareRoom = 64 << 10
+
+// KeepSpareRoom takes the disk space that a reset needs, if there is any.
+func (s *Directory) KeepSpareRoom() {
+	filler := make([]byte, spareRoom)
+	rand.Read(filler) // A file system may store nothing for zeros.
+	_, _ = s.lock.WriteAt(filler, 0)
+}
+
+func (s *site) useSpareRoom() {
+	if s.lock != nil && s.lock.Truncate(0) == nil {
+		_ = s.lock.Sync() // If this fails, the next write reports the cause.
+	}
 }
 
 // isEmpty ignores the file system's own entries, and what an interrupted command has left.

@@ -114,6 +114,70 @@ func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
 	}
 }
 
+func TestReinstateUndoesWhatHasNotServed(t *testing.T) {
+	reset := func(dir string) {
+		_, err := Reset(dir)
+		noError(t, err)
+	}
+	start := func(dir string) {
+		_, err := startOn(t, dir)
+		noError(t, err)
+	}
+	restore := func(dir string) { restoreInto(t, dir, true) }
+	for name, c := range map[string]struct {
+		steps  []func(string)
+		undone bool
+	}{
+		"a reset":                   {[]func(string){reset}, true},
+		"two resets with a start":   {[]func(string){reset, start, reset, start}, true},
+		"two restores":              {[]func(string){restore, restore}, true},
+		"a restore that has served": {[]func(string){restore, start}, false},
+	} {
+		dir := t.TempDir()
+		restore(dir)
+		start(dir)
+		before := clusterIn(t, dir)
+		for _, step := range c.steps {
+			step(dir)
+		}
+		for range 2 {
+			_, _, err := Reinstate(dir)
+			noError(t, err)
+		}
+		if id, err := startOn(t, dir); err != nil || (id.ClusterID == before) != c.undone || clusterIn(t, dir) != id.ClusterID {
+			t.Errorf("%s: the node has %+v: %v", name, id, err)
+		}
+	}
+}
+
+func TestOldDataIsCountedAndGuarded(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	aside, err := Reset(dir)
+	noError(t, err)
+	before, shared := OldBytes(dir), filepath.Join(dir, "payloads")
+	noError(t, os.WriteFile(shared, make([]byte, 1000), 0o600))
+	noError(t, os.Link(shared, filepath.Join(aside, "payloads")))
+	if before == 0 || OldBytes(dir) != before {
+		t.Errorf("a shared file takes the old data from %d bytes to %d", before, OldBytes(dir))
+	}
+	noError(t, os.Remove(shared))
+	if got := OldBytes(dir); got != before+1000 {
+		t.Errorf("its last link takes the old data from %d bytes to %d", before, got)
+	}
+
+	id, err := LoadIdentity(dir, "a")
+	noError(t, err)
+	id.ClusterID, id.Bootstrapped = "c", true
+	noError(t, id.Save(dir))
+	if _, err := Prune(dir); !errors.Is(err, ErrStillNeeded) {
+		t.Errorf("a member that has not caught up gives %v", err)
+	}
+	if deleted, err := DeleteOldData(dir); err != nil || len(deleted) != 1 || OldBytes(dir) != 0 {
+		t.Errorf("deleted %q: %v", deleted, err)
+	}
+}
+
 func TestRepeatedRestoresRememberTheClusterThatRan(t *testing.T) {
 	dir := t.TempDir()
 	restoreInto(t, dir, false)

@@ -240,3 +240,28 @@ func TestAnIsolatedCopyTouchesNothing(t *testing.T) {
 		t.Errorf("a delivery got %d, and the outside saw %d events", response.StatusCode, calls.Load())
 	}
 }
+
+// The node's data and another file fill the disk to its last byte.
+func TestRestoreOnAFullDisk(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	_, file := savedCluster(t)
+	m := newMember(t, "n1")
+	if r := runCLI(t, nil, "restore", file, "--node-id", m.id, "--data", m.data); r.code != 0 {
+		t.Fatalf("restore: %+v", r)
+	}
+	m.start()
+	m.awaitReady()
+	m.proc.signal(syscall.SIGTERM)
+	const script = `mount -t tmpfs -o size=64m tmpfs "$1" && cp -R --sparse=never "$2"/. "$1" || exit
+		cat /dev/zero > "$1/other"
+		export SPOOLRAFT_DATA=$1 SPOOLRAFT_NODE_ID=n1
+		! "$0" restore "$3" --force && "$0" cluster reset && ! "$0" cluster prune && "$0" cluster prune --force && "$0" restore "$3" --force`
+	out, err := exec.CommandContext(t.Context(), testtool.Need(t, testtool.Unshare), "--user", "--map-root-user", "--mount",
+		"sh", "-c", script, binary, t.TempDir(), m.data, file).CombinedOutput()
+	for _, want := range []string{"prune --force --data", "the former cluster", "Restored from"} {
+		if err != nil || !strings.Contains(string(out), want) {
+			t.Fatalf("%v, want %q in:\n%s", err, want, out)
+		}
+	}
+}

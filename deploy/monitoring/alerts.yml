@@ -124,7 +124,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has too little {{ $labels.resource }} to store more messages"
-          description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity."
+          description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much."
 
       - alert: SpoolraftKeysWillNotFit
         # The largest holder's new keys are rejected from 94% of the limit on.
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
-          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk."
+          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much."
 
       - alert: SpoolraftPayloadsRepaired
         expr: spoolraft_payloads_repaired_total > 0 unless spoolraft_payloads_repaired_total == spoolraft_payloads_repaired_total offset 1h

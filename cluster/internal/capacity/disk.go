@@ -7,6 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // DiskConfig describes the disk of a data directory.
@@ -38,13 +39,17 @@ type Disk struct {
 	shrunk   chan struct{} // signals that an early check has ended
 
 	// These values are from the last check, so that a metrics scrape never waits for the disk.
-	freeBytes, sizeBytes, keptBytes atomic.Uint64
-	logBytes                        atomic.Int64
+	freeBytes, sizeBytes, keptBytes, oldBytes atomic.Uint64
+	logBytes                                  atomic.Int64
 }
 
 // NewDisk returns a Disk that has taken its first measurement.
 func NewDisk(cfg DiskConfig) *Disk {
 	d := &Disk{cfg: cfg, due: make(chan struct{}, 1), shrunk: make(chan struct{}, 1)}
+	d.measureOldData()
+	if old := d.OldBytes(); old > 0 {
+		cfg.Log.Info("this node's "+fsm.OldDataAdvice(old), "dir", cfg.Dir)
+	}
 	d.Check()
 	return d
 }
@@ -64,6 +69,14 @@ func (d *Disk) ReservedBytes() uint64 { return d.keptBytes.Load() }
 
 // LogBytes returns the size of the Raft log at the last check.
 func (d *Disk) LogBytes() int64 { return d.logBytes.Load() }
+
+// OldBytes returns the space that the old data in the directory took at the last measurement.
+func (d *Disk) OldBytes() uint64 { return d.oldBytes.Load() }
+
+// checksPerOldData is the number of periodic checks for each measurement of the old data, which lists its files.
+const checksPerOldData = 5
+
+func (d *Disk) measureOldData() { d.oldBytes.Store(storage.OldBytes(d.cfg.Dir)) }
 
 // MeasureFree returns the free space now. It may wait for the disk.
 func (d *Disk) MeasureFree() (uint64, error) {
@@ -183,19 +196,30 @@ func (d *Disk) Check() {
 		return
 	}
 	if full {
-		d.cfg.Log.Error("the disk is full: consume, purge or delete queues, or enlarge the disk", "dir", d.cfg.Dir, "freeBytes", free, "neededBytes", d.cfg.MinFreeBytes)
+		d.cfg.Log.Error("the disk is full: consume, purge or delete queues, or enlarge the disk"+orPrune(d.OldBytes()), "dir", d.cfg.Dir, "freeBytes", free, "neededBytes", d.cfg.MinFreeBytes)
 	} else {
 		d.cfg.Log.Info("there is disk space again", "dir", d.cfg.Dir, "freeBytes", free)
 	}
+}
+
+// orPrune returns the end of a warning about a disk with this much old data.
+func orPrune(oldBytes uint64) string {
+	if oldBytes == 0 {
+		return ""
+	}
+	return "; its " + fsm.OldDataAdvice(oldBytes)
 }
 
 // Run checks the disk every second, and when [Disk.spend] asks for it, until stop is closed.
 func (d *Disk) Run(stop <-chan struct{}) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for {
+	for checks := 0; ; {
 		select {
 		case <-tick.C:
+			if checks++; checks%checksPerOldData == 0 {
+				d.measureOldData()
+			}
 			d.Check()
 		case <-d.due:
 			d.Check()

@@ -76,7 +76,7 @@ func (c *Monitor) lacks() string {
 func (c *Monitor) Resources() mesh.Resources {
 	return mesh.Resources{
 		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(),
-		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(),
+		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(), DiskOld: c.cfg.Disk.OldBytes(),
 	}
 }
 
@@ -117,8 +117,8 @@ func (c *Monitor) Update() {
 	c.critical.Store(c.isCritical(0))
 	c.exhausted.Store(c.isCritical(c.reserved.Load()))
 	switch {
-	case now != nil && (was == nil || *was != *now):
-		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity", "full", now.Name, "on", now.On)
+	case now != nil && (was == nil || was.Name != now.Name || was.On != now.On):
+		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity"+orPrune(now.OldBytes), "full", now.Name, "on", now.On)
 	case now == nil && was != nil:
 		c.cfg.Log.Info("the cluster has capacity again and accepts sends")
 	}
@@ -164,7 +164,7 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	voters, withSpace := c.cfg.Raft.PeerVoters(), 0
 	count := func(id member.ID, low bool) {
 		if low {
-			full = &fsm.FullNode{Name: id.Node(), On: fsm.OnDisk}
+			full = c.shortOfDisk(id)
 		} else {
 			withSpace++
 		}
@@ -177,6 +177,15 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	count(c.cfg.Raft.Self(), c.cfg.Disk.low.Load())
 	if withSpace > (len(voters)+1)/2 {
 		return nil
+	}
+	return full
+}
+
+func (c *Monitor) shortOfDisk(id member.ID) *fsm.FullNode {
+	full := &fsm.FullNode{Name: id.Node(), On: fsm.OnDisk, OldBytes: c.cfg.Disk.OldBytes()}
+	if id != c.cfg.Raft.Self() {
+		v, _ := c.cfg.Mesh.View(id)
+		full.OldBytes = v.DiskOld
 	}
 	return full
 }

@@ -52,6 +52,7 @@ type Resources struct {
 	MemoryUsed int64  `json:",omitempty"`
 	Disk       uint64 `json:",omitempty"` // the size of the data disk, in bytes
 	DiskFree   uint64 `json:",omitempty"`
+	DiskOld    uint64 `json:",omitempty"` // the space that old data takes; see [storage.OldData]
 }
 
 // PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].

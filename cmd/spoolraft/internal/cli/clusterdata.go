@@ -55,6 +55,9 @@ func clusterBootstrapCommand() *cobra.Command {
 them, and run this command once, on the machine of any one. If that node has or finds a
 cluster, no other is created.
 
+The command also lets a restored or recovered node serve, if it waits for nodes of another
+cluster that are gone for good.
+
 Keep the command out of startup scripts. After the loss of all disks it would create an
 empty cluster, which knows no deduplication keys, before you can restore a backup.
 
@@ -85,7 +88,7 @@ func clusterResetCommand() *cobra.Command {
 nodes after a restore or a recovery, or to replace a damaged or removed node.
 
 The data is kept in DIR/replaced-TIME, and no node starts on it. The node waits until it finds
-a cluster, as with --bootstrap manual.`,
+a cluster, as with --bootstrap manual. Until it has joined one, cluster reinstate undoes the reset.`,
 		Example: `  spoolraft cluster reset --data /var/lib/spoolraft`,
 		Args:    cobra.NoArgs,
 	}, func(c *cobra.Command, dir string) error {
@@ -95,26 +98,5 @@ a cluster, as with --bootstrap manual.`,
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%sStart the node to let it join the cluster.\n", cmp.Or(noteOnAside(dir, aside), dir+" held no data.\n"))
 		return outputError(err)
-	})
-}
-
-func clusterPruneCommand() *cobra.Command {
-	return onData(&cobra.Command{
-		Use:   "prune --data DIR",
-		Short: "Delete the old data that a restore, a recovery or a reset has kept",
-		Long: `Delete the old data that a restore, a recovery or a reset has kept in DIR/replaced-TIME.
-It may hold messages that the cluster lacks. The node must have become a member of a
-cluster, and can keep running.`,
-		Example: `  spoolraft cluster prune --data /var/lib/spoolraft`,
-		Args:    cobra.NoArgs,
-	}, func(c *cobra.Command, dir string) error {
-		deleted, err := storage.Prune(dir)
-		for _, path := range deleted {
-			fmt.Fprintf(c.OutOrStdout(), "Deleted %s.\n", path)
-		}
-		if err != nil {
-			return Failure{err}
-		}
-		return nil
 	})
 }

@@ -11,9 +11,12 @@ import (
 func clusterReinstateCommand() *cobra.Command {
 	return onData(&cobra.Command{
 		Use:   "reinstate --data DIR",
-		Short: "Undo the retirement of a data directory",
-		Long: `Undo the retirement of a data directory that was mistaken for a stale copy or a clone.
-The node must be stopped. Its log and messages are not changed.
+		Short: "Undo a reset, or the retirement of a data directory",
+		Long: `Undo a reset, or the retirement of a data directory that was mistaken for a stale copy or a
+clone. The node must be stopped. Its log and messages are not changed.
+
+After a reset, the command moves the old data back, unless the node has joined a cluster since.
+It undoes a restore or a recovery in the same way, while the node waits or has not been started.
 
 First stop any other process that runs as this node, and start every other member that
 you can. The members check the node again when it starts. They disregard any start of

@@ -55,7 +55,7 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 // readBackup loads the state machine from a backup in one pass. While loading, it calls the function spill
 // to move payloads out of memory.
 func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (*fsm.Machine, snapshot.Summary, error) {
-	source, size, err := openBackup(c, path)
+	source, err := openBackup(c, path)
 	if err != nil {
 		return nil, snapshot.Summary{}, err
 	}
@@ -65,7 +65,7 @@ func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (
 		return nil, snapshot.Summary{}, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
 	}
 	limitMemory()
-	line := newProgressLine(c.ErrOrStderr())
+	line, size := newProgressLine(c.ErrOrStderr()), backupSize(c, path)
 	defer line.clear()
 	watched := &watchedReader{ctx: c.Context(), r: buffered, progress: func(read int64) { line.show("reading the backup", read, size) }}
 	m, s, err := snapshot.Load(watched, nil, spill)
@@ -74,23 +74,30 @@ func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (
 		return m, s, nil
 	case c.Context().Err() != nil:
 		return nil, s, context.Cause(c.Context())
-	case storage.IsNoSpace(err) && size > 0:
-		return nil, s, fmt.Errorf("%w. This backup needs about %d MiB of free space", err, size>>20+64)
+	case storage.IsNoSpace(err):
+		return nil, s, err
 	}
 	return nil, s, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
 }
 
-// openBackup opens a file or standard input. The size is 0 if it is unknown.
-func openBackup(c *cobra.Command, path string) (source io.ReadCloser, size int64, err error) {
+// openBackup opens a file or standard input.
+func openBackup(c *cobra.Command, path string) (io.ReadCloser, error) {
 	if path == standardStream {
-		return io.NopCloser(c.InOrStdin()), 0, nil
+		return io.NopCloser(c.InOrStdin()), nil
 	}
+	return os.Open(path)
+}
+
+// backupSize returns 0 if the size is unknown, as for a pipe.
+func backupSize(c *cobra.Command, path string) int64 {
 	info, err := os.Stat(path)
-	if err == nil {
-		size = info.Size()
+	if stdin, ok := c.InOrStdin().(*os.File); ok && path == standardStream {
+		info, err = stdin.Stat()
 	}
-	file, err := os.Open(path)
-	return file, size, err
+	if err != nil || !info.Mode().IsRegular() {
+		return 0
+	}
+	return info.Size()
 }
 
 func sourceName(path string) string {
@@ -126,7 +133,8 @@ For a drill, give --isolated. That copy is a single node that reaches none of th
 API keys revoked since the backup become valid again. The command lists the keys that it
 restores. With --without-keys it omits them, and only the nodes' --keys files apply.
 
-The command needs about as much free disk space as the backup's size, and no more memory than
+The command needs about as much free disk space as the backup's size, and checks that first
+unless it reads from a pipe. Its error says how to make room. It needs no more memory than
 the node will. If it is interrupted, it removes what it has written.
 
 To replace a cluster in place, stop all its nodes, restore with --force on one, run cluster
@@ -159,8 +167,12 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 		var (
 			s     snapshot.Summary
 			notes string
+			size  = uint64(backupSize(c, f.Arg(0)))
 		)
 		made, aside, err := to.RestoreFrom(ctx, func(spill func(*fsm.Machine) error) (m *fsm.Machine, err error) {
+			if err := checkRoom(dir, size); err != nil {
+				return nil, err
+			}
 			if m, s, err = readBackup(c, f.Arg(0), spill); err != nil {
 				return nil, err
 			}
@@ -173,7 +185,7 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 			return m, nil
 		})
 		if err != nil {
-			return notReplaced("nothing was restored", err)
+			return notReplaced("nothing was restored", withWaysToRoom(err, dir, size))
 		}
 		notes += noteOnAside(dir, aside)
 		next := "Then start the others with empty directories, or after spoolraft cluster reset."

@@ -6,21 +6,23 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/installed"
 )
 
-// onData sets up a command that works on a node's data directory. Like the node, the command takes the
-// directory from the environment if the flag is missing.
+// onData sets up a command that works on a node's data directory. If the flag is missing, the command takes
+// the directory from the environment, as the node does, or from the installed service.
 func onData(c *cobra.Command, run func(c *cobra.Command, dir string) error) *cobra.Command {
-	flag := c.Flags().String("data", "", "data directory of the node (env SPOOLRAFT_DATA)")
+	flag := c.Flags().String("data", "", "data directory of the node (env SPOOLRAFT_DATA; default: that of the installed systemd service)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		dir := *flag
 		if !c.Flags().Changed("data") { // An empty flag may be an unset shell variable, and must not select a node.
-			dir = os.Getenv("SPOOLRAFT_DATA")
+			dir = cmp.Or(os.Getenv("SPOOLRAFT_DATA"), installedNode().Data)
 		}
 		if dir == "" {
 			return usagef("--data is required: give the node's data directory")
@@ -28,6 +30,22 @@ func onData(c *cobra.Command, run func(c *cobra.Command, dir string) error) *cob
 		return run(c, dir)
 	}
 	return c
+}
+
+func installedNode() installed.Node { return installed.Find(os.Getenv("DESTDIR")) }
+
+// nodeOn returns the settings of the node that runs on dir, as far as the environment or the installed service
+// gives them. Data is empty unless one of them names that directory.
+func nodeOn(dir string) installed.Node {
+	n := installed.Node{ID: os.Getenv("SPOOLRAFT_NODE_ID"), LogStore: os.Getenv("SPOOLRAFT_LOG_STORE")}
+	isDir := func(path string) bool { return path != "" && filepath.Clean(path) == filepath.Clean(dir) }
+	if service := installedNode(); isDir(service.Data) {
+		return installed.Node{ID: cmp.Or(n.ID, service.ID), Data: dir, LogStore: cmp.Or(n.LogStore, service.LogStore)}
+	}
+	if isDir(os.Getenv("SPOOLRAFT_DATA")) {
+		n.Data = dir
+	}
+	return n
 }
 
 // notReplaced returns the error of a command that failed to replace a directory's data.
@@ -49,7 +67,7 @@ func noteOnAside(dir, aside string) string {
 func clusterBootstrapCommand() *cobra.Command {
 	wait := seconds(2 * time.Minute)
 	c := &cobra.Command{
-		Use:   "bootstrap --data DIR",
+		Use:   "bootstrap [--data DIR]",
 		Short: "Create a new, empty cluster from waiting nodes",
 		Long: `Create a new, empty cluster from nodes that run with --bootstrap manual. Start all of
 them, and run this command once, on the machine of any one. If that node has or finds a
@@ -82,7 +100,7 @@ Exit codes: 0 the node is in a cluster. 1 it is not, and the request is withdraw
 
 func clusterResetCommand() *cobra.Command {
 	return onData(&cobra.Command{
-		Use:   "reset --data DIR",
+		Use:   "reset [--data DIR]",
 		Short: "Move a stopped node's data aside, so that it joins as a new node",
 		Long: `Move a stopped node's data aside, so that it joins as a new node. Use this on the other
 nodes after a restore or a recovery, or to replace a damaged or removed node.
@@ -92,6 +110,10 @@ a cluster, as with --bootstrap manual. Until it has joined one, cluster reinstat
 		Example: `  spoolraft cluster reset --data /var/lib/spoolraft`,
 		Args:    cobra.NoArgs,
 	}, func(c *cobra.Command, dir string) error {
+		node := nodeOn(dir)
+		if node.Data == "" && !storage.Exists(dir) {
+			return Failure{fmt.Errorf("the node was not reset: %s does not exist. Check --data. A node that has lost its directory needs no reset", dir)}
+		}
 		aside, err := storage.Reset(dir)
 		if err != nil {
 			return notReplaced("the node was not reset", err)

@@ -22,7 +22,7 @@ const flagAccept = "accept-data-loss"
 func clusterRecoverCommand() *cobra.Command {
 	var f recoverFlags
 	c := &cobra.Command{
-		Use:   "recover --data DIR",
+		Use:   "recover [--data DIR]",
 		Short: "Create a new cluster from one surviving node's data",
 		Long: `Create a new cluster from one surviving node's data, after a majority of the nodes is
 permanently lost or was restored from volume snapshots. If you can restart a quorum on

@@ -10,7 +10,7 @@ import (
 
 func clusterReinstateCommand() *cobra.Command {
 	return onData(&cobra.Command{
-		Use:   "reinstate --data DIR",
+		Use:   "reinstate [--data DIR]",
 		Short: "Undo a reset, or the retirement of a data directory",
 		Long: `Undo a reset, or the retirement of a data directory that was mistaken for a stale copy or a
 clone. The node must be stopped. Its log and messages are not changed.

@@ -113,7 +113,7 @@ func restoreCommand() *cobra.Command {
 		withoutKeys bool
 	)
 	c := &cobra.Command{
-		Use:   "restore FILE|- --node-id NAME --data DIR",
+		Use:   "restore FILE|- [--node-id NAME] [--data DIR]",
 		Short: "Create a new cluster from a backup",
 		Long: `Create a new cluster from a backup. The command writes the data directory of the first
 node. Start that node with the same --data, then start the others with empty directories.
@@ -148,7 +148,7 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 		Args:    cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.StringVar(&to.NodeID, "node-id", "", "name of the first node (env SPOOLRAFT_NODE_ID)")
+	f.StringVar(&to.NodeID, "node-id", "", "name of the first node (env SPOOLRAFT_NODE_ID; default: that of the installed systemd service)")
 	f.StringVar(&to.LogStore, "log-store", "", "Raft log store that the node will use: wal or bolt (env SPOOLRAFT_LOG_STORE; default: that of the replaced data, or wal)")
 	f.BoolVar(&withoutKeys, "without-keys", false, "do not restore the API keys stored in the cluster")
 	f.BoolVar(&to.Replace, "force", false, "replace the old cluster, and move the directory's data aside")
@@ -157,8 +157,9 @@ Exit codes: 0 if the backup was restored; 1 if it was not.`,
 		if to.Isolated && !f.Changed("data") {
 			return usagef("--isolated needs --data, so that the copy does not take the place of a real node")
 		}
-		to.LogStore = cmp.Or(to.LogStore, os.Getenv("SPOOLRAFT_LOG_STORE"))
-		if to.DataDir, to.NodeID = dir, cmp.Or(to.NodeID, os.Getenv("SPOOLRAFT_NODE_ID")); to.NodeID == "" {
+		node := nodeOn(dir)
+		to.LogStore = cmp.Or(to.LogStore, node.LogStore)
+		if to.DataDir, to.NodeID = dir, cmp.Or(to.NodeID, node.ID); to.NodeID == "" {
 			return usagef("--node-id and --data are required: they name the first node and its new data directory")
 		}
 		ctx, stop := untilSignal(c.Context())

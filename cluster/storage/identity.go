@@ -57,8 +57,13 @@ type Identity struct {
 
 // fenced reports whether a node of an earlier release could do harm on the directory.
 func (i *Identity) fenced() bool {
-	return i.Swapping || i.Retired == RetiredReplaced || i.Awaits != "" || i.Isolated || i.JoinOnly && i.ClusterID == ""
+	mustNotServe := i.Swapping || i.Retired == RetiredReplaced || i.Awaits != ""
+	nameless := i.wasReset() && i.NodeID == "" // Earlier releases would report that as damage.
+	return mustNotServe || i.Isolated || nameless
 }
+
+// wasReset reports whether the node has given up its data, and has not found a cluster since.
+func (i *Identity) wasReset() bool { return i.JoinOnly && i.ClusterID == "" }
 
 // SeeRecovery ends a message about a lost node or cluster.
 const SeeRecovery = "See docs/operations/quorum-loss.md"
@@ -213,7 +218,7 @@ func LoadIdentity(dir, nodeID string) (*Identity, error) {
 		return nil, err
 	case id.Swapping:
 		return nil, fmt.Errorf("%s: %w", dir, ErrUnfinished)
-	case id.NodeID == "": // The directory was reset.
+	case id.NodeID == "", id.wasReset() && id.Started == 0: // After a reset, the node may take any name.
 		id.NodeID, id.InstanceID = nodeID, member.NewInstance()
 		return id, errors.Join(checkNothingRestoredNearby(dir, nodeID), id.Save(dir))
 	case id.NodeID != nodeID:
@@ -234,7 +239,7 @@ func readIdentity(dir string) (*Identity, error) {
 	if err := UnsealJSON(path, data, id); err != nil {
 		return nil, err
 	}
-	if id.Format == fencedFormat && id.fenced() {
+	if id.Format == fencedFormat && (id.fenced() || id.wasReset()) { // One release fenced every reset directory.
 		if id.Format = FirstFormat; id.LogVersion != 0 {
 			id.Format = LastFormat
 		}

@@ -48,8 +48,8 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 		}
 		s.close()
 	}
-	if id, err := readIdentity(dir); err == nil && id.JoinOnly && id.ClusterID == "" {
-		return nil, fmt.Errorf("%s holds no cluster's data. If the node was reset, its old data is in a subdirectory named %sTIME", dir, asidePrefix)
+	if id, err := readIdentity(dir); err == nil && id.wasReset() {
+		return nil, fmt.Errorf("%s holds no cluster's data. If the node was reset, spoolraft cluster reinstate brings its old data back", dir)
 	}
 	i, err := Inspect(dir)
 	if err != nil {

@@ -1,17 +1,24 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/durable"
 )
 
 // Reset moves the data of a stopped node into a subdirectory, which it returns. The result is "" if there
 // was no data. The node then joins a cluster as a new instance, and bootstraps one only on request.
-func Reset(dir string) (aside string, err error) {
+func Reset(dir string) (aside string, err error) { return ResetAs(dir, "") }
+
+// ResetAs is like [Reset], for a caller that may know the node's name. An earlier release starts on the
+// directory only if it has one, and the old data may be missing or too damaged to give it.
+func ResetAs(dir, nodeID string) (aside string, err error) {
 	if empty, _ := isEmpty(dir); !empty && !Exists(filepath.Join(dir, IdentityFile)) && !Exists(filepath.Join(dir, votesFile)) {
 		return "", fmt.Errorf("%s is not the data directory of a node: it holds neither %s nor %s", dir, IdentityFile, votesFile)
 	}
@@ -24,7 +31,14 @@ func Reset(dir string) (aside string, err error) {
 	if err := durable.MakeDir(to.building); err != nil {
 		return "", err
 	}
-	if err := (&Identity{Strict: true, JoinOnly: true}).Save(to.building); err != nil {
+	if old, err := readIdentity(dir); err == nil {
+		nodeID = cmp.Or(old.NodeID, nodeID)
+	}
+	next := &Identity{Format: FirstFormat, Strict: true, JoinOnly: true}
+	if member.ValidNode(nodeID) {
+		next.NodeID, next.InstanceID = nodeID, member.NewInstance()
+	}
+	if err := next.Save(to.building); err != nil {
 		return "", err
 	}
 	if err := ownerOf(dir, filepath.Dir(to.dir)).take(to.building, "."); err != nil {
@@ -36,25 +50,23 @@ func Reset(dir string) (aside string, err error) {
 // bringBack undoes the reset, restore or recovery that dir has had last, if there is one to undo. The
 // identity that it brings back is still retired.
 func bringBack(dir string) error {
-	now, err := readIdentity(dir)
-	if err != nil {
-		return err
-	}
-	wasReset := now.JoinOnly && now.ClusterID == ""
-	var from string
-	for _, path := range oldPaths(dir) {
-		if old, err := readIdentity(path); err == nil && old.ClusterID != "" && (wasReset || now.Unstarted && !old.Unstarted) {
-			from = path
-		}
-	}
-	if from == "" {
-		return nil
-	}
 	to, err := openSite(dir, true)
 	if err != nil {
 		return err
 	}
 	defer to.close()
+	now, err := readIdentity(dir)
+	if err != nil {
+		return err
+	}
+	from, old := beforeLastSwap(dir, now)
+	if from == "" {
+		return nil
+	}
+	old.Retired = ""
+	if err := old.Ended(from); err != nil {
+		return err
+	}
 	to.useSpareRoom()
 	if inUse(from) {
 		return fmt.Errorf("another process uses %s: stop it first", from)
@@ -67,8 +79,22 @@ func bringBack(dir string) error {
 	if err != nil {
 		return err
 	}
-	if wasReset {
+	if now.wasReset() {
 		err = os.RemoveAll(aside) // A node without a cluster has stored nothing.
 	}
 	return errors.Join(err, os.RemoveAll(from))
+}
+
+// beforeLastSwap returns the newest old data that may take the place of the data with the identity now, or "".
+func beforeLastSwap(dir string, now *Identity) (string, *Identity) {
+	for _, path := range slices.Backward(oldPaths(dir)) {
+		old, err := readIdentity(path)
+		if err != nil || old.ClusterID == "" {
+			continue
+		}
+		if undoesRestore := now.Unstarted && !old.Unstarted; undoesRestore || now.wasReset() {
+			return path, old
+		}
+	}
+	return "", nil
 }

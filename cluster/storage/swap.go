@@ -101,7 +101,7 @@ func swapSteps(dir string, progress *Identity) (steps []func() error) {
 			return err
 		}
 		for inside, id := range dataInside(dir) {
-			if next.NodeID == "" || next.NodeID == id.NodeID {
+			if next.wasReset() || next.NodeID == id.NodeID {
 				err = errors.Join(err, retire(inside))
 			}
 		}

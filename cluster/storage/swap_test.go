@@ -93,7 +93,7 @@ func TestAResetCanBeUndoneUntilItIsPruned(t *testing.T) {
 	if again, err := Reset(dir); again != "" || err != nil {
 		t.Errorf("a second reset: %q, %v", again, err)
 	}
-	if id, err := startOn(t, dir); err != nil || !id.JoinOnly || id.ClusterID != "" || !releasesRefuse(dir) {
+	if id, err := startOn(t, dir); err != nil || !id.JoinOnly || id.ClusterID != "" || releasesRefuse(dir) {
 		t.Errorf("the reset node has %+v: %v", id, err)
 	}
 	if _, err := Prune(dir); err == nil {
@@ -175,6 +175,20 @@ func TestOldDataIsCountedAndGuarded(t *testing.T) {
 	}
 	if deleted, err := DeleteOldData(dir); err != nil || len(deleted) != 1 || OldBytes(dir) != 0 {
 		t.Errorf("deleted %q: %v", deleted, err)
+	}
+}
+
+func TestAResetNodeMayRunAnEarlierReleaseOrTakeAnotherName(t *testing.T) {
+	withData, empty := t.TempDir(), t.TempDir()
+	restoreInto(t, withData, false)
+	for dir, known := range map[string]string{withData: "", empty: "a"} {
+		_, err := ResetAs(dir, known)
+		noError(t, err)
+		if id, err := readIdentity(dir); err != nil || id.NodeID != "a" || id.Format != FirstFormat || releasesRefuse(dir) {
+			t.Errorf("an earlier release refuses %+v: %v", id, err)
+		}
+		_, err = LoadIdentity(dir, "b")
+		noError(t, err)
 	}
 }
 

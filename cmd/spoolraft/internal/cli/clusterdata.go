@@ -114,7 +114,7 @@ a cluster, as with --bootstrap manual. Until it has joined one, cluster reinstat
 		if node.Data == "" && !storage.Exists(dir) {
 			return Failure{fmt.Errorf("the node was not reset: %s does not exist. Check --data. A node that has lost its directory needs no reset", dir)}
 		}
-		aside, err := storage.Reset(dir)
+		aside, err := storage.ResetAs(dir, node.ID)
 		if err != nil {
 			return notReplaced("the node was not reset", err)
 		}

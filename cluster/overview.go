@@ -272,7 +272,7 @@ func (n *Node) watchMembers(stop <-chan struct{}) {
 			if !logged[id] {
 				logged[id] = true
 				n.log.Warn("a member of the cluster is unreachable. It stays a member. Bring it back on its data directory. If that is lost and the cluster has a leader, "+
-					"start it on a new directory or remove it with: spoolraft cluster remove "+id.Node(), "peer", id, "for", n.cfg.tuning.goneAfter.String(), "error", n.mesh.Contact(id).Failure)
+					"replace it as docs/operations/recovery.md says, or remove it with: spoolraft cluster remove "+id.Node(), "peer", id, "for", n.cfg.tuning.goneAfter.String(), "error", n.mesh.Contact(id).Failure)
 			}
 		}
 		for id := range logged {

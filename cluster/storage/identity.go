@@ -66,11 +66,11 @@ func (i *Identity) fenced() bool {
 func (i *Identity) wasReset() bool { return i.JoinOnly && i.ClusterID == "" }
 
 // SeeRecovery ends a message about a lost node or cluster.
-const SeeRecovery = "See docs/operations/quorum-loss.md"
+const SeeRecovery = "See docs/operations/recovery.md"
 
 // ErrRemoved says that the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster and cannot rejoin with this data directory. To add it again, " +
-	"empty the directory with spoolraft cluster reset --data DIR, and start it. If another node has taken its node ID, choose a different one")
+	"empty the directory with spoolraft cluster reset --data DIR, and start it. If another node has taken its node ID, choose a different one. " + SeeRecovery)
 
 // Retirement is the reason why a node stopped to protect the cluster's data, although it was not removed.
 // As an error it matches [ErrRemoved], so the process exits with the same code as after a removal.

@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader and rejects all writes"
-          description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories."
+          description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md."
 
       - alert: SpoolraftClusterMissing
         # A pod without an address is not a target, so not even a failed scrape is recorded for it.
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable"
-          description: "The cluster still works, but it tolerates fewer failures. Restart or replace the node."
+          description: "The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says."
 
       - alert: SpoolraftNodeBehind
         # The reason may change while the node is stuck, so only the summary has it.
@@ -109,7 +109,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.member }} of {{ $labels.job }} started on an old copy or a clone of its data directory"
-          description: "The copy lacks writes that the node had acknowledged. Stop that process and keep its directory. See docs/operations/stale-copies.md."
+          description: "The copy lacks writes that the node had acknowledged. Stop that process and keep its directory. See docs/operations/recovery.md#a-node-has-retired."
 
       - alert: SpoolraftClusterSplit
         expr: max by (job) (spoolraft_cluster_split) == 1
@@ -117,14 +117,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The nodes of {{ $labels.job }} belong to different clusters (split brain)"
-          description: "Each cluster accepts writes and deduplicates separately. Run `spoolraft cluster status` against each node to tell them apart. Keep one cluster, and start the other nodes with empty data directories."
+          description: "Each cluster accepts writes and deduplicates separately. Run `spoolraft cluster status` against each node to tell them apart. Keep one cluster. Stop all nodes of the other, run `spoolraft cluster reset` on each, and start them. See docs/operations/recovery.md#two-clusters-serve."
 
       - alert: SpoolraftNodeFull
         expr: spoolraft_node_full == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has too little {{ $labels.resource }} to store more messages"
-          description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much."
+          description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
 
       - alert: SpoolraftKeysWillNotFit
         # The largest holder's new keys are rejected from 94% of the limit on.
@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
-          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much."
+          description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
 
       - alert: SpoolraftPayloadsRepaired
         expr: spoolraft_payloads_repaired_total > 0 unless spoolraft_payloads_repaired_total == spoolraft_payloads_repaired_total offset 1h

@@ -16,7 +16,7 @@ tests:
           - exp_labels: {severity: critical, job: spoolraft}
             exp_annotations:
               summary: spoolraft has no leader and rejects all writes
-              description: A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories.
+              description: A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md.
 
   - name: no node responds
     interval: 15s
@@ -54,7 +54,7 @@ tests:
           - exp_labels: {severity: warning, job: spoolraft, instance: a, member: c}
             exp_annotations:
               summary: Node c of spoolraft is unreachable
-              description: The cluster still works, but it tolerates fewer failures. Restart or replace the node.
+              description: The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says.
 
   - name: each fault names its node
     interval: 15s

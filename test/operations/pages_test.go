@@ -55,7 +55,7 @@ func runsByItself(page string) bool {
 // only the examples, so they would not detect a mistake in any other command.
 func TestRunbooksRunTheirCommands(t *testing.T) {
 	named, run := regexp.MustCompile("`(spoolraft [^`]+)`"), regexp.MustCompile("(?s)```console\n.*?```")
-	for _, page := range []string{"backup-and-restore", "damaged-data", "membership", "quorum-loss", "stale-copies"} {
+	for _, page := range []string{"backup-and-restore", "drills", "membership"} {
 		text := read(t, "docs/operations/"+page+".md")
 		examples := strings.Join(run.FindAllString(text, -1), "")
 		for _, command := range named.FindAllStringSubmatch(text, -1) {

@@ -24,8 +24,9 @@ var (
 	rounds    = flag.Int("rounds", 0, "how often each sequence runs every runbook; 0 runs a short selection")
 )
 
-// TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md in a random
-// order. After each, there must be one healthy cluster with the expected messages and deduplication keys.
+// TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md and
+// recovery.md in a random order, with an operator's mistakes in between. After each, there must be one healthy
+// cluster with the expected messages and deduplication keys.
 func TestSequences(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
 	parts.NeedRelease(t)
@@ -100,6 +101,7 @@ func (s *sequence) draw(fromRelease bool) {
 			s.take(s.upgrade)
 		}
 		s.take(s.renew, s.rollBack, s.recover, s.restore)
+		s.take(s.mistakes(1)...)
 		s.take(s.grow) // This comes last, because the other steps take longer with more nodes.
 	}
 	for range *rounds {
@@ -109,10 +111,11 @@ func (s *sequence) draw(fromRelease bool) {
 			early = shuffled(s, early)
 			n := s.IntN(len(early) + 1)
 			s.take(append(early[n:], s.rollBack)...)
+			s.take(s.upgradeAndGoBack)
 			s.take(s.upgrade)
 			early = early[:n]
 		}
-		s.take(slices.Concat(early, later)...)
+		s.take(slices.Concat(early, later, s.mistakes(allMistakes))...)
 	}
 }
 
@@ -145,7 +148,7 @@ func (s *sequence) run(format string, args ...any) {
 func (s *sequence) example(source, page, heading string) string {
 	text, err := os.ReadFile(filepath.Join(source, "docs/operations", page))
 	must(s.t, err)
-	pattern := "(?s)# " + regexp.QuoteMeta(heading) + "\n.*?```console\n(?:\\$ N=n\\d\n)?(.*?)```"
+	pattern := "(?s)# " + regexp.QuoteMeta(heading) + "\n.*?```console\n(?:\\$ N(?:ODE)?=[^\n]*\n)?(.*?)```"
 	found := regexp.MustCompile(pattern).FindStringSubmatch(string(text))
 	if found == nil {
 		s.t.Fatalf("%s has no example under %q", page, heading)
@@ -157,6 +160,40 @@ func (s *sequence) follow(heading, node string) {
 	s.t.Log(s.sent+1, heading, node)
 	s.run("N=%s", node)
 	s.script += s.example(s.manual, "maintenance.md", heading)
+}
+
+// inMaintenance maps the headings of recovery.md to those of a manual that has its steps in maintenance.md.
+var inMaintenance = map[string]string{
+	replaceNode: "Replace a node's data", fromSurvivor: "Recover from quorum loss", fromBackup: "Restore a backup", oldData: "Delete the old data",
+}
+
+const (
+	replaceNode  = "Replace a node"
+	fromSurvivor = "From a surviving node, under systemd"
+	fromBackup   = "From a backup, under systemd"
+	oldData      = "Old data"
+	undo         = "Undo a reset or a restore"
+)
+
+func (s *sequence) hasRecoveryPage() bool {
+	_, err := os.Stat(filepath.Join(s.manual, "docs/operations", "recovery.md"))
+	return err == nil
+}
+
+// repair follows a section of recovery.md, and leaves out the nodes that are unreachable.
+func (s *sequence) repair(heading, node string, unreachable ...string) {
+	if !s.hasRecoveryPage() {
+		s.follow(inMaintenance[heading], node)
+		return
+	}
+	s.t.Log(s.sent+1, heading, node)
+	s.run("NODE=%s OTHERS='%s'", node, s.except(append([]string{node}, unreachable...)...))
+	s.script += s.example(s.manual, "recovery.md", heading)
+}
+
+// except returns all other nodes, separated by spaces.
+func (s *sequence) except(nodes ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(s.nodes), func(n string) bool { return slices.Contains(nodes, n) }), " ")
 }
 
 func (s *sequence) anyNode() string { return shuffled(s, s.nodes)[0] }
@@ -206,7 +243,7 @@ func (s *sequence) replace() {
 	if s.IntN(2) == 0 {
 		s.run("lose_disk %s", node)
 	}
-	s.follow("Replace a node's data", node)
+	s.repair(replaceNode, node)
 }
 
 func (s *sequence) renew() {
@@ -234,6 +271,18 @@ func (s *sequence) upgrade() {
 	s.run("eventually grep -q '\"logOp\": %d' machines/%s%s/var/lib/spoolraft/node.json", fsm.LastVersion, pageMachines, s.nodes[0][1:])
 }
 
+// upgradeAndGoBack finishes an upgrade, and returns all nodes to the release.
+func (s *sequence) upgradeAndGoBack() {
+	if !s.hasRecoveryPage() {
+		return
+	}
+	s.run("spoolraft backup - > before-upgrade.backup")
+	before := slices.Clone(s.messages)
+	s.take(s.upgrade)
+	s.follow("Go back by a restore", shuffled(s, strings.Fields(s.except("n3")))[0]) // n3 has another data directory.
+	s.messages, s.heldBack = before, s.anyNode()
+}
+
 func (s *sequence) rollBack() {
 	switch {
 	case s.heldBack != "":
@@ -258,18 +307,18 @@ func (s *sequence) recover() {
 	majority := nodes[(len(nodes)-1)/2:]
 	if s.IntN(2) == 0 {
 		s.loseDisks(majority)
-		s.follow("Recover from quorum loss", nodes[0])
+		s.repair(fromSurvivor, nodes[0])
 		return
 	}
 	// A majority is unreachable during the recovery, and then returns with its old data.
 	away := strings.Join(majority, " ")
 	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
-	s.follow("Recover from quorum loss", nodes[0])
-	s.run(`eventually responds %s /readyz '"ready":true'`, nodes[0])
+	s.repair(fromSurvivor, nodes[0], majority...)
+	s.run("eventually is_ready %s", nodes[0])
 	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
 	s.run("for n in %s; do eventually on $n '! systemctl is-active spoolraft'; refuses $n 'cluster reset'; done", away)
 	for _, node := range majority {
-		s.follow("Replace a node's data", node)
+		s.repair(replaceNode, node)
 	}
 }
 
@@ -278,6 +327,6 @@ func (s *sequence) restore() {
 		s.loseDisks(shuffled(s, s.nodes))
 	}
 	s.messages = slices.Clone(s.backedUp)
-	s.take(func() { s.follow("Restore a backup", s.anyNode()) })
-	s.follow("Delete the old data", "")
+	s.take(func() { s.repair(fromBackup, s.anyNode()) })
+	s.repair(oldData, s.anyNode())
 }

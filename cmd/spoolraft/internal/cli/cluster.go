@@ -22,7 +22,7 @@ func clusterCommand() *cobra.Command {
 		Long: `Inspect a cluster, add and remove nodes, or transfer leadership. These commands work
 through any node and need an API key with the admin scope. prepare writes the files of new
 nodes. bootstrap, recover, reset, prune and reinstate work on a node's data directory.
-See docs/operations/membership.md.`,
+See docs/operations/membership.md, and docs/operations/recovery.md for lost nodes.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		Example: `  spoolraft cluster status

@@ -120,8 +120,8 @@ it with --advertise set to an address that the other nodes can reach.
 	// The value for --expect includes the new node and is therefore at least 2. The new node then cannot
 	// bootstrap a cluster alone if it finds no peers.
 	expect := max(o.Voters, len(join)+1)
-	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, with an empty directory. If the other nodes use --tls, --peer-tls
-or --gossip-keys, it needs them too:
+	fmt.Fprintf(c.ErrOrStderr(), `Start %s on its machine, unless it is running already. It needs an empty or reset directory,
+and --tls, --peer-tls and --gossip-keys if the other nodes use them:
 
   spoolraft serve --node-id %s --data DIRECTORY --keys FILE --join %s --expect %d
 

@@ -22,7 +22,7 @@ First stop any other process that runs as this node, and start every other membe
 you can. The members check the node again when it starts. They disregard any start of
 a copy, but it retires again if its log lacks entries that it had applied, or
 if another process is running in its place. A removed node cannot be reinstated.
-See docs/operations/stale-copies.md.
+See docs/operations/recovery.md.
 
 Exit codes: 0 the directory is not retired any more, or never was. 1 nothing was changed,
 because the directory cannot be used. 2 invalid arguments.`,

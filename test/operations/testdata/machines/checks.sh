@@ -11,6 +11,8 @@ eventually() {
 # responds NODE PATH TEXT
 responds() { curl -sS --cacert prod/ca.crt -H "Authorization: Bearer $(cat prod/admin.key)" "https://$NETWORK${1#n}:8443$2" | tee /dev/stderr | grep -q "$3"; }
 
+is_ready() { responds "$1" /readyz '"ready":true'; }
+
 well() { spoolraft cluster status --wait 1m | tee /dev/stderr | grep -q "is well: .* $1 of $1 voters"; }
 
 # hold COUNT NODE... checks that the nodes are the voters of one cluster, and that each has the messages.

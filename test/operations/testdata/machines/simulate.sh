@@ -12,6 +12,7 @@ exec 9>&1
 
 ssh() {
   local host=${1#*@}
+  [[ $host != n[0-9]* ]] || host=$NETWORK${host#n}
   local root=$PAGE_DIR/machines/$host
   local command=${2// \/etc\// $root/etc/}
   mkdir -p "$root"

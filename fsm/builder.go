@@ -82,7 +82,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q := b.m.newQueue(r.Number, r.Spool, r.Name, r.CreatedAtMs)
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
-	q.unnamedGrantMs, q.schedule, q.lastSuspect = r.UnnamedGrantMs, r.Schedule, r.LastSuspect
+	q.unnamedGrantMs, q.schedule, q.lastSuspect, q.unackedSinceMs = r.UnnamedGrantMs, r.Schedule, r.LastSuspect, r.UnackedSinceMs
 	q.setMetadata(r.Metadata)
 	q.retentionMs = retentionMs(sp, &q.settings)
 	for _, j := range r.Jobs {

@@ -23,3 +23,11 @@ func tenantCommands() []namedCommand {
 		}})},
 	}
 }
+
+// refusalCommands returns commands that need log version 30.
+func refusalCommands() []namedCommand {
+	lease := fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 2, Moves: 1}
+	return []namedCommand{
+		{"release and keep retention", fsm.Command{Op: fsm.OpRelease, Spool: fsm.DefaultSpool, Token: lease, DelaySeconds: 5, KeepRetention: true, Reason: "busy"}},
+	}
+}

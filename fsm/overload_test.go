@@ -10,7 +10,10 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-var overloadSeeds = flag.Uint64("overload-seeds", 8, "how many workloads TestOverload tries")
+var (
+	overloadSeeds = flag.Uint64("overload-seeds", 8, "how many workloads TestOverload tries")
+	poolRules     = flag.Uint("pool-rules", uint(fsm.LastVersion), "the log version under which simulated workers run, to compare schedulers")
+)
 
 func perSecond(n, burst uint64) fsm.RateLimit {
 	return fsm.RateLimit{IntervalMicros: 1_000_000 / n, Burst: burst}
@@ -147,12 +150,45 @@ func TestATrickleOfHangingJobsLeavesSlotsToOthers(t *testing.T) {
 	p.atLeast(7, float64(p.tenants["well"].running), "the slots of the other tenant")
 }
 
+func TestHangingTenantsLeaveTheLastSlot(t *testing.T) {
+	for _, tt := range []struct {
+		workers, slots int
+		hung           []string
+		rate           fsm.RateLimit
+	}{
+		{1, 2, []string{"a"}, fsm.RateLimit{}}, {2, 1, []string{""}, fsm.RateLimit{}}, {1, 4, []string{"a"}, fsm.RateLimit{}},
+		{1, 4, []string{"a"}, perSecond(8, 1)}, {1, 3, []string{"a", "b"}, fsm.RateLimit{}}, {2, 2, []string{"a", "b", ""}, fsm.RateLimit{}},
+	} {
+		p := newPool(t, 1, tt.workers, tt.slots, func(s *fsm.Settings) { s.RecvRateLimit = tt.rate })
+		p.tickMs = 25
+		p.addBusy(200, append([]string{"well"}, tt.hung...)...)
+		p.run(4000)
+		for _, name := range tt.hung {
+			p.tenants[name].jobMs = 60_000
+		}
+		well := p.tenants["well"]
+		p.run(150_000)
+		// Where several tenants hang, one that has no lease competes for the last slot on equal terms.
+		p.atLeast(450, float64(well.grants), "%+v: after waits of up to %d ms, the other tenant's jobs", tt, well.worstWaitMs)
+		if len(tt.hung) == 1 && well.worstWaitMs > 2000 {
+			t.Errorf("%+v: the other tenant had no slot for %d ms", tt, well.worstWaitMs)
+		}
+	}
+}
+
+func TestALoneTenantUsesAllSlots(t *testing.T) {
+	p := newPool(t, 1, 2, 2, nil)
+	p.addBusy(60_000, "alone")
+	p.run(5)
+	p.atLeast(4, float64(p.tenants["alone"].running), "its slots")
+}
+
 // Neither live leases nor one long job may put a tenant behind the backlogs of the others.
 func TestTheWaitDoesNotDependOnBacklogs(t *testing.T) {
 	for _, tt := range []struct {
 		busy, leases, bound int
 		longJob             bool
-	}{{1, 1, 4, false}, {8, 1, 32, false}, {8, 40, 32, false}, {1, 1, 2 * 64, true}} {
+	}{{2, 1, 16, false}, {8, 1, 32, false}, {8, 40, 32, false}, {1, 1, 2 * 64, true}} {
 		p := newPool(t, 1, tt.busy, 1, nil)
 		small := p.add("small", 20)
 		var leased fsm.Result
@@ -170,9 +206,11 @@ func TestTheWaitDoesNotDependOnBacklogs(t *testing.T) {
 		}
 		for p.grants = 0; small.grants == 0; p.run(1) {
 			if p.grants > tt.bound {
-				t.Fatalf("%+v: the message still waits", tt)
+				t.Errorf("%+v: the message still waits", tt)
+				break
 			}
 		}
+		t.Logf("%+v: %d grants", tt, p.grants)
 	}
 }
 
@@ -245,7 +283,7 @@ func TestManySuspectsAreDelayedOnlyBriefly(t *testing.T) {
 	p.tickMs = 200
 	p.run(1)
 	p.crash(&p.workers[0])
-	p.run(14 * 10_000)
+	p.run(10_000 + 2*10_000 + 9000) // The leases expire, the suspects wait for two more, and the last jobs run.
 	p.atLeast(500, float64(p.stats("q").Totals.Acked), "acks")
 }
 

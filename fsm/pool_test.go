@@ -55,7 +55,7 @@ func newPool(t *testing.T, seed uint64, workers, slots int, change func(*fsm.Set
 		rig: newRig(t), dice: rand.New(rand.NewPCG(seed, 0)), workers: make([]worker, workers), slots: slots, batch: slots, tickMs: 5,
 		tenants: map[string]*customer{},
 	}
-	p.ok(fsm.AdoptRules(fsm.LastVersion, false))
+	p.ok(fsm.AdoptRules(fsm.Version(*poolRules), false))
 	p.create("dead", nil)
 	p.create("q", func(s *fsm.Settings) {
 		if s.LeaseTimeoutSeconds, s.MaxRetries, s.DeadLetterQueue = 300, 10, "dead"; change != nil {

@@ -79,6 +79,11 @@ type Stats struct {
 	Tenants      uint64 `json:",omitempty"`
 	QuietSinceMs int64  `json:",omitempty"`
 
+	// UnackedMs is how long the queue has kept delivering without an ack or a consumer's discard: from the first
+	// such delivery, or the creation of the oldest message if that is later, to the latest. It is 0 if all
+	// messages are gone or failed. A sum over queues has the maximum.
+	UnackedMs int64 `json:",omitempty"`
+
 	// WaitingConsumers counts long polls. Long polls are not replicated, so the leader fills in this field.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
@@ -184,6 +189,9 @@ type Query struct {
 	// Largest makes QueryTenants list the tenants with the most waiting messages first. After is then ignored.
 	Largest bool `json:",omitempty"`
 
+	// Follow makes QueryInspect accept a handle whose message has changed state since.
+	Follow bool `json:",omitempty"`
+
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
 	// an incomplete answer. Abandoned may be nil.
 	Abandoned func() bool `json:"-"`
@@ -197,6 +205,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.Follow:
+		return FollowingHandles
 	case q.Document == ScheduleDocument:
 		return Schedules
 	case q.Tenant != "":

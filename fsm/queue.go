@@ -53,6 +53,7 @@ type queue struct {
 	// messages that changed after a given [Point].
 	changes        uint64
 	lastReceiveMs  int64
+	unackedSinceMs int64 // the first grant since a consumer acked or discarded a message, or 0
 	unnamedGrantMs int64 // when a message without a tenant was last leased; always 0 before log version [Tenants]
 	gaps           []Gap // message numbers skipped by [Machine.Succeed]; the slice is replaced, never modified
 
@@ -129,7 +130,7 @@ func (q *queue) clearMessages() {
 	q.keptIDs = keptIDs{epoch: q.epoch}
 	q.dropCopies()
 	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
-	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch), newKeyedLeases()
+	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch, q.rules), newKeyedLeases()
 	q.sheltered = newTimeline(q.epoch)
 	q.dataBytes, q.content, q.lateCount = 0, 0, 0
 }
@@ -177,6 +178,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.schedule != (Schedule{}) || q.lastSuspect != 0 {
 		h = h.word(q.schedule.digest()).word(q.lastSuspect)
+	}
+	if q.unackedSinceMs != 0 {
+		h = h.word(uint64(q.unackedSinceMs))
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)

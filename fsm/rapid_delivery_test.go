@@ -60,6 +60,9 @@ func addOptions(t *rapid.T, c *fsm.Command) {
 	if c.Op == fsm.OpReceiveMany || c.Op == fsm.OpRenew {
 		c.NoFailedState = seldom(t, "no failed state", 4)
 	}
+	if c.Op == fsm.OpRelease && oneOf(t, "keep retention", false, true) {
+		c.KeepRetention, c.Reason = true, oneOf(t, "reason", "busy", "")
+	}
 	if c.Op == fsm.OpAck {
 		c.Late = oneOf(t, "late", false, true)
 	}

@@ -96,10 +96,8 @@ func TestTenantsAreLikeTheModel(t *testing.T) {
 			r.batch(t)
 		}
 		r.apply(t, fsm.Batch{Commands: tenantSetup(t)})
-		for round := range 3 {
-			if round == 2 {
-				r.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(fsm.LastVersion, false)}})
-			}
+		for _, rules := range []fsm.Version{fsm.Tenants, fsm.FairShares, fsm.LastVersion} {
+			r.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(rules, false)}})
 			for range rapid.IntRange(2, 8).Draw(t, "batches") {
 				r.batch(t)
 			}

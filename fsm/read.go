@@ -139,6 +139,9 @@ func (q *queue) stats(nowMs int64) Stats {
 	if q.rules >= VisibilityTimeouts {
 		s.Exhausted = uint64(q.exhausted.Len())
 	}
+	if q.unackedSinceMs != 0 && s.Total > s.Failed {
+		s.UnackedMs = max(0, q.lastReceiveMs-max(q.unackedSinceMs, s.OldestMs))
+	}
 	return s
 }
 
@@ -192,6 +195,7 @@ func (s *Stats) Add(o *Stats) {
 	s.DeliverableSinceMs = earlier(s.DeliverableSinceMs, o.DeliverableSinceMs)
 	s.FailedExpiresAtMs = earlier(s.FailedExpiresAtMs, o.FailedExpiresAtMs)
 	s.LastReceiveMs = max(s.LastReceiveMs, o.LastReceiveMs)
+	s.UnackedMs = max(s.UnackedMs, o.UnackedMs)
 	s.StartedAtMs = min(s.StartedAtMs, o.StartedAtMs)
 	t, u := &s.Totals, &o.Totals
 	t.Added += u.Added
@@ -253,7 +257,7 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 	if ok {
 		x, ok = found.current(x, nowMs)
 	}
-	if !ok || x.moves != q.Token.Moves {
+	if !ok || x.moves != q.Token.Moves && !q.Follow {
 		a.Code = CodeStaleToken
 		return
 	}

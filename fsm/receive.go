@@ -114,7 +114,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 		}
 		if !ok {
 			if run = 0; takesTurns {
-				number, why, ok = q.nextInTurn(nowMs)
+				number, why, ok = q.nextInTurn(nowMs, len(all)+1 == count)
 				x, _ = q.messages.get(number)
 			} else {
 				number, x, ok = q.nextVisible(nowMs, work)
@@ -139,7 +139,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 			count = 1
 		}
 		if q.sharesService() {
-			q.chargeGrant(x.tenant, why, nowMs)
+			q.chargeGrant(x.tenant, number, why, nowMs)
 		}
 		if all == nil {
 			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))
@@ -158,6 +158,9 @@ func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bo
 	q.captureTerms(number, &after, nowMs, forever)
 	if q.rules >= DeliveryOptions {
 		q.lastReceiveMs, after.firstReceivedMs = nowMs, cmp.Or(x.firstReceivedMs, nowMs)
+	}
+	if q.unackedSinceMs == 0 && q.rules >= UnackedTimes {
+		q.unackedSinceMs = nowMs
 	}
 	if x.tenant == 0 && q.rules >= Tenants {
 		q.unnamedGrantMs = nowMs

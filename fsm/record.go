@@ -45,8 +45,9 @@ type QueueRecord struct {
 
 	UnnamedGrantMs int64 // when a message without a tenant was last leased; set from log version [Tenants] on
 
-	Schedule    Schedule
-	LastSuspect uint64 // the number of the suspect that was leased last; see [Suspects]
+	Schedule       Schedule
+	UnackedSinceMs int64  // see [Stats.UnackedMs]
+	LastSuspect    uint64 // the number of the suspect that was leased last; see [Suspects]
 }
 
 // MessageRecord is one stored message.

@@ -276,6 +276,9 @@ func TestGoldenSession28(t *testing.T) { golden(t, "session28.golden", session(t
 // TestGoldenSession29 adds tenants, and with them the scheduler.
 func TestGoldenSession29(t *testing.T) { golden(t, "session29.golden", session(t, 29)) }
 
+// TestGoldenSession30 adds releases that keep retention.
+func TestGoldenSession30(t *testing.T) { golden(t, "session30.golden", session(t, 30)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)
@@ -347,6 +350,9 @@ func session(t *testing.T, rules fsm.Version) []goldenLine {
 		}
 		if rules >= 29 && op == fsm.OpSend && below(2) == 0 {
 			c = withTenant(c, name("x", "y", "z"))
+		}
+		if rules >= 30 && op == fsm.OpRelease && below(2) == 0 {
+			c.KeepRetention, c.Reason = true, "busy"
 		}
 		return c
 	}

@@ -2,7 +2,7 @@ package fsm
 
 // Retention counts from the time at which a message first becomes visible, so that no message expires
 // during its delay. If a leased message is released with a delay, or a failed message is recovered with
-// one, its retention restarts at the end of that delay.
+// one, its retention restarts at the end of that delay, unless the release has [Command.KeepRetention].
 //
 // Before log version [VisibleFirst], retention counted from creation, so messages expired in the order of
 // their message numbers. Nearly all messages are never delayed, and those messages still expire in that

@@ -96,3 +96,29 @@ func TestADrainingQueueWaitsForAShelteredLease(t *testing.T) {
 	r.nowMs = leased.LeaseExpiresAtMs
 	r.want(fsm.CodeQueueNotFound, recv("q"))
 }
+
+func TestAReleaseCanKeepRetention(t *testing.T) {
+	r := tenantRig(t, 0, "")
+	for range 2 {
+		release := withLease(fsm.OpRelease, r.ok(recv("q")))
+		release.DelaySeconds, release.KeepRetention, release.Reason = 40, true, "busy"
+		r.ok(release)
+		r.nowMs += 40_000
+	}
+	if r.do(recv("q")).Code != fsm.CodeEmpty || r.stats("q").Totals.Expired != 1 {
+		t.Errorf("the queue is %+v", r.stats("q"))
+	}
+}
+
+func TestDeliveriesWithoutAnAckAreReported(t *testing.T) {
+	r := tenantRig(t, 0, "", "")
+	for _, step := range []struct {
+		op   fsm.Op
+		want int64
+	}{{fsm.OpRelease, 0}, {fsm.OpNack, 5000}, {fsm.OpRelease, 10_000}, {fsm.OpAck, 0}, {fsm.OpRelease, 0}, {fsm.OpFail, 0}} {
+		r.ok(withLease(step.op, r.ok(recv("q"))))
+		if r.nowMs += 5000; r.stats("q").UnackedMs != step.want {
+			t.Errorf("%+v: got %d ms", step, r.stats("q").UnackedMs)
+		}
+	}
+}

@@ -1,12 +1,21 @@
 package fsm
 
+import (
+	"iter"
+	"math"
+)
+
 // This file decides which tenant a receive serves, by start-time fair queuing with a bound on the wait.
 // TENANTS.md explains the rule.
 
 const (
 	waitTurns    = 64 // One turn in this many goes to the tenant that has waited longest.
+	spareTurns   = 8  // One turn in this many can pass over a tenant without leases; see [queue.canSpare].
 	joinsPerTurn = 16 // This bounds the work of a turn after many tenants have become ready at once.
 )
+
+// anyLoad is the bound on leases that excludes no tenant.
+const anyLoad = math.MaxUint64
 
 // grounds says why a tenant gets a lease.
 type grounds uint8
@@ -19,23 +28,51 @@ const (
 
 // nextInTurn returns the next message of the tenant that gets the next lease. It takes the place of
 // [queue.nextVisible] in a queue that has named tenants or a lease limit per tenant. The caller must have
-// applied all overdue expiries.
-func (q *queue) nextInTurn(nowMs int64) (number uint64, why grounds, ok bool) {
+// applied all overdue expiries. If the receive has room for no further message, last is set.
+func (q *queue) nextInTurn(nowMs int64, last bool) (number uint64, why grounds, ok bool) {
 	if !q.sharesService() {
 		t, ok := q.leastLoaded(nowMs)
 		return t.number, byService, ok
 	}
 	q.admit(nowMs)
-	if q.schedule.Turns%waitTurns == waitTurns-1 {
-		if t, ok := q.longestWaiting(nowMs, !q.rateIsScarce(nowMs)); ok {
-			return t.number, byWait, true
+	t, why, ok := q.choose(nowMs, anyLoad)
+	mayTakeLastSlot := q.rules >= SpareSlots && last && t.load > 0
+	if mayTakeLastSlot && !q.canSpare(t) {
+		if other, why, ok := q.choose(nowMs, 0); ok {
+			return other.number, why, true
 		}
 	}
-	if t, ok := q.leastServed(nowMs); ok {
-		return t.number, byService, true
+	return t.number, why, ok
+}
+
+// choose selects among the eligible tenants that have at most maxLoad leases.
+func (q *queue) choose(nowMs int64, maxLoad uint64) (t turn, why grounds, ok bool) {
+	if q.schedule.Turns%waitTurns == waitTurns-1 {
+		if t, ok = q.longestWaiting(nowMs, !q.rateIsScarce(nowMs), maxLoad); ok {
+			return t, byWait, true
+		}
 	}
-	t, ok := q.longestWaiting(nowMs, false) // Any eligible tenant has yet to join the line.
-	return t.number, byWait, ok
+	if q.rules >= SpareSlots {
+		t, ok = q.leastServed(maxLoad)
+	} else {
+		t, ok = q.leastPenalized(nowMs)
+	}
+	if ok {
+		return t, byService, true
+	}
+	t, ok = q.longestWaiting(nowMs, false, maxLoad) // Any eligible tenant has yet to join the line.
+	return t, byWait, ok
+}
+
+// canSpare reports whether a tenant that has leases may go before those that have none. That takes a sign of
+// another consumer that serves them: the lease that one of them got last is still running.
+func (q *queue) canSpare(t turn) bool {
+	if q.schedule.Turns%spareTurns != spareTurns-1 {
+		return false
+	}
+	opener, stored := q.messages.get(q.schedule.Opener)
+	next, _ := q.messages.get(t.number)
+	return stored && opener.state == StatePending && opener.tenant != next.tenant
 }
 
 // admit lets the tenants whose next message has become visible join the line.
@@ -53,46 +90,56 @@ func (q *queue) admit(nowMs int64) {
 	}
 }
 
-// leastServed returns the first tenant in line that is below the limit. The time of its turn is virtual.
-func (q *queue) leastServed(nowMs int64) (best turn, found bool) {
-	consider := func(t turn) {
-		if !found {
-			best, found = t, true
-			return
+// frontOfLine yields the first named tenant in line for each number of leases below the limit, and then the
+// unnamed tenant. The time of a turn is the tenant's [Share.rank].
+func (q *queue) frontOfLine() iter.Seq[turn] {
+	return func(yield func(turn) bool) {
+		for t := range q.firstOfEachLoad(&q.tenants.line) {
+			if !yield(t) {
+				return
+			}
 		}
-		if t.key().less(best.key()) {
-			best, t = t, best
-		}
-		// Only the penalty of t counts, which has at least as many leases. Otherwise a tenant with quick jobs
-		// that are received in large batches would lose its consumers to one that already has more.
-		if t.atMs < best.atMs && t.atMs < q.shareOf(best.number).startMs(best.load) && !q.shareOf(t.number).hangs(t.load, nowMs) {
-			best = t
+		share, load := q.schedule.Unnamed, q.load(0)
+		if first, ok := q.firstUnnamed(); ok && share.inLine(first.atMs) && !q.limited(load) {
+			yield(turn{load, share.rank(load, q.rules), first.number})
 		}
 	}
-	for t := range q.firstOfEachLoad(&q.tenants.line) {
-		consider(t)
-	}
-	share, load := q.schedule.Unnamed, q.load(0)
-	if first, ok := q.firstUnnamed(); ok && share.inLine(first.atMs) && !q.limited(load) {
-		consider(turn{load, share.rankMs(load), first.number})
-	}
-	return best, found
 }
 
-// shareOf returns the share of a message's tenant.
-func (q *queue) shareOf(number uint64) Share {
-	if x, _ := q.messages.get(number); x.tenant != 0 {
-		return q.tenants.get(x.tenant).share
+// leastServed returns the tenant in line with the earliest virtual time, among those with at most maxLoad
+// leases. A stalled tenant competes only if it comes first by its number of leases and its rank.
+func (q *queue) leastServed(maxLoad uint64) (best turn, found bool) {
+	var first, firstRunning turn
+	running := false
+	for t := range q.frontOfLine() {
+		if t.load > maxLoad {
+			continue
+		}
+		if !found || t.key().less(first.key()) {
+			first, found = t, true
+		}
+		if t.atMs < stalledRank && (!running || t.before(firstRunning)) {
+			firstRunning, running = t, true
+		}
 	}
-	return q.schedule.Unnamed
+	if first.atMs %= stalledRank; running && firstRunning.before(first) {
+		return firstRunning, true
+	}
+	return first, found
 }
 
-// longestWaiting returns the eligible tenant that has gone longest without a grant. If patient is set, a
-// tenant with n leases counts only after n² seconds, so that slow jobs do not collect consumers by waiting.
-func (q *queue) longestWaiting(nowMs int64, patient bool) (best turn, found bool) {
+// before orders turns by their time, then by the number of leases, and then by message.
+func (t turn) before(other turn) bool {
+	return t.atMs < other.atMs || t.atMs == other.atMs && t.key().less(other.key())
+}
+
+// longestWaiting returns the eligible tenant with at most maxLoad leases that has gone longest without a grant.
+// If patient is set, a tenant with n leases counts only after n² seconds, so that slow jobs do not collect
+// consumers by waiting.
+func (q *queue) longestWaiting(nowMs int64, patient bool, maxLoad uint64) (best turn, found bool) {
 	consider := func(t turn) {
 		due := t.atMs <= nowMs && (!patient || uint64(nowMs-t.atMs)/1000 >= t.load*t.load)
-		if due && (!found || lessTimed(timed{t.atMs, t.number}, timed{best.atMs, best.number})) {
+		if due && t.load <= maxLoad && (!found || lessTimed(timed{t.atMs, t.number}, timed{best.atMs, best.number})) {
 			best, found = t, true
 		}
 	}

@@ -176,6 +176,7 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	from.chargeJob(&x, m.nowMs)
 	from.remove(c.Token.Message, x, m.nowMs)
 	from.totals.Acked++
+	from.unackedSinceMs = 0
 	r = m.enqueue(to, c)
 	m.done(sp, from)
 	m.done(sp, to)

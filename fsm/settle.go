@@ -22,13 +22,17 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpAck:
 		q.remove(number, x, m.nowMs)
 		q.totals.Acked++
+		q.unackedSinceMs = 0
 		m.receipts.repay()
 		m.doneLater(sp, q)
 		return Result{}
 	case OpNack:
 		q.nack(number, x, c, m.nowMs)
 	case OpRelease:
-		q.change(number, x, q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0))
+		q.change(number, x, q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0 && !c.KeepRetention))
+		if c.KeepRetention {
+			q.setReason(number, c.Reason)
+		}
 		q.totals.Released++
 	case OpFail:
 		q.change(number, x, x.failed(m.nowMs, FailedByCall))
@@ -37,6 +41,7 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpDiscard:
 		q.remove(number, x, m.nowMs)
 		q.totals.Discarded++
+		q.unackedSinceMs = 0
 		m.receipts.repay()
 	case OpRenew:
 		after := x.renewed(q.leaseEndMs(c, m.nowMs))

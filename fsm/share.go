@@ -7,10 +7,12 @@ const (
 	grantCostMs = 10        // what a lease costs when it is granted, and the least that it costs in all
 	maxJobMs    = 3_600_000 // the most that a lease costs beyond that
 	creditJobs  = 4         // how many jobs a tenant that fell behind may catch up
-	// maxUnanswered bounds the penalty of a tenant that ends none of its leases; see [Share.rankMs].
+	// stallsAfter is how many grants without a settlement make a tenant stalled; see [Share.stalled].
+	stallsAfter = 2
+	// maxUnanswered is where the count of those grants ends.
 	maxUnanswered = 8
-	// minHanging is how many grants without a settlement it takes to count as hanging; see [Share.hangs].
-	minHanging = 4
+	// stalledRank puts a tenant behind those that are not stalled, whatever their virtual time.
+	stalledRank = 1 << 62
 )
 
 // Share is a tenant's account with its queue's scheduler. It is zero before log version [FairShares].
@@ -26,16 +28,19 @@ func (s Share) startMs(load uint64) int64 { return max(0, s.ServiceMs+int64(load
 
 func (s *Share) setStart(load uint64, ms int64) { s.ServiceMs = ms - int64(load)*s.JobMs }
 
-// rankMs adds a penalty to startMs. A job's length is known only at its end, so a tenant whose jobs begin
-// to hang would otherwise take every consumer at the price of its earlier jobs.
-func (s Share) rankMs(load uint64) int64 {
-	n := int64(min(s.Unanswered, load))
-	return s.startMs(load) + grantCostMs*n*n*n*n
-}
+// stalled reports whether a tenant keeps getting leases and ends none. A job's length is known only at its
+// end, so one whose jobs begin to hang would otherwise take the consumers at the price of its earlier jobs.
+func (s Share) stalled(load uint64) bool { return min(s.Unanswered, load) >= stallsAfter }
 
-// hangs reports whether several of a tenant's latest jobs have all run for over twice their usual time.
-func (s Share) hangs(load uint64, nowMs int64) bool {
-	return min(s.Unanswered, load) >= minHanging && nowMs-s.JoinedMs > 2*(grantCostMs+s.JobMs)
+// rank orders the tenants that have equally many leases.
+func (s Share) rank(load uint64, rules Version) int64 {
+	switch {
+	case rules < SpareSlots:
+		return s.startMs(load) + s.penaltyMs(load)
+	case s.stalled(load):
+		return s.startMs(load) + stalledRank
+	}
+	return s.startMs(load)
 }
 
 // inLine reports whether a tenant whose next message is ready at readyMs has joined the line for it.
@@ -61,10 +66,16 @@ type Schedule struct {
 	// PaceMicros is when the grants so far would have ended at half the rate limit; see [queue.rateIsScarce].
 	PaceMicros int64
 	Unnamed    Share // the share of the messages without a tenant
+	// Opener is the message that was last granted to a tenant without leases, from log version [SpareSlots] on.
+	Opener uint64
 }
 
 func (s *Schedule) digest() uint64 {
-	return uint64(digest(53).word(uint64(s.VirtualMs)).word(uint64(s.JobMs)).word(s.Turns).word(uint64(s.PaceMicros)).word(s.Unnamed.digest("")))
+	d := digest(53).word(uint64(s.VirtualMs)).word(uint64(s.JobMs)).word(s.Turns).word(uint64(s.PaceMicros)).word(s.Unnamed.digest(""))
+	if s.Opener != 0 {
+		d = d.word(s.Opener)
+	}
+	return uint64(d)
 }
 
 // sharesService reports whether the scheduler is in use.
@@ -96,9 +107,12 @@ func (q *queue) join(id tenantID, nowMs int64) {
 	})
 }
 
-// chargeGrant accounts for the lease that a tenant is about to get.
-func (q *queue) chargeGrant(id tenantID, why grounds, nowMs int64) {
+// chargeGrant accounts for the lease that a tenant is about to get on a message.
+func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, nowMs int64) {
 	all := &q.schedule
+	if q.rules >= SpareSlots && q.load(id) == 0 {
+		all.Opener = number
+	}
 	if why != byGroup {
 		all.Turns++
 	}

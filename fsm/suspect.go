@@ -9,10 +9,15 @@ import "math"
 // These are the values of [message.suspicion] with which a suspect starts.
 const (
 	suspectedOnRetry       = 1 + 1
-	suspectedOnLastAttempt = 1 + 12
+	suspectedOnLastAttempt = 1 + lastPostponements
 )
 
-const maxPostponementMs = 15 * 60 * 1000
+const (
+	maxPostponementMs = 15 * 60 * 1000
+	// Before its last attempt, a suspect is postponed up to this often, for up to lastWaitLeases in all.
+	lastPostponements = 12
+	lastWaitLeases    = 2
+)
 
 // suspicionAtExpiry returns the suspicion that the leased message x comes under if its lease expires.
 func (x *message) suspicionAtExpiry() uint8 {
@@ -39,8 +44,11 @@ func (q *queue) postponeSuspect(number uint64, x message, nowMs int64) bool {
 	}
 	expiredMs := x.dueMs - int64(x.backoffMs)
 	attemptMs := min((expiredMs-x.firstReceivedMs)/int64(max(x.retries, 1)), maxPostponementMs)
-	// Successive multiples of the golden ratio spread any number of suspects evenly over one attempt.
-	dueMs := nowMs + 1 + attemptMs*int64(q.changes*618%1000)/1000
+	waitMs := q.spread(attemptMs)
+	if q.rules >= BriefSuspicion && q.onLastAttempt(&x) {
+		waitMs = q.briefWaitMs(&x, attemptMs)
+	}
+	dueMs := nowMs + 1 + waitMs
 	if q.gone(x, dueMs+attemptMs+nowMs-x.dueMs) {
 		return false // The message could expire while it waits behind the backlog again.
 	}
@@ -50,3 +58,24 @@ func (q *queue) postponeSuspect(number uint64, x message, nowMs int64) bool {
 	q.change(number, x, after)
 	return true
 }
+
+// onLastAttempt reports whether the waiting suspect x has no retry to spare.
+func (q *queue) onLastAttempt(x *message) bool {
+	return x.suspicion > suspectedOnRetry || !q.settings.UnlimitedRetries && uint32(x.retries) >= q.settings.MaxRetries
+}
+
+// briefWaitMs returns one postponement before a last attempt. The first spreads the suspects evenly over one
+// step, and the others keep them that way.
+func (q *queue) briefWaitMs(x *message, attemptMs int64) int64 {
+	if timeoutMs := int64(q.settings.LeaseTimeoutSeconds) * 1000; timeoutMs > 0 {
+		attemptMs = min(attemptMs, timeoutMs)
+	}
+	stepMs := attemptMs * lastWaitLeases / lastPostponements
+	if x.suspicion == suspectedOnLastAttempt {
+		return q.spread(stepMs)
+	}
+	return stepMs
+}
+
+// spread returns a part of ms. Successive multiples of the golden ratio spread any number of suspects evenly.
+func (q *queue) spread(ms int64) int64 { return ms * int64(q.changes*618%1000) / 1000 }

@@ -33,16 +33,17 @@ type tenants struct {
 	turns   table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
 
 	// Each tenant in turns is also in one of these two; see [Share.inLine].
-	line     table[[3]uint64, struct{}] // ordered by number of leases and then by [Share.rankMs]
+	line     table[[3]uint64, struct{}] // ordered by number of leases and then by [Share.rank]
 	arrivals timeline                   // the next messages of the tenants that are not in line
+	rules    Version                    // decides the order of the line
 
 	messages int    // the number of messages in any state
 	pending  uint64 // the number of leased messages
 	content  uint64 // a hash of this state: the sum of one digest per share and per row of the turns table, and one [tenantDigest] per message
 }
 
-func newTenants(epoch uint64) tenants {
-	s := tenants{ids: newTreeMap[string, tenantID]()}
+func newTenants(epoch uint64, rules Version) tenants {
+	s := tenants{ids: newTreeMap[string, tenantID](), rules: rules}
 	s.records.epoch, s.waiting.epoch, s.turns.epoch = epoch, epoch, epoch
 	s.line.epoch, s.arrivals = epoch, newTimeline(epoch)
 	return s
@@ -242,17 +243,30 @@ func (s *tenants) moveInLine(was, t *tenant) {
 	switch {
 	case was.waiting == 0:
 	case was.share.inLine(was.candidate.atMs):
-		s.line.remove(rowKey{was.turn().load, uint64(was.share.rankMs(was.pending)), was.candidate.number})
+		s.line.remove(rowKey{was.turn().load, uint64(was.share.rank(was.pending, s.rules)), was.candidate.number})
 	default:
 		s.arrivals.Delete(was.candidate)
 	}
 	switch {
 	case t.waiting == 0:
 	case t.share.inLine(t.candidate.atMs):
-		s.line.set(&[3]uint64{t.turn().load, uint64(t.share.rankMs(t.pending)), t.candidate.number}, struct{}{})
+		s.line.set(&[3]uint64{t.turn().load, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number}, struct{}{})
 	default:
 		s.arrivals.Set(t.candidate)
 	}
+}
+
+// adoptRules puts the line into the order of a log version.
+func (s *tenants) adoptRules(rules Version) {
+	var r tenantRow
+	records := s.records.seek(rowKey{})
+	for name, ok := records.next(&r); ok; name, ok = records.next(&r) {
+		if t := tenantFrom(&r, name); t.pending > 0 && t.waiting > 0 && t.share.inLine(t.candidate.atMs) {
+			s.line.remove(rowKey{t.pending, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number})
+			s.line.set(&[3]uint64{t.pending, uint64(t.share.rank(t.pending, rules)), t.candidate.number}, struct{}{})
+		}
+	}
+	s.rules = rules
 }
 
 // visible counts a tenant's visible messages.

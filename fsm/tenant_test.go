@@ -31,7 +31,7 @@ func tenantRigAt(t *testing.T, rules fsm.Version, limit uint32, tenants ...strin
 func (r *rig) prospect() fsm.Prospect { return r.m.Receivable(fsm.DefaultSpool, "q", r.nowMs) }
 
 func TestOneConsumerServesTenantsInRotation(t *testing.T) {
-	for _, rules := range []fsm.Version{fsm.Tenants, fsm.FairShares} {
+	for _, rules := range []fsm.Version{fsm.Tenants, fsm.FairShares, fsm.SpareSlots} {
 		r := tenantRigAt(t, rules, 0, "a", "a", "a", "", "", "", "b", "b", "c")
 		var served []string
 		for range 9 {

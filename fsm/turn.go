@@ -6,7 +6,7 @@ import "iter"
 // the lease limit. The scheduler in schedule.go chooses among them.
 
 // turn is a tenant's position among the tenants that have a waiting message. In [tenants.line], its time is
-// the virtual time of [Share.rankMs].
+// the [Share.rank].
 type turn struct {
 	load   uint64 // the number of the tenant's leases
 	atMs   int64  // when the tenant's next message became ready or the tenant last got a lease, whichever is later
@@ -139,7 +139,7 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 // time at which that tenant began to wait for its next lease. It returns 0 if there is no such tenant, or
 // if no message in the queue has a tenant.
 func (q *queue) quietSinceMs(nowMs int64) int64 {
-	if t, ok := q.longestWaiting(nowMs, false); ok && q.tenants.len() > 0 {
+	if t, ok := q.longestWaiting(nowMs, false, anyLoad); ok && q.tenants.len() > 0 {
 		return t.atMs
 	}
 	return 0

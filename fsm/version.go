@@ -15,7 +15,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 29
+	LastVersion Version = 30
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -120,6 +120,25 @@ const (
 
 	// TenantOperations adds [Query.Tenant], and makes the jobs of different tenants take turns.
 	TenantOperations Version = 29
+
+	// SpareSlots keeps a queue's last free consumer from a tenant that has leases while one without any waits.
+	// It replaces the penalty for unanswered grants.
+	SpareSlots Version = 30
+
+	// BriefSuspicion limits the postponements before a suspect's last attempt to two lease timeouts in all.
+	BriefSuspicion Version = 30
+
+	// Refusals adds [Command.KeepRetention], and with it a reason, to an [OpRelease].
+	Refusals Version = 30
+
+	// UnackedTimes adds [Stats.UnackedMs].
+	UnackedTimes Version = 30
+
+	// FollowingHandles adds [Query.Follow].
+	FollowingHandles Version = 30
+
+	// LastDays adds the last day of a month to the cron expressions of a [ScheduleDocument].
+	LastDays Version = 30
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -182,6 +201,9 @@ func (c *Command) Needs() Version {
 	if options&optCompressed != 0 {
 		v = max(v, Compression)
 	}
+	if options&optKeepRetention != 0 {
+		v = max(v, Refusals)
+	}
 	if c.publishes() {
 		v = max(v, Topics)
 	}
@@ -239,6 +261,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 		sp, _ := m.spools.Get(q.spool)
 		q = m.own(q)
 		q.rules = m.rules
+		q.tenants.adoptRules(m.rules)
 		if startsIDs {
 			q.ids = IDSpace{m.idOffset, q.nextMessage}
 		}

@@ -34,6 +34,7 @@ const (
 	optAnyQueue
 	optSubscribers
 	optCompressed
+	optKeepRetention
 
 	allOptions = 1<<iota - 1
 )
@@ -69,7 +70,10 @@ func (c *Command) options() optionSet {
 			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState)
 	case OpRenew:
 		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
-	case OpAck, OpRelease, OpDiscard:
+	case OpRelease:
+		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) |
+			optKeepRetention.when(c.KeepRetention) | optReason.when(c.KeepRetention && c.Reason != "")
+	case OpAck, OpDiscard:
 		return optRepeatable.when(c.Repeatable && c.Token.Sort == Lease) | optLate.when(c.Op == OpAck && c.Late)
 	case OpNack, OpFail:
 		return optRepeatable.when(c.Repeatable) | optReason.when(c.Reason != "") | optDelay.when(c.Op == OpNack && c.HasDelay)
@@ -166,6 +170,7 @@ func (d *decoder) options(c *Command) {
 		c.Reason = d.String(MaxPayloadBytes) // Decode even a reason that is too long, because rejecting it is the state machine's job.
 	}
 	c.Repeatable, c.RestartRetention = set&optRepeatable != 0, set&optRestartRetention != 0
+	c.KeepRetention = set&optKeepRetention != 0
 	if set&optRedrive != 0 && c.JobOrder != nil {
 		c.ToOrigin, c.PerSecond = d.Bool(), d.Uint32()
 	}

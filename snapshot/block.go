@@ -14,7 +14,7 @@ import (
 
 // Version is the newest format version. This package reads every version from 1, and writes the
 // lowest one that can hold the state.
-const Version = 6
+const Version = 7
 
 // versionOf returns the lowest format version that can hold the state, so that earlier releases can read
 // the snapshot for as long as possible.
@@ -25,8 +25,11 @@ const Version = 6
 //     restore leaves.
 //   - Version 5 added the fields of log version [fsm.PayloadIdentity].
 //   - Version 6 added the fields of log version [fsm.FairShares].
+//   - Version 7 added the fields of log version [fsm.SpareSlots].
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
+	case h.Rules >= fsm.SpareSlots:
+		return 7
 	case h.Rules >= fsm.FairShares:
 		return 6
 	case h.Rules >= fsm.PayloadIdentity:

@@ -149,6 +149,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	if version >= 6 {
 		dst = appendQueueSchedule(dst, &q)
 	}
+	if version >= 7 {
+		dst = appendUvarints(dst, q.Schedule.Opener, uint64(q.UnackedSinceMs))
+	}
 	return dst
 }
 
@@ -382,6 +385,9 @@ func (d *decoder) queue() fsm.QueueRecord {
 	}
 	if d.version >= 6 {
 		d.queueSchedule(&q)
+	}
+	if d.version >= 7 {
+		q.Schedule.Opener, q.UnackedSinceMs = d.Uvarint(), d.Int63()
 	}
 	return q
 }

@@ -239,7 +239,8 @@ func TestGolden(t *testing.T) {
 	for file, make := range map[string]func(testing.TB) *fsm.Machine{
 		"v1.snapshot": smallMachine, "v2.snapshot": channelMachine, "v3.snapshot": adoptingMachine, "v4.snapshot": deliveryMachine,
 		"v5.snapshot": func(t testing.TB) *fsm.Machine { return withTenants(t, expiryMachine(t)) },
-		"v6.snapshot": scheduledMachine,
+		"v6.snapshot": func(t testing.TB) *fsm.Machine { return scheduledMachine(t, fsm.FairShares) },
+		"v7.snapshot": func(t testing.TB) *fsm.Machine { return scheduledMachine(t, fsm.SpareSlots) },
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}

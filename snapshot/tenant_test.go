@@ -29,9 +29,9 @@ func withTenants(t testing.TB, m *fsm.Machine) *fsm.Machine {
 }
 
 // scheduledMachine has tenants with shares, sheltered leases, and suspects of which one is leased.
-func scheduledMachine(t testing.TB) *fsm.Machine {
+func scheduledMachine(t testing.TB, rules fsm.Version) *fsm.Machine {
 	f := newFeeder(t)
-	f.apply(fsm.AdoptRules(fsm.FairShares, false))
+	f.apply(fsm.AdoptRules(rules, false))
 	f.index, f.nowMs = withTenants(t, f.m).AppliedIndex(), f.m.NowMs()
 	for range 3 {
 		f.nowMs += 31_000

@@ -217,6 +217,10 @@ func (m *Model) stats(q *queue) fsm.Stats {
 		m.addDeliveryStats(q, &s)
 		m.addTenantStats(q, &s)
 	}
+	if len(q.unacked) > 0 && s.Delayed+s.Visible+s.Pending > 0 {
+		last := slices.Max(q.unacked)
+		s.UnackedMs = min(last-q.unacked[0], max(last-s.OldestMs, 0))
+	}
 	return s
 }
 
@@ -275,6 +279,7 @@ func sum(a, b fsm.Stats) fsm.Stats {
 		DeliverableSinceMs: earliest(a.DeliverableSinceMs, b.DeliverableSinceMs),
 		OldestActiveMs:     earliest(a.OldestActiveMs, b.OldestActiveMs),
 		FailedExpiresAtMs:  earliest(a.FailedExpiresAtMs, b.FailedExpiresAtMs),
+		UnackedMs:          max(a.UnackedMs, b.UnackedMs),
 		LastReceiveMs:      max(a.LastReceiveMs, b.LastReceiveMs),
 
 		Tenants:      a.Tenants + b.Tenants,

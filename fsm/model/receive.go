@@ -33,7 +33,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	}
 	var granted []*message
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
-	for msg, waited := range m.deliveryOrder(q, c) {
+	for msg, waited := range m.deliveryOrder(q, c, &granted) {
 		bytes += msg.size()
 		spare := msg.retries < q.settings.MaxRetries || q.settings.UnlimitedRetries || c.NoFailedState && !m.canDeadLetter(q)
 		alone := msg.suspectFor(c) && (msg.postponements > 0 || !spare)
@@ -63,6 +63,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeEmpty, ID: gained}
 	}
 	q.lastReceiveMs = m.since27(m.nowMs)
+	if m.rules >= 30 {
+		q.unacked = append(slices.Clip(q.unacked), m.nowMs)
+	}
 	if c.ReceiveKey != (fsm.Fingerprint{}) {
 		q.grants = append(q.grants, g)
 	}
@@ -132,9 +135,12 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 // deliveryOrder yields the messages that a receive delivers. The caller must lease each message before it
 // asks for the next. After the head of a group, it yields the group's next visible messages, as far as
 // c.PerGroup and the tenant's lease limit allow.
-func (m *Model) deliveryOrder(q *queue, c *fsm.Command) iter.Seq2[*message, bool] {
+func (m *Model) deliveryOrder(q *queue, c *fsm.Command, granted *[]*message) iter.Seq2[*message, bool] {
+	next := func() (*message, bool) {
+		return m.selected(q, c.Op == fsm.OpReceive || len(*granted) == int(c.Count)-1)
+	}
 	return func(yield func(*message, bool) bool) {
-		for head, waited := m.selected(q); head != nil; head, waited = m.selected(q) {
+		for head, waited := next(); head != nil; head, waited = next() {
 			if head.suspectFor(c) && m.postpone(q, head) {
 				continue
 			}
@@ -162,6 +168,17 @@ func (m *Model) postpone(q *queue, msg *message) bool {
 	busy := slices.ContainsFunc(q.messages, func(x *message) bool { return x.number == q.lastSuspect && x.state == fsm.StatePending })
 	attemptMs := min((msg.retriedAtMs-msg.firstReceivedAtMs)/int64(msg.retries), 900_000)
 	untilMs := m.nowMs + 1 + attemptMs*int64(q.changes*618%1000)/1000
+	noSpare := msg.postponements > 1 || msg.retries >= q.settings.MaxRetries && !q.settings.UnlimitedRetries
+	if m.rules >= 30 && noSpare {
+		// Twelve steps make two leases, and only the first is irregular.
+		stepMs := earliest(attemptMs, int64(q.settings.LeaseTimeoutSeconds)*1000) / 6
+		if attemptMs == 0 {
+			stepMs = 0
+		}
+		if untilMs = m.nowMs + 1 + stepMs; msg.postponements == 12 {
+			untilMs = m.nowMs + 1 + stepMs*int64(q.changes*618%1000)/1000
+		}
+	}
 	if !busy || msg.postponements == 0 || untilMs+attemptMs+m.nowMs-msg.visibleAtMs >= m.expiresAtMs(q, msg) {
 		return false
 	}

@@ -20,8 +20,11 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if c.Op != fsm.OpAck && c.Op != fsm.OpDiscard {
 		m.changed(q, msg)
 	}
-	if (c.Op == fsm.OpNack || c.Op == fsm.OpFail) && c.Reason != "" {
+	if (c.Op == fsm.OpNack || c.Op == fsm.OpFail || c.KeepRetention) && c.Reason != "" {
 		msg.reason = c.Reason
+	}
+	if c.Op == fsm.OpAck || c.Op == fsm.OpDiscard && c.Token.Sort == fsm.Lease {
+		q.unacked = nil
 	}
 	switch c.Op {
 	case fsm.OpAck:
@@ -37,7 +40,9 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	case fsm.OpRelease:
 		q.totals.Released++
 		msg.comeBack(m.nowMs + int64(c.DelaySeconds)*1000)
-		m.hide(msg, c.DelaySeconds)
+		if !c.KeepRetention {
+			m.hide(msg, c.DelaySeconds)
+		}
 	case fsm.OpFail:
 		m.fail(q, msg, m.nowMs, fsm.FailedByCall)
 	case fsm.OpDiscard:
@@ -140,6 +145,7 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 	}
 	m.chargeJob(from, msg)
 	from.totals.Acked++
+	from.unacked = nil
 	from.remove(msg, m.nowMs)
 	return m.add(to, c)
 }

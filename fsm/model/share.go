@@ -69,6 +69,11 @@ func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited 
 			line = append(line, p)
 		}
 	}
+	if m.rules >= 30 {
+		if next = q.leastServed(eligible); next != nil {
+			return next, false
+		}
+	}
 	order := func(a, b place) int {
 		return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.rankMs, b.rankMs), cmp.Compare(a.number, b.number))
 	}
@@ -89,12 +94,42 @@ func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited 
 	return best.message, false
 }
 
+// leastServed chooses among the tenants in line from version 30 on. It returns nil if none is in line.
+func (q *queue) leastServed(eligible []*message) *message {
+	line := slices.DeleteFunc(slices.Clone(eligible), func(msg *message) bool { return !q.inLine(msg) })
+	stalled := func(tenant string) bool { return q.load(tenant) >= 2 && q.shares[tenant].Unanswered >= 2 }
+	yields := func(msg *message) bool {
+		own := msg.tenant()
+		return stalled(own) && slices.ContainsFunc(line, func(other *message) bool {
+			fewer := q.load(own) - q.load(other.tenant())
+			return fewer > 0 || fewer == 0 && !stalled(other.tenant())
+		})
+	}
+	if len(line) == 0 {
+		return nil
+	}
+	return slices.MinFunc(slices.DeleteFunc(slices.Clone(line), yields), func(a, b *message) int {
+		x, y := a.tenant(), b.tenant()
+		return cmp.Or(cmp.Compare(q.startMs(x), q.startMs(y)), cmp.Compare(q.load(x), q.load(y)), cmp.Compare(a.number, b.number))
+	})
+}
+
+// hasSpareSlot reports whether a tenant may fill a receive although tenants without leases wait.
+func (q *queue) hasSpareSlot(tenant string) bool {
+	return q.schedule.Turns%8 == 7 && slices.ContainsFunc(q.messages, func(msg *message) bool {
+		return msg.number == q.schedule.Opener && msg.state == fsm.StatePending && msg.tenant() != tenant
+	})
+}
+
 func (m *Model) chargeGrant(q *queue, msg *message, waited bool) {
 	if !m.schedules(q) {
 		return
 	}
 	name, all := msg.tenant(), &q.schedule
 	s, startMs := q.shares[name], q.startMs(name)
+	if m.rules >= 30 && q.load(name) == 0 {
+		all.Opener = msg.number
+	}
 	if !q.blocked(msg) {
 		if all.Turns++; waited {
 			startMs = min(startMs, all.VirtualMs)

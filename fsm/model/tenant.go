@@ -51,8 +51,8 @@ func (m *Model) candidates(q *queue) (first []*message) {
 }
 
 // selected returns the message that the next receive leases, or nil if no tenant is eligible. It reports
-// whether the tenant was chosen for its wait.
-func (m *Model) selected(q *queue) (next *message, waited bool) {
+// whether the tenant was chosen for its wait. The message would fill the receive if last is set.
+func (m *Model) selected(q *queue, last bool) (next *message, waited bool) {
 	if m.schedules(q) {
 		m.lineUp(q)
 	}
@@ -61,7 +61,12 @@ func (m *Model) selected(q *queue) (next *message, waited bool) {
 		return nil, false
 	}
 	if m.schedules(q) {
-		return m.scheduled(q, eligible)
+		next, waited = m.scheduled(q, eligible)
+		unserved := slices.DeleteFunc(eligible, func(msg *message) bool { return q.load(msg.tenant()) > 0 })
+		if m.rules >= 30 && last && len(unserved) > 0 && q.load(next.tenant()) > 0 && !q.hasSpareSlot(next.tenant()) {
+			return m.scheduled(q, unserved)
+		}
+		return next, waited
 	}
 	return slices.MinFunc(eligible, func(a, b *message) int {
 		return cmp.Or(cmp.Compare(q.load(a.tenant()), q.load(b.tenant())), cmp.Compare(q.turnMs(a), q.turnMs(b)), cmp.Compare(a.number, b.number))

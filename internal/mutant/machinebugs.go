@@ -83,6 +83,7 @@ var MachineBugs = []Bug{
 	{Name: "expiry-frees-a-slot-unnoticed", Test: "TestAFreeSlotWakesConsumers", Says: "sleep through the free slot", Edits: []Edit{{"fsm/machine.go", "q.settings.TenantConcurrency > 0", disabled}}},
 
 	{Name: "long-job-starves-its-tenant", Test: "TestTheWaitDoesNotDependOnBacklogs", Says: "still waits", Edits: []Edit{{"fsm/schedule.go", "q.schedule.Turns%waitTurns == waitTurns-1", disabled}}},
+	{Name: "hanging-tenant-takes-the-last-slot", Test: "TestHangingTenantsLeaveTheLastSlot", Says: "had no slot", Edits: []Edit{{"fsm/schedule.go", "!q.canSpare(t)", disabled}}},
 	{Name: "slow-jobs-cost-nothing", Test: "TestSlowJobsLeaveTimeForQuickOnes", Says: "less than", Edits: []Edit{{"fsm/share.go", "x.moves == 1", disabled}}},
 	{Name: "scarce-rate-shared-by-time", Test: "TestAScarceRateIsSharedByCount", Says: "less than", Edits: []Edit{{"fsm/share.go", "q.notePace(nowMs)", unless}}},
 	{Name: "retention-frees-a-running-slot", Test: "TestOverload", Says: "handlers at once", Edits: []Edit{{"fsm/retention.go", "x.sheltered = true", unless}}},

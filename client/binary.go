@@ -87,13 +87,14 @@ func (m *Message) append(b []byte) []byte {
 		b[at] |= sendDelay
 		b = binary.AppendUvarint(b, uint64(wholeSeconds(m.Delay)))
 	}
-	if m.Key != "" {
+	key, hash, hasKey := m.dedupForms()
+	if hasKey {
 		b[at] |= sendKey
-		b = appendText(b, m.key())
+		b = appendText(b, key)
 	}
-	if m.KeyHash != "" {
+	if hash != "" {
 		b[at] |= sendFingerprint
-		b, _ = hex.AppendDecode(b, []byte(m.KeyHash)) // sendBatch has already validated the hex digits
+		b, _ = hex.AppendDecode(b, []byte(hash)) // sendBatch has already validated the hex digits
 	}
 	if m.Traceparent != "" {
 		b[at] |= sendTrace

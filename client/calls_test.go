@@ -125,7 +125,7 @@ func TestBatchItems(t *testing.T) {
 	queue := newQueue(t, c, client.Settings{})
 	hash := "00112233445566778899aabbccddeeff"
 	results, err := c.SendBatch(ctx, queue, []client.Message{
-		{Payload: []byte("x"), Handle: true}, {Key: "ä"}, {KeyHash: hash, Delay: time.Hour}, {KeyHash: hash},
+		{Payload: []byte("x"), Handle: true}, {Key: "\x01"}, {KeyHash: hash, Delay: time.Hour}, {KeyHash: hash},
 	})
 	if !errors.Is(err, client.Refused) || results[1].Err == nil || results[0].Handle == "" || !results[3].Duplicate || results[3].ID != results[2].ID {
 		t.Errorf("sent %+v, %v", results, err)

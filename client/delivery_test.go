@@ -229,7 +229,7 @@ func TestGroupsFormAPrefix(t *testing.T) {
 	t.Parallel()
 	s := newSpool(t, address, client.Settings{})
 	messages := slices.Concat(
-		[]client.Message{{Group: "g"}, {Group: "g"}, {Group: "g", Key: "é"}, {Group: "g"}},
+		[]client.Message{{Group: "g"}, {Group: "g"}, {Group: "g", Key: "\x01"}, {Group: "g"}},
 		slices.Repeat([]client.Message{{Delay: time.Hour}}, 1000), []client.Message{{Group: "g"}})
 	results, _ := s.SendBatch(t.Context(), "q", messages)
 	if results[2].Err == nil || !errors.Is(results[3].Err, client.PredecessorFailed) || !errors.Is(results[1004].Err, client.PredecessorFailed) {

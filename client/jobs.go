@@ -105,6 +105,9 @@ func (c *Client) Find(ctx context.Context, id string) ([]Found, error) {
 // FindKey finds the messages that were sent with a deduplication key, one for each queue that
 // remembers the key.
 func (c *Client) FindKey(ctx context.Context, key string) ([]Found, error) {
+	if _, hash, _ := (&Message{Key: key}).dedupForms(); hash != "" {
+		return c.FindKeyHash(ctx, hash)
+	}
 	return c.find(ctx, call{query: url.Values{"handle": {"true"}}, header: http.Header{headerDedupKey: {key}}})
 }
 

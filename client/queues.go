@@ -123,6 +123,8 @@ type Counts struct {
 	// that time is long ago, the queue has too few consumers. QuietSince is zero if no message in the queue
 	// has a tenant.
 	QuietSince time.Time `json:"quietSince,omitzero"`
+
+	UnackedSeconds int64 `json:"unackedSeconds,omitempty"` // how long the queue has kept delivering without an ack
 }
 
 // QueueStats is a queue with its [Stats].

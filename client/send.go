@@ -2,11 +2,14 @@ package client
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 )
 
 const (
@@ -38,6 +41,8 @@ const (
 	headerCopies     = "Spooler-Copies"
 
 	typePayload = "application/octet-stream"
+
+	maxKeyText = 256 // the longest deduplication key that the API accepts as text
 )
 
 // Message is a message to send or publish.
@@ -45,7 +50,7 @@ type Message struct {
 	Payload []byte
 
 	// Key is the deduplication key: within its deduplication window, a queue stores only one
-	// message per key. It has 1 to 256 printable ASCII characters. Derive it from the message's
+	// message per key. It may be any text without control characters. Derive it from the message's
 	// identity, or generate it before the first attempt and save it with the work. Without a
 	// key, a send with an unknown outcome is not retried.
 	Key string
@@ -74,9 +79,19 @@ type Message struct {
 	Tenant string
 }
 
-// key returns Key without surrounding spaces. HTTP strips such spaces from the header of a single send, so
-// a batch must strip them too in order to use the same key.
-func (m *Message) key() string { return strings.Trim(m.Key, " ") }
+// dedupForms returns the deduplication key and its hash as the API takes them. A key that the API does not
+// accept as text becomes the equivalent hash. HTTP strips the surrounding spaces from the header of a single
+// send, so a batch must strip them too in order to use the same key.
+func (m *Message) dedupForms() (key, hash string, hasKey bool) {
+	key = strings.Trim(m.Key, " ")
+	isText := utf8.ValidString(key) && !strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r == 0x7f })
+	fitsHeader := len(key) <= maxKeyText && len(key) == utf8.RuneCountInString(key)
+	if fitsHeader || !isText || m.KeyHash != "" { // The server rejects the last two.
+		return key, m.KeyHash, m.Key != ""
+	}
+	sum := sha256.Sum256([]byte(key))
+	return "", hex.EncodeToString(sum[:16]), false
+}
 
 func (m *Message) effect() effect {
 	if m.Key != "" || m.KeyHash != "" {
@@ -148,11 +163,12 @@ func (m *Message) call(path string) call {
 		h.Set(headerTenant, m.Tenant)
 	}
 	setDelay(h, m.Delay)
-	if m.Key != "" {
-		h.Set(headerDedupKey, m.key())
+	key, hash, hasKey := m.dedupForms()
+	if hasKey {
+		h.Set(headerDedupKey, key)
 	}
-	if m.KeyHash != "" {
-		h.Set(headerDedupHash, m.KeyHash)
+	if hash != "" {
+		h.Set(headerDedupHash, hash)
 	}
 	if m.Traceparent != "" {
 		h.Set(headerTrace, m.Traceparent)

@@ -105,6 +105,17 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 	return c.Settle(ctx, Settle{Lease: lease, Op: OpRelease, Delay: delay})
 }
 
+// Postpone is like [Client.Release], for work that was attempted and refused through no fault of the message.
+// The message keeps the reason, and the delay does not restart its retention. Until every node of the cluster
+// supports that, the request is refused and the lease continues.
+func (c *Client) Postpone(ctx context.Context, lease string, delay time.Duration, reason string) error {
+	k := c.settleCall(Settle{Lease: lease, Op: OpRelease, Delay: delay, Reason: reason})
+	k.path, k.fallback = c.inSpool("/postpone"), nil
+	defer beginSettlement(ctx)()
+	_, err := c.do(ctx, k)
+	return err
+}
+
 // Settle performs one operation on a lease, with options.
 func (c *Client) Settle(ctx context.Context, s Settle) error {
 	if err := s.check(); err != nil {

@@ -12,7 +12,8 @@ import (
 
 const (
 	testLease         = 24 * time.Hour // outlasts a session in a debugger without renewals
-	maxTestDeliveries = 100            // of one message, after which a drain is considered endless
+	testPollEvery     = 5 * time.Millisecond
+	maxTestDeliveries = 100 // of one message, after which a drain is considered endless
 )
 
 // TestingT is the part of testing.TB that a [TestSpool] uses.
@@ -149,8 +150,38 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 	return attempts
 }
 
-// next leases a message, or returns nil if none is deliverable.
+// next leases a message, or returns nil if none is deliverable and all dead letters have moved.
 func (s *TestSpool) next(queue string) *Delivery {
+	s.t.Helper()
+	if d := s.receive(queue); d != nil {
+		return d
+	}
+	s.awaitDeadLetters(queue)
+	return s.receive(queue) // A move may have unblocked an ordered group.
+}
+
+// awaitDeadLetters waits for the server, which moves failed messages in the background.
+func (s *TestSpool) awaitDeadLetters(queue string) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), DefaultRetryFor)
+	defer cancel()
+	for ; ctx.Err() == nil; sleep(ctx, testPollEvery) {
+		q, err := s.Client.QueueCounts(s.t.Context(), queue)
+		if s.must(err); q.Stats.Failed == 0 || q.Settings.DeadLetterQueue == "" {
+			return
+		}
+		target, err := s.Client.QueueCounts(s.t.Context(), q.Settings.DeadLetterQueue)
+		if errors.Is(err, QueueNotFound) {
+			return
+		}
+		if s.must(err); target.State != "active" {
+			return
+		}
+	}
+	s.t.Fatalf("spoolraft: the failed messages of queue %s did not move to its dead-letter queue", queue)
+}
+
+func (s *TestSpool) receive(queue string) *Delivery {
 	s.t.Helper()
 	ctx := s.t.Context()
 	for {

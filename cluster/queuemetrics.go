@@ -12,6 +12,7 @@ import (
 var (
 	descSpoolDepth        = desc("spool_messages", "Messages in a spool, by state. Every node reports the same value, so do not sum over nodes.", "spool", "state")
 	descSpoolWaiting      = desc("spool_waiting_seconds", "The longest time that a deliverable message of a spool has waited for a consumer, or 0 if there is none.", "spool")
+	descSpoolUnacked      = desc("spool_unacked_seconds", "The maximum of spoolraft_queue_unacked_seconds over all queues of a spool.", "spool")
 	descSpoolUsed         = desc("spool_used_ratio", "The used fraction of a spool's quota. It is absent if the quota is unlimited.", "spool", "cap")
 	descSpoolFailedGroups = desc("spool_failed_groups", "Ordered groups of a spool that are blocked by a failed message.", "spool")
 	descSpoolDeadLetters  = desc("spool_dead_letters", "Messages in the queues of a spool that another queue names as its dead-letter queue.", "spool")
@@ -23,6 +24,7 @@ var (
 	descDepth        = desc("queue_messages", "Messages in a queue, by state. Every node reports the same value, so do not sum over nodes.", "spool", "queue", "state")
 	descOldest       = desc("queue_oldest_message_age_seconds", "The age of a queue's oldest message in any state.", "spool", "queue")
 	descWaiting      = desc("queue_waiting_seconds", "The longest time that a deliverable message of a queue has waited for a consumer, or 0 if there is none.", "spool", "queue")
+	descUnacked      = desc("queue_unacked_seconds", "How long a queue has kept delivering without an ack, or 0.", "spool", "queue")
 	descKeys         = desc("queue_dedup_keys", "Deduplication keys that a queue remembers.", "spool", "queue")
 	descPaused       = desc("queue_paused", "1 while a queue is paused.", "spool", "queue")
 	descNacked       = desc("queue_nacked_total", "Nacks since a queue was created. Every node reports the same value.", "spool", "queue")
@@ -44,7 +46,7 @@ var (
 		descSpoolDepth, descSpoolWaiting, descSpoolUsed, descSpoolFailedGroups, descSpoolDeadLetters, descSpoolStuck,
 		descSpoolExpired, descSpoolBlocked, descSpoolBlockedRatio, descSent, descAcked, descExpired, descBlocked,
 		descDepth, descOldest, descWaiting, descKeys, descPaused, descNacked, descConsumers, descLastReceive, descGroups, descDeadLettered, descStuck, descOmitted,
-		descTenants, descQuietWaiting, descDemand,
+		descTenants, descQuietWaiting, descDemand, descSpoolUnacked, descUnacked,
 	}
 )
 
@@ -170,6 +172,7 @@ func sumBySpool(image *fsm.Image, queues []*queueSample) map[string]*spoolSample
 func (s *spoolSample) report(ch series) {
 	perState(&s.stats, func(state string, messages uint64) { ch.gauge(descSpoolDepth, float64(messages), s.Name, state) })
 	ch.gauge(descSpoolWaiting, float64(s.waitingMs)/1000, s.Name)
+	ch.gauge(descSpoolUnacked, float64(s.stats.UnackedMs)/1000, s.Name)
 	ch.gauge(descSpoolFailedGroups, float64(s.stats.FailedGroups), s.Name)
 	ch.gauge(descSpoolBlocked, float64(s.blockedMs)/1000, s.Name)
 	ch.gauge(descSpoolBlockedRatio, s.blockedRatio, s.Name)
@@ -200,6 +203,7 @@ func (q *queueSample) report(nowMs int64, ch series) {
 	}
 	ch.gauge(descOldest, secondsSince(s.OldestMs, nowMs), q.spool, q.name)
 	ch.gauge(descWaiting, float64(q.waitingMs)/1000, q.spool, q.name)
+	ch.gauge(descUnacked, float64(s.UnackedMs)/1000, q.spool, q.name)
 	ch.gauge(descKeys, float64(s.DedupKeys), q.spool, q.name)
 	ch.gauge(descPaused, paused, q.spool, q.name)
 	ch.counter(descSent, s.Totals.Added, q.spool, q.name)

@@ -162,6 +162,8 @@ func TestLeaseFlow(t *testing.T) {
 	post("/take-back", 204, headerHandle, leased)
 	post("/ack", 410, headerLease, m.lease)
 	post("/take-back", 410, headerHandle, leased)
+	post("/inspect", 410, headerHandle, leased)
+	post("/preview", 200, headerHandle, leased)
 	post("/take-back", 410, headerHandle, named()) // The message is no longer leased.
 	m = recv(t, s)
 	post("/ack", 204, headerLease, m.lease)

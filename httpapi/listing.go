@@ -44,6 +44,7 @@ type statsJSON struct {
 	FailedExpiresAt   string `json:"failedExpiresAt,omitempty"`
 	Tenants           uint64 `json:"tenants,omitempty"`
 	QuietSince        string `json:"quietSince,omitempty"`
+	UnackedSeconds    int64  `json:"unackedSeconds,omitempty"`
 }
 
 func statsOf(s *fsm.Stats) statsJSON {
@@ -57,7 +58,7 @@ func statsOf(s *fsm.Stats) statsJSON {
 		DeadLetteredTotal: t.DeadLettered, Groups: s.Groups, ReadyGroups: s.ReadyGroups, FailedGroups: s.FailedGroups,
 		WaitingReceives: s.WaitingConsumers, LastReceiveAt: format.OptionalTime(s.LastReceiveMs), OldestActiveAt: format.OptionalTime(s.OldestActiveMs),
 		DeliverableSince: format.OptionalTime(s.DeliverableSinceMs), FailedExpiresAt: format.OptionalTime(s.FailedExpiresAtMs),
-		Tenants: s.Tenants, QuietSince: format.OptionalTime(s.QuietSinceMs),
+		Tenants: s.Tenants, QuietSince: format.OptionalTime(s.QuietSinceMs), UnackedSeconds: s.UnackedMs / 1000,
 	}
 }
 

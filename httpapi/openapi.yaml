@@ -920,6 +920,34 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/postpone:
+    post:
+      operationId: postpone
+      tags: [messages]
+      summary: Return a refused message without counting a retry.
+      description: Requires the scope `receive`. The request has no body. Unlike a release, it stores a reason, and its delay does not restart retention.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/leaseToken"
+        - $ref: "#/components/parameters/delay"
+        - $ref: "#/components/parameters/reason"
+        - $ref: "#/components/parameters/repeatable"
+      responses:
+        "204":
+          description: The operation succeeded.
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "410": { $ref: "#/components/responses/Stale" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/take-back:
     post:
       operationId: takeBack
@@ -1070,6 +1098,56 @@ paths:
       operationId: inspect
       tags: [messages]
       summary: Read a message by its handle without changing it.
+      description: Requires the scope `receive`, because it returns a payload. The request has no body.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/handleToken"
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: The payload.
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" }
+            Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
+            Spooler-Message-State: { $ref: "#/components/headers/State" }
+            Spooler-Message-Retries: { $ref: "#/components/headers/Retries" }
+            Spooler-Message-Created-At: { $ref: "#/components/headers/MessageTime" }
+            Spooler-Message-Expires-At: { $ref: "#/components/headers/MessageTime" }
+            Spooler-Message-Visible-At: { $ref: "#/components/headers/MessageTime" }
+            Traceparent: { $ref: "#/components/headers/Traceparent" }
+            Spooler-Lease-Expires-At: { $ref: "#/components/headers/LeaseExpiresAt" }
+            Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
+            Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
+            Spooler-Group: { $ref: "#/components/headers/Group" }
+            Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Topic: { $ref: "#/components/headers/Topic" }
+            Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
+            Spooler-Reason: { $ref: "#/components/headers/Reason" }
+            Spooler-Moved-From: { $ref: "#/components/headers/MovedFrom" }
+            Spooler-Sqs-Message-Id:
+              description: The message's SQS `MessageId`, if the node serves the SQS API.
+              schema: { type: string }
+          content:
+            application/octet-stream:
+              schema: { type: string, format: binary }
+              example: hello
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "410": { $ref: "#/components/responses/Stale" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/preview:
+    post:
+      operationId: preview
+      tags: [messages]
+      summary: Read a message by its handle, even if it has changed state since.
       description: Requires the scope `receive`, because it returns a payload. The request has no body.
       parameters:
         - $ref: "#/components/parameters/spoolName"
@@ -3087,6 +3165,7 @@ components:
         deliverableSince: { type: string, format: date-time, description: "When the longest-waiting deliverable message became ready." }
         failedExpiresAt: { type: string, format: date-time, description: "When the first failed message expires." }
         tenants: { type: integer, format: int64, minimum: 0, description: "Named tenants that have messages. Absent if 0." }
+        unackedSeconds: { type: integer, format: int64, minimum: 0, description: "How long the queue has kept delivering without an ack. For a spool, the maximum over its queues. Absent if 0." }
         quietSince: { type: string, format: date-time, description: "Since when a tenant below its limit has waited for its turn. If it is long ago, the queue lacks consumers." }
     AsOf:
       type: string

@@ -23,7 +23,7 @@ func settle(c *request) *problem {
 		Op: c.op.command, Spool: c.spool, Token: c.token, Reason: c.reason,
 		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
-		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention,
+		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
 	})
 	if p != nil {
 		return p
@@ -41,7 +41,7 @@ func inspect(c *request) *problem {
 	if !c.responseMemory.Grow(c.s.maxPayloadBytes, c.s.maxPayloadBytes, memoryTimeout) {
 		return problemOfError(errNoMemory)
 	}
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token})
+	answer, p := c.read(fsm.Query{Kind: fsm.QueryInspect, Token: c.token, Follow: c.op.name == "preview"})
 	c.responseMemory.Set(int64(len(answer.Payload) + answer.Envelope.Len()))
 	if p != nil {
 		return p

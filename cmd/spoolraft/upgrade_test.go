@@ -273,7 +273,7 @@ func (r *rollout) agree(state string) {
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: {}}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30}
 
 // featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {
@@ -389,6 +389,13 @@ var featuresOf29 = features{
 	"filter on the tenant":   subscribes(api.SubscribeOptions{Filter: []byte(`{"$tenant": ["acme"]}`)}),
 	tenantListing: func(t *testing.T, c *api.Client) error {
 		_, err := c.Messages(t.Context(), "features", api.MessageList{Tenant: "acme"})
+		return err
+	},
+}
+
+var featuresOf30 = features{
+	"last day of a month": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "monthly", api.ScheduleSettings{Cron: "0 0 L * *", Queue: "missing"})
 		return err
 	},
 }

@@ -1,8 +1,9 @@
 // What is wrong, and what to do about it.
 
-import { documents, linkTo, may, spoolSums, spools } from './api.js';
+import { allQueues, documents, linkTo, may, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
 import { deadLetterNotice } from './deadletters.js';
+import { unackedSeconds } from './queues.js';
 import { caps } from './spools.js';
 import { undeliveredNotices } from './undelivered.js';
 
@@ -54,14 +55,19 @@ export function aboutNodes(now) {
   ].flat().filter(Boolean);
 }
 
+const linksToUnacked = async (spoolName, signal) => (await allQueues(undefined, signal, spoolName))
+  .filter(({ stats }) => stats.unackedSeconds >= unackedSeconds)
+  .map(({ name, stats }) => h('li', {}, h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spoolName) }, `${name} in spool ${spoolName}, for ${span(stats.unackedSeconds)}`)));
+
 /** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
 export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
   const scans = may('read') ? await scanUndelivered(teams.map(({ name }) => name)) : [];
-  const failed = [], dead = [];
+  const failed = [], dead = [], unacked = [];
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
     if (stats) for (const entry of await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => [])) dead.push([name, ...entry]);
+    if (stats?.unackedSeconds >= unackedSeconds) unacked.push(...await linksToUnacked(name, signal).catch(() => []));
     if (stats?.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');
@@ -70,6 +76,7 @@ export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
     ...undeliveredNotices(scans, true),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
+    unacked.length > 0 && notice('warn', 'Messages are delivered, but none is acked.', h('ul', { class: 'links' }, unacked)),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
     deadLetterNotice(dead, true),
   ].filter(Boolean);

@@ -173,14 +173,17 @@ export const keys = signal => read('/v1/keys', { signal });
 export const putKey = (id, terms) => call('PUT', `/v1/keys/${id}`, { body: JSON.stringify(terms) });
 export const deleteKey = id => call('DELETE', `/v1/keys/${id}`);
 
-/** Reads the message of a handle, whose payload may be large. */
-export const inspect = handle => ask('POST', inSpool('/inspect'), { headers: { 'Spooler-Handle': handle }, limit: 4 * patience });
+/** Reads the message of a handle, whose payload may be large. On a busy queue, it may have changed state since it was listed. */
+export function inspect(handle) {
+  const request = path => ask('POST', inSpool(path), { headers: { 'Spooler-Handle': handle }, limit: 4 * patience });
+  return request('/inspect').catch(error => error.status === 410 ? request('/preview') : Promise.reject(error)); // An older leader has no previews.
+}
 
 const leave = reader => { reader.cancel().catch(() => {}); }; // it may have broken off by itself
 
 /** Reads a message's group, tenant, size and first bytes from this node's own state. */
 export async function glance(handle) {
-  const answer = await call('POST', inSpool('/inspect'), { query: { consistency: 'stale' }, headers: { 'Spooler-Handle': handle } });
+  const answer = await call('POST', inSpool('/preview'), { query: { consistency: 'stale' }, headers: { 'Spooler-Handle': handle } });
   const reader = answer.body.getReader();
   const { value: start = new Uint8Array() } = await reader.read();
   leave(reader);

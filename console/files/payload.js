@@ -19,9 +19,7 @@ export async function showPayload(message, queue, details, actions) {
     const answer = await inspect(message.handle);
     const bytes = new Uint8Array(await answer.arrayBuffer());
     const trace = answer.headers.get('traceparent')?.split('-')[1], topic = answer.headers.get('Spooler-Topic');
-    const text = textOf(bytes);
-    const json = text && formatJSON(text);
-    const views = { JSON: json && (() => reveal(json)), Text: text !== null && (() => reveal(text)), Hex: () => dump(bytes) };
+    const { text, json, views } = decode(bytes);
     const file = URL.createObjectURL(new Blob([bytes]));
     box.addEventListener('close', () => URL.revokeObjectURL(file));
     body.replaceChildren(h('dl', {}, facts([...details,
@@ -36,9 +34,22 @@ export async function showPayload(message, queue, details, actions) {
   }
 }
 
+function decode(bytes) {
+  const text = textOf(bytes);
+  const json = text && formatJSON(text);
+  return { text, json, views: { JSON: json && (() => reveal(json)), Text: text !== null && (() => reveal(text)), Hex: () => dump(bytes) } };
+}
+
+/** The elements that show a payload. */
+export const payloadViewer = bytes => viewer(decode(bytes).views);
+
 function attributesOf(headers) {
   if (headers.has('Spooler-Attributes-Omitted')) return 'Larger than 2 KiB, so they cannot be shown here. A batch receive returns them.';
-  const all = Object.entries(JSON.parse(headers.get('Spooler-Attributes') ?? '{}'));
+  return attributeList(JSON.parse(headers.get('Spooler-Attributes') ?? '{}'));
+}
+
+export function attributeList(attributes) {
+  const all = Object.entries(attributes);
   return all.length > 0 && h('ul', { class: 'log attributes' }, all.map(([name, value]) => h('li', {}, h('b', {}, reveal(name)), ' = ', reveal(value))));
 }
 

@@ -8,7 +8,7 @@ import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
-import { lastReceive } from './queues.js';
+import { lastReceive, unackedSeconds } from './queues.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
@@ -176,6 +176,8 @@ function warningsOf({ state, stats: s, settings: { paused, deadLetterQueue } }, 
       'Failed messages stay here until you create it again or change the setting.'),
     s.failedGroups && notice('bad', `${plural(s.failedGroups, 'ordered group is', 'ordered groups are')} blocked.`,
       'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
+    s.unackedSeconds >= unackedSeconds && notice('warn', 'This queue finishes nothing.',
+      `It has delivered messages for ${span(s.unackedSeconds)} without an ack. Read their reasons below, and the consumers’ logs.`),
     unattended && !paused && !holdsDeadLetters && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
   ].filter(Boolean);
 }

@@ -127,3 +127,6 @@ export function queuesPage({ signal, query, refused, trouble }) {
     h('p', { class: 'row pages' }, previous, next, at),
   ];
 }
+
+/** How long a queue may deliver without an ack before the console says so. */
+export const unackedSeconds = 60;

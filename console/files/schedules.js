@@ -1,9 +1,11 @@
 // The list of a spool's schedules.
 
-import { changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, spool } from './api.js';
+import { call, changeSchedule, deleteSchedule, mayInSpools, pageOf, pageOfTopic, schedules, serverNow, spool } from './api.js';
 import { duration } from './forms.js';
 import { pagedListing } from './listing.js';
-import { ago, button, confirm, h, heading, moment, say, secondsSince, set, tableRow, until } from './ui.js';
+import { attributeList, payloadViewer } from './payload.js';
+import { asciiJSON, pathOf } from './send.js';
+import { ago, button, confirm, dialog, facts, h, heading, moment, plural, say, secondsSince, set, tableRow, until } from './ui.js';
 
 const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two'], ['', 'wide actions']];
 const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'] };
@@ -21,6 +23,38 @@ const askToDelete = name => confirm({
   verb: 'Delete', danger: true, act: () => deleteSchedule(name),
 });
 
+const bytesOf = ({ payload = '', payloadBase64 }) => payloadBase64 ? Uint8Array.from(atob(payloadBase64), unit => unit.charCodeAt(0)) : new TextEncoder().encode(payload);
+
+function showMessage(schedule) {
+  const { name, tenant, group, delaySeconds, attributes = {} } = schedule, bytes = bytesOf(schedule);
+  const close = button('Close', () => box.close());
+  const box = dialog(`Message of schedule ${name} in spool ${spool.get()}`,
+    h('dl', {}, facts([['Tenant', tenant], ['Group', group], ['Delay', delaySeconds && duration.write(delaySeconds)], ['Attributes', attributeList(attributes)], ['Size', plural(bytes.length, 'byte')]])),
+    ...bytes.length ? payloadViewer(bytes) : [], h('div', { class: 'row buttons' }, close));
+  close.focus();
+}
+
+/** The tick has milliseconds, so that a handler cannot take the message for a repeat of a planned tick. */
+function askToSend(schedule) {
+  const { name, queue, topic, tenant, group, delaySeconds, attributes } = schedule, tick = new Date(serverNow()).toISOString();
+  const headers = {
+    'Content-Type': 'application/octet-stream',
+    'Spooler-Dedup-String': `${name} ${tick}`,
+    'Spooler-Attributes': asciiJSON({ 'spoolraft.schedule': name, 'spoolraft.tick': tick, ...attributes }),
+    ...tenant && { 'Spooler-Tenant': tenant },
+    ...group && { 'Spooler-Group': group },
+    ...delaySeconds && { 'Spooler-Delay-Seconds': delaySeconds },
+  };
+  return confirm({
+    title: `Send the message of schedule ${name} in spool ${spool.get()} now?`, verb: 'Send',
+    text: `It goes to ${queue ? `queue ${queue}` : `topic ${topic}`} in addition to the planned ticks.`,
+    act: async () => {
+      const answer = await call('POST', pathOf({ queue, topic }), { headers, body: bytesOf(schedule) });
+      return answer.headers.get('Spooler-Copies') === '0' ? 'It was published, but reached no queue.' : `It is stored as ${answer.headers.get('Spooler-Message-Id')}.`;
+    },
+  });
+}
+
 const setWithDetail = (cell, text, detail, kind) => say(cell, h('div', {}, h('span', { class: kind }, text), ' ', h('small', {}, detail)));
 
 function scheduleRow({ name }, refresh) {
@@ -28,6 +62,8 @@ function scheduleRow({ name }, refresh) {
   let latest;
   const pause = button('', () => askToPauseOrResume(latest).then(refresh));
   set(first, name);
+  if (mayInSpools('admin')) actions.append(button('Payload', () => showMessage(latest)));
+  if (mayInSpools('admin') && mayInSpools('send')) actions.append(button('Send now…', () => askToSend(latest)));
   if (mayInSpools('admin')) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
   return {
     element,

@@ -25,7 +25,7 @@ export function sendPage({ refused, query }) {
   ];
 }
 
-const pathOf = ({ queue, topic }) => topic === undefined ? `${queuePath(queue)}/send` : `${topicPath(topic)}/publish`;
+export const pathOf = ({ queue, topic }) => topic === undefined ? `${queuePath(queue)}/send` : `${topicPath(topic)}/publish`;
 
 /** The same call for a shell, with the key from its environment. */
 function curl({ payload, file, ...options }) {
@@ -36,7 +36,7 @@ function curl({ payload, file, ...options }) {
 }
 
 /** JSON that a header can carry. */
-const asciiJSON = value => JSON.stringify(value).replace(/[^ -~]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+export const asciiJSON = value => JSON.stringify(value).replace(/[^ -~]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 const headersOf = ({ key, delay, group, tenant, attributes }) => ({
   'Content-Type': 'application/octet-stream',

@@ -263,6 +263,14 @@ groups:
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for a consumer"
           description: "Its queue is paused or has too few consumers. `spoolraft_queue_waiting_seconds` and the console show which queue it is."
 
+      - alert: SpoolraftNothingAcked
+        expr: max by (job, spool) (spoolraft_spool_unacked_seconds) > 1800 # twice what the default retries of a worker span
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue in spool {{ $labels.spool }} of {{ $labels.job }} has delivered for {{ $value | humanizeDuration }} without an ack"
+          description: "Its consumers fail, release or lose every message. `spoolraft_queue_unacked_seconds` names the queue, and the console shows the failure reasons."
+
       - alert: SpoolraftSpoolNearlyFull
         expr: max by (job, spool, cap) (spoolraft_spool_used_ratio) > 0.9
         for: 1m

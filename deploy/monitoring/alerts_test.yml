@@ -217,6 +217,7 @@ tests:
       - {series: 'spoolraft_spool_dead_letters{job="spoolraft", instance="a", spool="default"}', values: 0x20 2x20}
       - {series: 'spoolraft_spool_stuck_dead_letters{job="spoolraft", instance="a", spool="default"}', values: 0x20 2x20}
       - {series: 'spoolraft_spool_failed_groups{job="spoolraft", instance="a", spool="default"}', values: 0x20 2x20}
+      - {series: 'spoolraft_spool_unacked_seconds{job="spoolraft", instance="a", spool="default"}', values: 1800x20 1801x20}
       - {series: 'spoolraft_spool_waiting_seconds{job="spoolraft", instance="a", spool="default"}', values: 3600x20 3601x20}
       - {series: 'spoolraft_spool_used_ratio{job="spoolraft", instance="a", spool="default", cap="messages"}', values: 0.9x20 0.91x20}
       - {series: 'spoolraft_certificate_expiry_timestamp_seconds{job="spoolraft", instance="a", certificate="api"}', values: 1209900x40}
@@ -257,6 +258,7 @@ tests:
           - {labels: '{alertname="SpoolraftMessagesFailed"}', value: 1}
           - {labels: '{alertname="SpoolraftNodeFull"}', value: 1}
           - {labels: '{alertname="SpoolraftNodeOutdated"}', value: 1}
+          - {labels: '{alertname="SpoolraftNothingAcked"}', value: 1}
           - {labels: '{alertname="SpoolraftOldCopy"}', value: 1}
           - {labels: '{alertname="SpoolraftPayloadsLost"}', value: 1}
           - {labels: '{alertname="SpoolraftPayloadsRepaired"}', value: 1}

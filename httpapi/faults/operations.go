@@ -45,7 +45,7 @@ func (o *operation) set() string {
 	switch o.name {
 	case "receive", "receive_batch":
 		return setReceives
-	case "ack", "nack", "release", "fail", "discard", "ack_and_send", "settle_batch":
+	case "ack", "nack", "release", "postpone", "fail", "discard", "ack_and_send", "settle_batch":
 		return setSettlements
 	}
 	return ""
@@ -62,7 +62,7 @@ var operations = func() (all []operation) {
 		inHeader := r.Name == "ack_and_send"
 		all = append(all, operation{
 			name: r.Name, method: r.Method, path: r.Path,
-			read:  r.Method == http.MethodGet || r.Name == "inspect",
+			read:  r.Method == http.MethodGet || r.Name == "inspect" || r.Name == "preview",
 			queue: inHeader || strings.Contains(r.Path, "/:queue"),
 			topic: inHeader || strings.Contains(r.Path, "/:topic"),
 		})

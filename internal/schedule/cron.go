@@ -16,6 +16,9 @@ func (s set) has(n int) bool { return s&(1<<n) != 0 }
 
 const allHours set = 1<<24 - 1
 
+// lastDay is the number in a set of days that stands for L, the last day of the month.
+const lastDay = 0
+
 // cron is a parsed expression. It selects wall times, and knows nothing of time zones.
 type cron struct {
 	minutes, hours, days, months, weekdays set
@@ -44,6 +47,9 @@ var cronNames = map[string]string{
 
 func parseCron(text string) (*cron, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
+	if strings.HasPrefix(text, "cron_tz=") || strings.HasPrefix(text, "tz=") {
+		return nil, errors.New("it cannot name a time zone; remove that prefix, and set the schedule's time zone instead")
+	}
 	if strings.HasPrefix(text, "@") {
 		if text = cronNames[text]; text == "" {
 			return nil, errors.New("the known names are @hourly, @daily, @weekly, @monthly and @yearly")
@@ -51,13 +57,15 @@ func parseCron(text string) (*cron, error) {
 	}
 	fields := strings.Fields(text)
 	if len(fields) != len(cronFields) {
-		return nil, fmt.Errorf("it needs 5 fields (minute, hour, day of the month, month and day of the week), but has %d", len(fields))
+		return nil, fmt.Errorf("it needs 5 fields (minute, hour, day of the month, month and day of the week), but has %d%s", len(fields), dialectHint(fields))
 	}
 	c := &cron{eitherDay: fields[2][0] != '*' && fields[4][0] != '*'}
 	for i, to := range []*set{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
 		for item := range strings.SplitSeq(fields[i], ",") {
-			if err := cronFields[i].add(to, item); err != nil {
-				return nil, fmt.Errorf("the %s %w", cronFields[i].name, err)
+			if to == &c.days && item == "l" {
+				c.days |= 1 << lastDay
+			} else if err := cronFields[i].add(to, item); err != nil {
+				return nil, fmt.Errorf("the %s %w%s", cronFields[i].name, err, itemHint(item))
 			}
 		}
 	}
@@ -66,6 +74,25 @@ func parseCron(text string) (*cron, error) {
 		return nil, errors.New("it never ticks, because none of its months has that day of the month")
 	}
 	return c, nil
+}
+
+// dialectHint explains how to convert an expression that has the additional fields of Quartz, Spring or AWS.
+func dialectHint(fields []string) string {
+	if extra := len(fields) - len(cronFields); extra != 1 && extra != 2 {
+		return ""
+	}
+	return "; to convert it from Quartz, remove the seconds at the start and any year at the end, write * for ?, and write days of the week as names, because Sunday is 0 here"
+}
+
+// itemHint explains what to write instead of an invalid item that other dialects accept.
+func itemHint(item string) string {
+	switch {
+	case item == "?":
+		return "; write * instead of Quartz's ?"
+	case strings.Contains(item, "#"), strings.HasSuffix(item, "w"), strings.Trim(item, "0123456789-") == "l":
+		return "; of Quartz's L, W and #, only a plain L in the day of the month is supported"
+	}
+	return ""
 }
 
 // add adds one item of a list to a set. The item is *, N or N-M, optionally followed by /STEP.
@@ -137,6 +164,7 @@ func (c *cron) first(from, until int64) int64 {
 
 func (c *cron) selectsDay(t time.Time) bool {
 	_, month, date := t.Date()
-	byDate, byWeekday := c.days.has(date), c.weekdays.has(int(t.Weekday()))
+	byDate := c.days.has(date) || c.days.has(lastDay) && t.AddDate(0, 0, 1).Day() == 1
+	byWeekday := c.weekdays.has(int(t.Weekday()))
 	return c.months.has(int(month)) && (byDate && byWeekday || c.eitherDay && (byDate || byWeekday))
 }

@@ -35,11 +35,12 @@ type Node interface {
 
 // Runner sends the ticks of all schedules while its node leads.
 type Runner struct {
-	node    Node
-	logger  *slog.Logger
-	ticks   *prometheus.CounterVec
-	blocked *prometheus.GaugeVec
-	entries map[string]*entry // by the schedule's id
+	node     Node
+	logger   *slog.Logger
+	ticks    *prometheus.CounterVec
+	blocked  *prometheus.GaugeVec
+	lastTick *prometheus.GaugeVec
+	entries  map[string]*entry // by the schedule's id
 }
 
 // entry is a schedule with what this node remembers about it. None of that is needed for correctness.
@@ -60,12 +61,15 @@ func NewRunner(node Node, logger *slog.Logger) *Runner {
 		blocked: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "spoolraft_schedule_blocked", Help: "1 if this node leads and the schedule cannot store its message.",
 		}, []string{"spool", "schedule"}),
+		lastTick: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "spoolraft_schedule_last_tick_timestamp_seconds", Help: "The Unix time of the last tick that was stored, or 0 before the first.",
+		}, []string{"spool", "schedule"}),
 	}
 }
 
 // Collectors returns the runner's metrics.
 func (r *Runner) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{r.ticks, r.blocked}
+	return []prometheus.Collector{r.ticks, r.blocked, r.lastTick}
 }
 
 // Run runs a round at each whole second, until ctx ends.
@@ -141,12 +145,14 @@ func (r *Runner) reload() {
 			e.Schedule, e.wake = load(d, 0), 0
 		}
 		e.LastTick, r.entries[d.Name] = d.LastTick, e
+		r.lastTick.WithLabelValues(e.Spool, e.Name).Set(float64(e.LastTick))
 		delete(old, d.Name)
 	}
 	for _, e := range old {
 		r.ticks.DeleteLabelValues(e.Spool, e.Name, "sent")
 		r.ticks.DeleteLabelValues(e.Spool, e.Name, "dropped")
 		r.blocked.DeleteLabelValues(e.Spool, e.Name)
+		r.lastTick.DeleteLabelValues(e.Spool, e.Name)
 	}
 }
 

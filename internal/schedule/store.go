@@ -109,7 +109,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		if nowMs, setBack := timeOfDayMs(st.Node); setBack && doc.SinceMs == 0 {
 			doc.SinceMs = nowMs // The default is the log time of the change, which is in the future.
 		}
-		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text()})
+		err = st.do(ctx, name, fsm.Command{Op: fsm.OpPutDocument, Version: was.version, Payload: doc.text(), Since: doc.needs()})
 		if rejected, ok := errors.AsType[*RejectedError](err); ok && rejected.Result.Code == fsm.CodeVersionConflict {
 			continue
 		}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"time"
 	_ "time/tzdata" // The container image has no zone files.
+
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // Timing says when a schedule ticks. It has either Cron and TimeZone, or EverySeconds.
@@ -19,6 +21,14 @@ type Timing struct {
 func (t Timing) Check() error {
 	_, err := t.compile()
 	return err
+}
+
+// needs returns the log version from which every node can compute the timing, if that is not the first.
+func (t Timing) needs() fsm.Version {
+	if c, err := parseCron(t.Cron); err == nil && c.days.has(lastDay) {
+		return fsm.LastDays
+	}
+	return 0
 }
 
 // zoneName excludes the files beside a system's zones, such as localtime, which differ between nodes.

@@ -89,7 +89,8 @@ func TestMistakesNameTheField(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "has 0", "0 0 0 * * *": "has 6", "@reboot": "known names", "0 0 30 2 *": "never ticks",
 		"60 * * * *": "the minute must", "*/90 * * * *": "the minute must have a step", "*/0 * * * *": "step", "1,,2 * * * *": "the minute",
-		"* 22-2 * * *": "the hour", "* 1- * * *": "the hour", "* * 0 * *": "the day of the month", "* * L * *": "the day of the month",
+		"* 22-2 * * *": "the hour", "* 1- * * *": "the hour", "* * 0 * *": "the day of the month", "* * L-2 * *": "only a plain L",
+		"0 0 12 * * ?": "from Quartz", "0 12 ? * mon": "write *", "0 0 * * fri#2": "only a plain L", "CRON_TZ=Asia/Tokyo 0 6 * * *": "time zone",
 		"* * * 13 *": "the month", "* * * * 8": "the day of the week", "* * * * 8-0": "the day of the week",
 	} {
 		if err := (Timing{Cron: text, TimeZone: "UTC"}).Check(); err == nil || !strings.HasPrefix(err.Error(), "cron ") || !strings.Contains(err.Error(), want) {
@@ -99,6 +100,20 @@ func TestMistakesNameTheField(t *testing.T) {
 	for _, zone := range []string{"", "Local", "localtime", "Berlin", "Europe", "+02:00", "Europe/../UTC"} {
 		if err := (Timing{Cron: "@daily", TimeZone: zone}).Check(); err == nil || !strings.HasPrefix(err.Error(), "timeZone ") {
 			t.Errorf("%q: got %v", zone, err)
+		}
+	}
+}
+
+func TestTheLastDayOfAMonth(t *testing.T) {
+	timing := Timing{Cron: "0 18 15,L * *", TimeZone: "Asia/Tokyo"}
+	c, err := timing.compile()
+	if err != nil || timing.needs() == 0 || (Timing{Cron: "@monthly"}).needs() != 0 {
+		t.Fatalf("it needs version %d: %v", timing.needs(), err)
+	}
+	tick := time.Date(2028, 1, 20, 0, 0, 0, 0, time.UTC).Unix()
+	for _, day := range []string{"01-31", "02-15", "02-29", "03-15", "03-31", "04-15", "04-30"} {
+		if tick = c.next(tick); formatTick(tick) != "2028-"+day+"T09:00:00Z" {
+			t.Errorf("got %s, want %s", formatTick(tick), day)
 		}
 	}
 }

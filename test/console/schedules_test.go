@@ -16,7 +16,7 @@ func TestSchedules(t *testing.T) {
 	_, err := c.CreateTopic(t.Context(), "reports", client.TopicSettings{})
 	must(t, err)
 	for name, settings := range map[string]client.ScheduleSettings{
-		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports"},
+		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports", Payload: []byte("<b>sales</b>"), Attributes: map[string]string{"region": "süd"}},
 		"poll":    {EverySeconds: 1, Queue: "feeds"},
 	} {
 		_, err = c.PutSchedule(t.Context(), name, settings)
@@ -34,6 +34,24 @@ func TestSchedules(t *testing.T) {
 
 	fill(t, c, "feeds", 0)
 	b.shows("tbody tr", `poll\s+Active[^]*(just now|ago)`)
+
+	fill(t, c, "sales", 0)
+	_, err = c.Subscribe(t.Context(), "reports", "sales", client.SubscribeOptions{})
+	must(t, err)
+	b.pressIn("nightly", "Payload")
+	b.shows("dialog", `region = süd[^]*<b>sales</b>`)
+	b.press("Close")
+	b.await("no dialog", `!document.querySelector('dialog')`)
+	b.pressIn("nightly", "Send now")
+	b.click("dialog button.main")
+	b.see("It is stored as")
+	b.press("Close")
+	b.await("no dialog", `!document.querySelector('dialog')`)
+	d, err := c.Receive(t.Context(), "sales", 0)
+	if err != nil || d == nil || string(d.Payload) != "<b>sales</b>" || d.Attributes["region"] != "süd" || d.Attributes["spoolraft.schedule"] != "nightly" {
+		t.Errorf("received %+v, %v", d, err)
+	}
+
 	b.pressIn("poll", "Pause")
 	b.click("dialog button.main")
 	b.shows("tbody tr", `poll\s+Paused[^]*none`)

@@ -60,6 +60,7 @@ func TestEveryAlertFires(t *testing.T) {
 	}
 	// Shorten each alert's waiting period. TestAlerts tests the real periods.
 	rules = bytes.Replace(rules, []byte("> 24 * 3600"), []byte("> 1"), 1) // the age of a backup
+	rules = bytes.Replace(rules, []byte("unacked_seconds) > 1800"), []byte("unacked_seconds) > 0"), 1)
 	rules = bytes.ReplaceAll(rules, []byte("[10m:15s]"), []byte("[4s:100ms]"))
 	impatient := filepath.Join(t.TempDir(), "alerts.yml")
 	if err := os.WriteFile(impatient, regexp.MustCompile(`(?m)^( +for:) .*`).ReplaceAll(rules, []byte("$1 1s")), 0o600); err != nil {
@@ -92,6 +93,7 @@ func TestEveryAlertFires(t *testing.T) {
 				"SpoolraftGroupStalled", "SpoolraftMessagesExpired"}},
 		{"spoolraft-delivery", parts.StartClusterOf(t, binary, 1), failDeliveries,
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
+		{"spoolraft-unacked", parts.StartClusterOf(t, binary, 1), refuseMessages, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1, "--queues", fullTopic(t)), neglectSubscribers,
@@ -153,6 +155,22 @@ func (s server) awaitFiring(t *testing.T, job, alert string) {
 // stopBackingUp confirms a single backup, so that the latest backup then becomes too old.
 func stopBackingUp(t *testing.T, nodes []*parts.Node, _ server) {
 	must(t, clientOf(t, nodes...).ConfirmBackup(t.Context()))
+}
+
+// refuseMessages delivers a message twice, a second apart, and acks neither delivery.
+func refuseMessages(t *testing.T, nodes []*parts.Node, _ server) {
+	c := clientOf(t, nodes...)
+	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})
+	must(t, err)
+	_, err = c.Send(t.Context(), "orders", client.Message{})
+	must(t, err)
+	for range 2 {
+		d, err := c.Receive(t.Context(), "orders", 20*time.Second)
+		if err != nil || d == nil {
+			t.Fatalf("received %v, %v", d, err)
+		}
+		must(t, c.Postpone(t.Context(), d.Lease, time.Second, "busy"))
+	}
 }
 
 // keepKeysForAWeek sends few keys, but at a rate that the node's memory cannot sustain for their window.

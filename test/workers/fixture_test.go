@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -30,6 +31,7 @@ func (r *fatalRecorder) Fatalf(format string, args ...any) {
 func TestGoFixture(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
 	t.Setenv("SPOOLRAFT_BINARY", parts.Build(t))
+	t.Run("dead-letters", drainDeadLetters)
 	for name, c := range map[string]struct {
 		payload, fatal         string
 		settings               client.Settings
@@ -90,5 +92,21 @@ func TestGoFixture(t *testing.T) {
 		if _, err := spool.Client.Spool(t.Context(), spool.Name); !errors.Is(err, client.SpoolNotFound) {
 			t.Errorf("%s: after the test, reading its spool gives %v", name, err)
 		}
+	}
+}
+
+// drainDeadLetters checks that a drain outlasts the moves, each of which unblocks the group's next message.
+func drainDeadLetters(t *testing.T) {
+	spool := client.NewTestSpool(t)
+	_, err := spool.Client.CreateQueue(t.Context(), "dead", client.Settings{})
+	must(t, err)
+	_, err = spool.Client.CreateQueue(t.Context(), "q", client.Settings{DeadLetterQueue: new("dead")})
+	must(t, err)
+	_, err = spool.Client.SendBatch(t.Context(), "q", slices.Repeat([]client.Message{{Group: "g"}}, 10))
+	must(t, err)
+	decode := func(_ context.Context, d *client.Delivery) error { return d.DecodeJSON(new(int)) }
+	attempts := spool.DrainWith("q", decode, client.DrainOptions{AllowFailures: true})
+	if dead := spool.Sent("dead"); len(attempts) != 10 || len(dead) != 10 {
+		t.Errorf("%d attempts left %d dead letters", len(attempts), len(dead))
 	}
 }

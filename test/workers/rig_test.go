@@ -147,9 +147,14 @@ func numbered(from, count int) (payloads []string) {
 // send stores messages whose payloads begin with their keys.
 func (s *site) send(payloads ...string) {
 	s.t.Helper()
+	s.sendAs("", payloads...)
+}
+
+func (s *site) sendAs(tenant string, payloads ...string) {
+	s.t.Helper()
 	var messages []client.Message
 	for _, payload := range payloads {
-		messages = append(messages, client.Message{Key: payload[:min(len(payload), 100)], Payload: []byte(payload)})
+		messages = append(messages, client.Message{Key: tenant + payload[:min(len(payload), 100)], Tenant: tenant, Payload: []byte(payload)})
 	}
 	_, err := s.SendBatch(s.t.Context(), "q", messages)
 	must(s.t, err)

@@ -52,12 +52,15 @@ func TestWorkers(t *testing.T) {
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
+					"hanging-tenant": hangingTenant,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
 				if k.name == urlKind {
 					each.runInTurn("broken-service/"+k.name, func(t *testing.T) { brokenService(t, k, on) })
 					each.runInTurn("retry-after/"+k.name, func(t *testing.T) { retryAfter(t, k, on) })
+					each.runInTurn("rejected-messages/"+k.name, func(t *testing.T) { rejectedMessages(t, k, on) })
+					each.runInTurn("refused-tenant/"+k.name, func(t *testing.T) { refusedTenant(t, k, on) })
 				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
 					each.runInTurn("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })
@@ -80,7 +83,11 @@ func outage(t *testing.T, k kind, on target) {
 	s.send(orders...)
 	s.touch("down")
 	worker := s.start("--concurrency", "8")
-	s.awaitLines("start ", 100)
+	attempts := 100
+	if k.name == urlKind { // This worker recognizes the outage, and then sends only probes, which use no retry.
+		attempts = 10
+	}
+	s.awaitLines("start ", attempts)
 	time.Sleep(3 * time.Second) // This is the duration of the outage.
 	// Three seconds may not be enough on a slow machine, so extend the outage until the queue's counts show
 	// that messages are backing off or have failed. If the cluster runs an old release, a message that backs
@@ -91,14 +98,10 @@ func outage(t *testing.T, k kind, on target) {
 	stats := s.awaitIdle()
 	worker.stop()
 	t.Logf("%d of 100 failed, after %d nacks", stats.FailedTotal, stats.NackedTotal)
-	returned := stats.NackedTotal
-	if k.name == urlKind { // This worker recognizes the outage, and then stops counting retries.
-		returned += stats.ReleasedTotal
-		if stats.NackedTotal >= 100 {
-			t.Error("the outage cost every message a retry")
-		}
+	if k.name == urlKind && stats.NackedTotal >= 100 {
+		t.Error("the outage cost every message a retry")
 	}
-	if stats.FailedTotal != 0 || stats.AckedTotal != 100 || returned < 100 {
+	if stats.FailedTotal != 0 || stats.AckedTotal != 100 || stats.NackedTotal < int64(attempts) {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 	s.wantOnce("done ", orders...)
@@ -141,6 +144,20 @@ func fatalMessage(t *testing.T, k kind, on target) {
 	if stats.AckedTotal != 4 || stats.Failed != 1 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
+}
+
+// hangingTenant checks that a tenant whose jobs never end leaves one of two slots to another tenant.
+func hangingTenant(t *testing.T, k kind, on target) {
+	const orders = 80 // more than the turns after which a waiting tenant is served regardless of its share
+	s := newSite(t, k, on.nodes, client.Settings{})
+	s.sendAs("well", numbered(0, orders)...)
+	s.sendAs("hung", "wait 1", "wait 2", "wait 3")
+	worker := s.start("--concurrency", "2")
+	s.awaitLines("done ", orders)
+	s.awaitLines("start wait", 2) // Alone, it gets both slots.
+	s.touch("go")
+	s.awaitIdle()
+	worker.stop()
 }
 
 // lostResponses checks that each message is processed once although responses are lost. A legacy cluster

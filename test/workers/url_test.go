@@ -67,11 +67,11 @@ func (s *site) serve(w http.ResponseWriter, r *http.Request, worker *process) {
 	fmt.Fprintf(&s.out, "done %s\n", payload)
 }
 
-// brokenService checks that a backlog without any retries survives a service that rejects everything, and that
-// each message keeps one id of its own, in single receives and in batches.
+// brokenService checks that a backlog without any retries survives a service that rejects everything, with
+// its retention and a reason, and that each message keeps one id of its own, in single receives and in batches.
 func brokenService(t *testing.T, k kind, on target) {
 	const messages = 20
-	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0), RetentionSeconds: new(3600)})
 	s.send(numbered(0, messages)...)
 	var repaired atomic.Bool
 	var ids sync.Map
@@ -85,6 +85,16 @@ func brokenService(t *testing.T, k kind, on target) {
 	}, "--concurrency", "16")
 	s.await("messages are released", func(c client.Counts) bool { return c.ReleasedTotal+c.FailedTotal >= messages })
 	worker.awaitLog("401: wrong signature")
+	s.await("the queue reports deliveries without an ack", func(c client.Counts) bool { return c.UnackedSeconds > 1 })
+	reasons := ""
+	for _, m := range s.messages("") {
+		if reasons += m.Reason; m.ExpiresAt.Sub(m.CreatedAt) != time.Hour {
+			t.Errorf("the retention of %+v has restarted", m)
+		}
+	}
+	if !strings.Contains(reasons, "401: wrong signature") {
+		t.Error("no message has the reason")
+	}
 	repaired.Store(true)
 	if stats, ids := s.awaitIdle(), len(s.out.lines("new id")); stats.AckedTotal != messages || ids != messages {
 		t.Errorf("the service saw %d ids, and the queue is %+v", ids, stats.Stats)
@@ -92,8 +102,7 @@ func brokenService(t *testing.T, k kind, on target) {
 	worker.stop()
 }
 
-// retryAfter checks that Retry-After delays a message whether or not the failure counts, and that a worker
-// which is stopped during its pause leaves nothing leased.
+// retryAfter checks that Retry-After delays a message whether or not the failure counts.
 func retryAfter(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{})
 	s.send("500", "429", "503")
@@ -103,7 +112,7 @@ func retryAfter(t *testing.T, k kind, on target) {
 		w.Header().Set("Retry-After", "3600")
 		w.WriteHeader(status)
 	})
-	s.await("the worker pauses", func(c client.Counts) bool { return c.Delayed >= 2 && c.Visible == 0 })
+	s.await("the messages are delayed", func(c client.Counts) bool { return c.Delayed == 3 })
 	worker.stop()
 	for i, m := range s.messages("")[:2] {
 		if m.Retries != 1-i || m.VisibleAt.Sub(m.CreatedAt) < time.Hour {
@@ -111,6 +120,43 @@ func retryAfter(t *testing.T, k kind, on target) {
 		}
 	}
 	if stats := s.stats(); stats.Pending != 0 || stats.NackedTotal != 1 {
+		t.Errorf("the queue is %+v", stats.Stats)
+	}
+}
+
+// rejectedMessages checks that 422 fails a message at once, however many others have got it.
+func rejectedMessages(t *testing.T, k kind, on target) {
+	const messages = 50
+	s := newSite(t, k, on.nodes, client.Settings{})
+	var payloads []string
+	for i := range messages {
+		payloads = append(payloads, fmt.Sprint("invalid ", i))
+	}
+	s.send(payloads...)
+	worker := s.start("--concurrency", "4")
+	stats := s.await("all have failed", func(c client.Counts) bool { return c.Failed == messages })
+	worker.stop()
+	if requests := len(s.out.lines("start ")); requests != messages || stats.ReleasedTotal != 0 {
+		t.Errorf("after %d requests, the queue is %+v", requests, stats.Stats)
+	}
+}
+
+// refusedTenant checks that other tenants continue while one is told to stay away.
+func refusedTenant(t *testing.T, k kind, on target) {
+	const messages = 200
+	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
+	s.sendAs("large", numbered(0, 5*messages)...)
+	worker := s.startPosting(func(w http.ResponseWriter, r *http.Request, _ *process) {
+		if r.Header.Get("Spooler-Tenant") == "large" {
+			w.Header().Set("Retry-After", "3600")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+	}, "--concurrency", "4")
+	s.await("the worker sends only probes", func(c client.Counts) bool { return c.Delayed >= 10 })
+	s.sendAs("small", numbered(0, messages)...)
+	stats := s.await("the other tenant is served", func(c client.Counts) bool { return c.AckedTotal == messages })
+	worker.stop()
+	if stats.NackedTotal != 0 {
 		t.Errorf("the queue is %+v", stats.Stats)
 	}
 }

@@ -38,6 +38,21 @@ func isPipe(stream any) bool {
 	return err == nil && info.Mode()&os.ModeNamedPipe != 0
 }
 
+// isOwnInput reports whether a pipe or a file was redirected to this very command. Input that it shares with
+// its parent may belong to a loop around it, or never end. Only Linux can tell, so elsewhere it returns false.
+func isOwnInput(stdin io.Reader) bool {
+	f, ok := stdin.(*os.File)
+	if !ok {
+		return false
+	}
+	own, err := f.Stat()
+	if err != nil || !isPipe(f) && !own.Mode().IsRegular() {
+		return false
+	}
+	parents, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", os.Getppid()))
+	return err == nil && !os.SameFile(own, parents)
+}
+
 // readText reads and decodes a whole input.
 func readText(stdin io.Reader, path string) (textfile.Text, error) {
 	in, err := openInput(stdin, path)

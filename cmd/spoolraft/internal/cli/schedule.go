@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -52,7 +53,9 @@ func schedulePutCommand() *cobra.Command {
 		SuggestFor: []string{"create", "add", "update"},
 		Long: `Create or replace a schedule, and show its next three ticks. The cluster stores one message
 for each tick. An equal schedule is left unchanged, and a pause stays in effect. The payload
-is the argument, a file, or empty. See docs/guides/recurring-jobs.md.`,
+is the argument, a file, or empty. On Linux, it can also be piped to this command. Standard
+input that the command only inherits, as in a loop, is read only with --file -.
+See docs/guides/recurring-jobs.md.`,
 		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
   spoolraft schedule put poll --every 10s --topic feeds --missed all`,
 		Args: cobra.RangeArgs(1, 2),
@@ -79,10 +82,12 @@ is the argument, a file, or empty. See docs/guides/recurring-jobs.md.`,
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
 		}
-		if len(args) > 1 || file != "" {
+		if len(args) > 1 || file != "" || isOwnInput(c.InOrStdin()) {
 			if s.Payload, err = readPayload(c.InOrStdin(), args[1:], file); err != nil {
 				return err
 			}
+		} else if isPipe(c.InOrStdin()) {
+			fmt.Fprintln(c.ErrOrStderr(), "The payload is empty. To read it from standard input, add --file -.")
 		}
 		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.whole(), delay.whole(), m.Attributes, m.Group, m.Tenant
 		body, _ := json.Marshal(s) // All of its types encode.

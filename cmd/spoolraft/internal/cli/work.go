@@ -82,9 +82,10 @@ With --url, each message is posted to a service instead, and the status settles 
   2xx    ack
   422    fail
   other  nack, with the delay in Retry-After if there is one
-While the service is down, overloaded or misconfigured, messages return to the queue without
-using up their retries. Redirects are not followed. If SPOOLER_WEBHOOK_SECRET is set, requests
-are signed as Standard Webhooks.
+A refusal, such as 401, 429, 503 or no connection, uses no retry. After ten messages have failed
+in a row, no failure does, and the service gets one request a second until it answers again.
+Redirects are not followed. If SPOOLER_WEBHOOK_SECRET is set, requests are signed as Standard
+Webhooks.
 
 The first signal stops receiving and lets running jobs finish. A second signal, or the
 end of --drain-timeout, stops them and releases their messages without counting a retry.

@@ -2,7 +2,9 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +18,8 @@ const (
 	defaultPostTimeout = 5 * time.Minute
 	// settleFailover is how long a settlement waits for a silent node before it tries the next one.
 	settleFailover = 2 * time.Second
+	// upgradeCheckEvery is how often the worker tries again a request that an older cluster has rejected.
+	upgradeCheckEvery = time.Minute
 )
 
 // newService checks the arguments of "spoolraft work --url".
@@ -41,10 +45,16 @@ func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.S
 // postTo returns the handler of "spoolraft work --url". The first stop signal ends signaled, and the second
 // ends aborted.
 func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Service, api *client.Client) func(context.Context, *client.Delivery) error {
-	settler := api.WithRetries(client.DefaultRetryFor, settleFailover, w.onRetry)
+	settler := &postSettler{api: api.WithRetries(client.DefaultRetryFor, settleFailover, w.onRetry)}
 	return func(ctx context.Context, d *client.Delivery) error {
-		if !service.Wait(signaled) {
-			return releaseDelivery(ctx, api, d)
+		if !service.Admit(signaled, d) {
+			if signaled.Err() != nil {
+				return releaseDelivery(ctx, api, d)
+			}
+			if failure := settler.api.Release(ctx, d.Lease, 0); failure != nil {
+				w.noteOutage(failure) // The lease expires instead.
+			}
+			return client.ErrSettled
 		}
 		posting, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -59,7 +69,7 @@ func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Serv
 		case aborted.Err() != nil:
 			return releaseDelivery(ctx, api, d)
 		}
-		if failure := settler.Settle(ctx, settle); failure != nil {
+		if failure := settler.settle(ctx, settle); failure != nil {
 			w.noteOutage(failure)
 			return err
 		}
@@ -70,4 +80,24 @@ func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Serv
 		}
 		return client.ErrSettled
 	}
+}
+
+// postSettler settles the messages whose requests have failed.
+type postSettler struct {
+	api          *client.Client
+	plainUntilMs atomic.Int64 // until then, the cluster is taken to be too old for [client.Client.Postpone]
+}
+
+func (p *postSettler) settle(ctx context.Context, s client.Settle) error {
+	if s.Op != client.OpRelease {
+		return p.api.Settle(ctx, s)
+	}
+	if time.Now().UnixMilli() >= p.plainUntilMs.Load() {
+		err := p.api.Postpone(ctx, s.Lease, s.Delay, s.Reason)
+		if !errors.Is(err, client.Refused) || errors.Is(err, client.StaleToken) {
+			return err
+		}
+		p.plainUntilMs.Store(time.Now().Add(upgradeCheckEvery).UnixMilli())
+	}
+	return p.api.Release(ctx, s.Lease, s.Delay)
 }

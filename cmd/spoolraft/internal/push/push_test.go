@@ -1,6 +1,7 @@
 package push
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"log"
@@ -9,6 +10,8 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,89 +19,97 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-func TestAnHourOfFailuresCostsFewRetries(t *testing.T) {
+func numbered(n int, tenant string) *client.Delivery {
+	return &client.Delivery{ID: strconv.Itoa(n), CreatedAt: time.Now(), Metadata: client.Metadata{Tenant: tenant}}
+}
+
+func TestAnOutageGetsOnlyProbesAndCostsFewRetries(t *testing.T) {
 	for status, want := range map[int]int{
-		unreachable: 0, 301: 0, 401: 0, 405: 0, 429: 0, 503: 0,
-		403: 6, 404: 6, 502: 6,
-		noResponse: outageAfter + 6, 400: outageAfter + 6, 422: outageAfter + 6, 500: outageAfter + 6,
+		unreachable: 0, 301: 0, 401: 0, 405: 0, 407: 0, 429: 0, 503: 0,
+		403: 1, 404: 1, 502: 1,
+		noResponse: outageAfter, 400: outageAfter, 500: outageAfter,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var p policy
-			counted := 0
-			for i := range 3600 {
-				if op, delay := p.decide(strconv.Itoa(i%100), status, 0); op == client.OpNack || op == client.OpFail {
-					counted++
-				} else if op != client.OpRelease || delay <= 0 || delay > maxOutageDelay {
-					t.Fatalf("status %d gives operation %v with the delay %v", status, op, delay)
-				}
-				if paused := p.pauseLeft() > 0; paused != (want == 0) {
-					t.Fatalf("after status %d, paused is %v", status, paused)
-				}
-				time.Sleep(time.Second)
+			var ids, requests, counted atomic.Int64
+			p.decide(numbered(0, ""), 200, 0)
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+			defer cancel()
+			const slots = 8
+			var all sync.WaitGroup
+			for range slots {
+				all.Go(func() {
+					for ctx.Err() == nil {
+						id := int(ids.Add(1))
+						if d := numbered(id, strconv.Itoa(id%50)); p.admit(ctx, d.Tenant) {
+							requests.Add(1)
+							if op, _ := p.decide(d, status, 0); op != client.OpRelease {
+								counted.Add(1)
+							}
+						}
+					}
+				})
 			}
-			if counted != want {
-				t.Errorf("status %d counted %d retries, want %d", status, counted, want)
+			all.Wait()
+			if n := requests.Load(); n < 600 || n > 600+2*(outageAfter+slots) || counted.Load() != int64(want) {
+				t.Errorf("status %d got %d requests and counted %d retries, want %d", status, n, counted.Load(), want)
 			}
 		})
 	}
 }
 
-func TestBadMessagesUseTheirRetriesAfterAnOutage(t *testing.T) {
-	for _, status := range []int{noResponse, 400, 500} {
-		var p policy
-		for i := range 100 {
-			p.decide(strconv.Itoa(i), status, 0)
-		}
-		p.decide("good", 204, 0)
-		for i := range 100 {
-			if op, _ := p.decide(strconv.Itoa(i%(outageAfter-1)), status, 0); op != client.OpNack {
-				t.Fatalf("failure %d with status %d gives operation %v", i, status, op)
-			}
-		}
-	}
-}
-
-func TestAGatewayErrorCountsOnlyAfterASuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var p policy
-		for range 2 {
-			p.decide("good", 200, 0)
-			for _, want := range []client.Op{client.OpNack, client.OpRelease} {
-				if op, _ := p.decide("bad", 502, 0); op != want {
-					t.Errorf("the operation is %v, want %v", op, want)
-				}
-			}
-		}
-	})
-}
-
-func TestOneRefusedMessageStopsPausingTheOthers(t *testing.T) {
-	for status, want := range map[int]client.Op{302: client.OpNack, 401: client.OpNack, 429: client.OpRelease, 503: client.OpRelease} {
+func TestAnAnswerEndsAnOutage(t *testing.T) {
+	for status, want := range map[int]client.Op{204: client.OpAck, 422: client.OpFail} {
 		synctest.Test(t, func(t *testing.T) {
 			var p policy
-			for i := range 20 {
-				p.decide("good", 200, 0)
-				op, _ := p.decide("bad", status, 0)
-				if early := i < singledOutAfter; early != (p.pauseLeft() > 0) || early && op != client.OpRelease || !early && op != want {
-					t.Fatalf("refusal %d with status %d gives operation %v and a pause of %v", i, status, op, p.pauseLeft())
-				}
-				time.Sleep(minPause)
+			for i := range 100 {
+				p.decide(numbered(i, ""), 500, 0)
 			}
-			if op, delay := p.decide("bad", status, 0); op != client.OpRelease || delay != maxOutageDelay {
-				t.Errorf("without a success, status %d gives operation %v with the delay %v", status, op, delay)
+			var admitted atomic.Int64
+			for range 5 {
+				go func() {
+					if p.admit(t.Context(), "") {
+						admitted.Add(1)
+					}
+				}()
+			}
+			synctest.Wait()
+			for i := range 100 {
+				if op, _ := p.decide(numbered(i, ""), status, 0); op != want {
+					t.Fatalf("status %d gives operation %v", status, op)
+				}
+			}
+			if synctest.Wait(); admitted.Load() != 5 {
+				t.Errorf("%d of 5 waiting messages continue", admitted.Load())
+			}
+			for i := range 100 {
+				if op, _ := p.decide(numbered(i%(outageAfter-1), ""), 500, 0); op != client.OpNack {
+					t.Fatalf("failure %d of a few bad messages gives operation %v", i, op)
+				}
 			}
 		})
 	}
 }
 
-func TestRetryAfterPausesAllRequests(t *testing.T) {
+func TestARefusedTenantHoldsUpNoOther(t *testing.T) {
+	var p policy
+	for i := range 100 {
+		if op, delay := p.decide(numbered(i, "large"), 429, time.Hour); op != client.OpRelease || delay != time.Hour {
+			t.Fatalf("a refusal gives operation %v with the delay %v", op, delay)
+		}
+	}
+	for range 100 {
+		if outage, _ := p.claimRequest("small"); outage != nil {
+			t.Fatal("another tenant must wait")
+		}
+	}
+}
+
+func TestARefusedMessageWaitsLongerAsItAges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s Service
-		for asked, want := range map[time.Duration]time.Duration{0: minPause, 7 * time.Second: 7 * time.Second, time.Hour: maxPause} {
-			s.policy.decide("a", 429, asked)
-			s.policy.decide("b", 503, 0)
-			if start := time.Now(); !s.Wait(t.Context()) || time.Since(start) != want {
-				t.Errorf("Retry-After %v pauses for %v", asked, time.Since(start))
+		for age, want := range map[time.Duration]time.Duration{-time.Hour: time.Second, time.Minute: 6 * time.Second, time.Hour: time.Minute} {
+			if _, delay := new(policy).decide(&client.Delivery{CreatedAt: time.Now().Add(-age)}, 503, 0); delay != want {
+				t.Errorf("at the age of %v, the delay is %v", age, delay)
 			}
 		}
 	})

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
 const (
@@ -58,14 +57,10 @@ func New(config Config) (*Service, error) {
 	}}, nil
 }
 
-// Wait waits while the service should get no requests. It returns false if ctx ends first.
-func (s *Service) Wait(ctx context.Context) bool {
-	for left := s.policy.pauseLeft(); left > 0; left = s.policy.pauseLeft() {
-		if !sleep.For(ctx, left) {
-			return false
-		}
-	}
-	return true
+// Admit reports whether a message may be posted. During an outage, it takes up to a second. If it returns
+// false, the message should be released without a delay.
+func (s *Service) Admit(ctx context.Context, d *client.Delivery) bool {
+	return s.policy.admit(ctx, d.Tenant)
 }
 
 // Post delivers a message and returns its settlement. Unless that is an ack, the error says what went wrong.
@@ -75,8 +70,8 @@ func (s *Service) Post(ctx context.Context, d *client.Delivery) (client.Settle, 
 	if status <= noResponse && ctx.Err() != nil { // The worker gave up, which says nothing about the service.
 		return settle, err
 	}
-	settle.Op, settle.Delay = s.policy.decide(d.ID, status, retryAfter)
-	if settle.Op == client.OpNack || settle.Op == client.OpFail {
+	settle.Op, settle.Delay = s.policy.decide(d, status, retryAfter)
+	if err != nil {
 		settle.Reason = err.Error()
 	}
 	return settle, err

@@ -1,0 +1,52 @@
+//go:build browser
+
+package console
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/spoolraft/spoolraft/client"
+)
+
+// A consumer returns every message at once, so each listed handle is outdated before the console can use it.
+func TestAQueueThatFinishesNothing(t *testing.T) {
+	node, _, c := startNode(t)
+	fill(t, c, "jobs", 0)
+	for range 3 {
+		_, err := c.Send(t.Context(), "jobs", client.Message{Payload: []byte("circling")})
+		must(t, err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	var consumer sync.WaitGroup
+	defer consumer.Wait()
+	defer stop()
+	consumer.Go(func() {
+		for ctx.Err() == nil {
+			if d, _ := c.Receive(ctx, "jobs", time.Second); d != nil {
+				_ = c.Postpone(ctx, d.Lease, 0, "the service is busy") // The page shows whether it worked.
+			}
+		}
+	})
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("", "Sign in to spoolraft")
+	b.write("", "dev"+kb.Enter)
+	b.see("Healthy")
+	// The notices need a minute of deliveries, so the statistics are made to say that.
+	b.await("the statistics are older", `(() => {
+		const parse = Response.prototype.json;
+		Response.prototype.json = async function () {
+			return JSON.parse(JSON.stringify(await parse.call(this)), (name, value) => name === 'unackedSeconds' ? value + 60 : value);
+		};
+		return true;
+	})()`)
+	b.see("Messages are delivered, but none is acked.")
+	b.press("jobs in spool")
+	b.see("This queue finishes nothing.")
+	b.shows("tbody", `(circling[^]*){3}`)
+	b.see("the service is busy")
+}

@@ -1,7 +1,7 @@
 """Usage: pack.py VERSION DIRECTORY
 
-Wraps each binary DIRECTORY/spoolraft-OS-ARCH in a wheel and an npm package, and adds the npm package that selects
-one by platform. The same input always gives the same files.
+Wraps each binary DIRECTORY/spoolraft-OS-ARCH in a wheel, and all of them in one npm package, whose lock file entry
+then suits every platform. The same input always gives the same files.
 """
 
 import base64
@@ -88,18 +88,18 @@ def write_npm(directory: Path, version: str, name: str, files: dict[str, bytes],
 
 
 def pack(version: str, directory: Path) -> None:
-    packages = {}
+    binaries = {}
     for platform, (npm_platform, wheel_tags) in PLATFORMS.items():
         if not (path := directory / f"spoolraft-{platform}").exists():
             continue
-        binary, name, (system, cpu) = path.read_bytes(), f"{NAME}-{npm_platform}", npm_platform.split("-")
+        binary = binaries[f"bin/{npm_platform}/spoolraft"] = path.read_bytes()
         write_wheel(directory, version, wheel_tags, binary)
-        write_npm(directory, version, name, {"bin/spoolraft": binary}, os=[system], cpu=[cpu], preferUnplugged=True)
-        packages[name] = version
-    if not packages:
+        # Installation scripts that were written for an earlier release name this archive too.
+        write_npm(directory, version, f"{NAME}-{npm_platform}", {"bin/spoolraft": binary}, preferUnplugged=True)
+    if not binaries:
         sys.exit(f"Nothing was packed, because {directory} has no binary such as spoolraft-linux-amd64.")
     scripts = {path.name: path.read_bytes() for path in sorted(HERE.glob("npm/*.js"))}
-    write_npm(directory, version, NAME, scripts, bin={"spoolraft": "cli.js"}, optionalDependencies=packages)
+    write_npm(directory, version, NAME, scripts | binaries, bin={"spoolraft": "cli.js"}, preferUnplugged=True)
 
 
 if __name__ == "__main__":

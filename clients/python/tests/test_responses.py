@@ -102,7 +102,9 @@ def test_a_rejected_feature_is_used_again_once_it_is_listed(
 @pytest.mark.parametrize(
     "fields",
     [
-        {"payload": {"id": 1}},
+        {"payload": {"ids": {1}}},
+        {"payload": [float("nan")]},
+        {"payload": None},
         {"dedup_key": 7},
         {"dedup_key": ""},
         {"dedup_key": "a\r\nb: c"},

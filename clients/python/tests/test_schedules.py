@@ -23,3 +23,11 @@ def test_a_mistake_names_its_field(spool: Spool) -> None:
         spool.client.put_schedule("nightly", cron="@daily", time_zone="Berlin", queue="q")
     with pytest.raises(ValueError, match="whole number"):
         spool.client.put_schedule("poll", every=0.5, queue="q")
+
+
+def test_schedules_are_listed_and_paused(spool: Spool) -> None:
+    client = spool.client
+    client.put_schedule("monthly", {"kind": "ü"}, cron="0 0 L * *", queue="q")
+    assert client.pause_schedule("monthly")["state"] == "paused"
+    assert [(s["name"], s["payload"]) for s in client.list_schedules()] == [("monthly", '{"kind":"ü"}')]
+    assert client.resume_schedule("monthly")["state"] == "active"

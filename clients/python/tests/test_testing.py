@@ -149,3 +149,12 @@ def test_a_killed_test_leaves_nothing(tmp_path: Path) -> None:
     env = {**os.environ, "TMPDIR": str(tmp_path)}
     assert subprocess.run([sys.executable, "-B", "-c", source], cwd=tmp_path, env=env).returncode == -9
     until(lambda: not any(tmp_path.iterdir()))
+
+
+def test_drain_returns_after_the_dead_letters_have_moved(own: Spool) -> None:
+    own.client.create_queue("dead")
+    own.client.update_queue("q", deadLetterQueue="dead")
+    own.client.send_batch("q", [Message("not JSON", group="g")] * 10 + [Message({"id": 1}, group="g")])
+    seen = []
+    assert len(own.drain("q", lambda delivery: seen.append(delivery.data), allow_failures=True)) == 11
+    assert (len(own.sent("dead")), seen) == (10, [{"id": 1}])

@@ -1,12 +1,12 @@
+const { existsSync } = require("node:fs");
+const { join } = require("node:path");
+
 /** Returns the path of the spoolraft program for this platform. */
 exports.binaryPath = function binaryPath() {
-  const name = `spoolraft-server-${process.platform}-${process.arch}`;
-  try {
-    return require.resolve(`${name}/bin/spoolraft`);
-  } catch (cause) {
-    throw new Error(
-      `The package ${name} is not installed. Install it beside spoolraft-server. It exists for Linux and macOS on x64 and arm64.`,
-      { cause },
-    );
-  }
+  const platform = `${process.platform}-${process.arch}`;
+  const path = join(__dirname, "bin", platform, "spoolraft");
+  if (existsSync(path)) return path;
+  throw new Error(
+    `This package has no server for ${platform}. Build one with Go, and set SPOOLRAFT_BINARY to its path.`,
+  );
 };

@@ -87,13 +87,35 @@ export function requestError(error: unknown): SpoolraftError {
   throw error;
 }
 
-/** Returns the failure reason for anything that can be thrown. */
+const MAX_CAUSES = 4;
+
+/** Returns the failure reason for anything that can be thrown, followed by the causes that it does not mention. */
 export function describe(error: unknown): string {
+  let text = describeAlone(error);
+  try {
+    for (let i = 0, cause = causeOf(error); i < MAX_CAUSES && cause !== undefined; i++, cause = causeOf(cause)) {
+      const own = describeAlone(cause);
+      if (!text.includes((isError(cause) && cause.message) || own)) text += `, caused by ${own}`;
+    }
+  } catch {
+    // A cause that cannot be read adds nothing.
+  }
+  return text;
+}
+
+function isError(value: unknown): value is Error {
+  return value instanceof Error || types.isNativeError(value);
+}
+
+function causeOf(error: unknown): unknown {
+  return isError(error) ? error.cause : undefined;
+}
+
+function describeAlone(error: unknown): string {
   try {
     if (error instanceof PermanentError && error.message) return String(error.message);
-    if (error instanceof AggregateError && !error.message) return error.errors.map(describe).join("; ");
-    const printable = typeof error === "string" || error instanceof Error || types.isNativeError(error);
-    return printable ? String(error) : inspect(error, { breakLength: Infinity });
+    if (error instanceof AggregateError && !error.message) return error.errors.map(describeAlone).join("; ");
+    return typeof error === "string" || isError(error) ? String(error) : inspect(error, { breakLength: Infinity });
   } catch {
     return "an error that cannot be printed";
   }

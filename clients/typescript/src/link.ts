@@ -2,7 +2,7 @@
 
 import http from "node:http";
 import https from "node:https";
-import { createSecureContext } from "node:tls";
+import { createSecureContext, type TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { Config } from "./config.js";
 import { describe, OutcomeUnknownError, UnavailableError } from "./errors.js";
@@ -102,7 +102,9 @@ export class Link {
         resolve(result);
       };
       const fail = (cause: unknown, timedOut = false) => {
-        finish(this.#failure(request, connected, cause, timedOut));
+        const failure = this.#failure(request, connected, cause, timedOut);
+        failure.untrusted = !connected && Boolean((outgoing.socket as TLSSocket | null)?.authorizationError);
+        finish(failure);
       };
       const watch = setInterval(async () => {
         if (now() >= pace.end) return fail(pace.limits.signal?.reason ?? "the call ran out of time");
@@ -116,16 +118,19 @@ export class Link {
         probeAt = checkedAt + timeout / 4;
         if (await this.probe(timeout)) progress();
       }, TICK);
-      const write = (rest: Buffer | undefined) => {
-        if (ended) return;
+      const sent = () => {
         progress();
         bufferedUntil = now() + bufferedFor(request, pace);
+      };
+      const write = (rest: Buffer | undefined) => {
+        if (ended) return;
+        if (connected) sent();
         if (!rest || rest.length <= 2 * LARGE_BODY) outgoing.end(rest);
         else outgoing.write(rest.subarray(0, 2 * LARGE_BODY), (error) => error || write(rest.subarray(2 * LARGE_BODY)));
       };
-      const begin = () => {
+      const onConnect = () => {
         connected = true;
-        write(request.body);
+        sent();
       };
 
       outgoing.on("error", fail);
@@ -135,9 +140,11 @@ export class Link {
           socket.unref();
           watch.unref();
         }
-        if (!socket.writable) fail("the node had closed the connection");
-        else if (socket.connecting) socket.once(this.#secure ? "secureConnect" : "connect", begin);
-        else begin();
+        if (!socket.writable) return fail("the node had closed the connection");
+        if (socket.connecting) socket.once(this.#secure ? "secureConnect" : "connect", onConnect);
+        else onConnect();
+        // Node holds the bytes back until it is connected. HTTP mocks connect only once they have the request.
+        write(request.body);
       });
       outgoing.on("response", (incoming) => {
         const pieces: Buffer[] = [];

@@ -92,10 +92,21 @@ function encodePayload(payload: unknown): Buffer {
 
 /** Rejects the values that JSON.stringify would silently turn into `{}` or null. */
 function rejectLoss(key: string, value: unknown): unknown {
-  const type = typeof value === "object" && typeOf(value);
-  const emptied = type && ["Promise", "Map", "Set", "ArrayBuffer", "Blob", "File"].includes(type);
-  if (!emptied && (typeof value !== "number" || Number.isFinite(value))) return value;
+  const type =
+    typeof value === "object" && value !== null && hidesContent(value) && (value.constructor?.name || "object");
+  if (!type && (typeof value !== "number" || Number.isFinite(value))) return value;
   throw new TypeError(
     `JSON cannot hold the ${type || value} in ${key ? `the field ${key}` : "the payload"}, so nothing was sent. Convert it first.`,
+  );
+}
+
+/** Reports whether an object is of a class that keeps its content where JSON.stringify does not look. */
+function hidesContent(value: object): boolean {
+  if (Array.isArray(value) || types.isBoxedPrimitive(value)) return false;
+  const prototype = Object.getPrototypeOf(value);
+  const plain = prototype === null || Object.getPrototypeOf(prototype) === null;
+  if (plain) return false;
+  return (
+    Object.keys(value).length === 0 || ["Promise", "Map", "Set", "ArrayBuffer", "Blob", "File"].includes(typeOf(value))
   );
 }

@@ -9,6 +9,8 @@ export class Lease {
   /** When it may join the renewal of another lease. */
   earliest = 0;
   due = 0;
+  /** It is left to expire unless this is reset in time. */
+  suspended = false;
 
   constructor(
     readonly token: string,
@@ -43,7 +45,7 @@ export class Renewer {
   async run(onError?: (error: SpoolraftError) => void): Promise<void> {
     for (; !this.closed; await sleep(TICK)) {
       const time = now();
-      const ready = [...this.leases].filter((lease) => lease.earliest <= time && time < lease.deadline);
+      const ready = [...this.leases].filter((lease) => !lease.suspended && lease.earliest <= time && !lease.lost);
       if (!ready.some((lease) => lease.due <= time)) continue;
       let failure: SpoolraftError | undefined;
       for (const [i, result] of (await this.#renew(ready)).entries()) {

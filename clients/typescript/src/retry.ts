@@ -39,6 +39,8 @@ export class Failure {
   readonly timedOut: boolean;
   /** A success would have left a receipt. */
   receipt = false;
+  /** The node's certificate was rejected, which waiting does not change. */
+  untrusted = false;
 
   constructor(
     readonly error: SpoolraftError,
@@ -95,6 +97,7 @@ export class Pace {
   /** The first attempt went to the leader, and is not part of a round. */
   shortcut = false;
   #pause = FIRST_PAUSE;
+  #untrustedInARow = 0;
 
   constructor(
     readonly config: RetryConfig,
@@ -119,6 +122,8 @@ export class Pace {
   async next(failure: Failure): Promise<boolean> {
     const tried = this.attempts - Number(this.shortcut);
     this.timedOut = failure.timedOut;
+    this.#untrustedInARow = failure.untrusted && tried > 0 ? this.#untrustedInARow + 1 : 0;
+    if (this.#untrustedInARow >= this.config.nodes.length) return false;
     if (!failure.tryElsewhere || (tried > 0 && tried % this.config.nodes.length === 0)) {
       const pause = failure.retryable ? failure.error.retryAfterMs || this.#pause : ERROR_PAUSE;
       const resume = now() + pause * (1 + Math.random() / 2);

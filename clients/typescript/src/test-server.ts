@@ -33,7 +33,8 @@ function start(): Promise<string> {
     let log = "";
     process.on("exit", () => server.kill());
     server.on("error", (cause) => {
-      const advice = "Run npm install --save-dev spoolraft-server, or set SPOOLRAFT_BINARY to the server's path.";
+      const advice =
+        "Install the file spoolraft-server-VERSION.tgz of a release, which is not on npm, or set SPOOLRAFT_BINARY to the server's path.";
       reject(new Error(`The test server ${binary} could not be started. ${advice}`, { cause }));
     });
     server.on("close", () => reject(new Error(`The test server ${binary} exited before it was ready:\n${log}`)));

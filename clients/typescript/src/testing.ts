@@ -10,11 +10,13 @@ import type { Response } from "./link.js";
 import { expectStatus, resource } from "./requests.js";
 import type { MessageInfo, Queue } from "./resources.js";
 import { serverUrl } from "./test-server.js";
-import { sleep } from "./time.js";
+import { now, sleep } from "./time.js";
 import { type Handler, handle } from "./worker/handler.js";
 
 const LEASE = 24 * 3600_000; // It outlasts a pause in a debugger.
 const MAX_DELIVERIES = 100;
+const MOVE_WITHIN = 60_000;
+const POLL_EVERY = 5;
 
 export interface DrainOptions {
   /** Calls the handler a second time after each success, to prove that it is idempotent. */
@@ -108,7 +110,29 @@ class TestSpool<P extends object = AnyPayloads> {
     return attempts;
   }
 
+  /** Returns nothing only once all dead letters have moved, which may unblock an ordered group. */
   async #next(queue: string): Promise<Received | undefined> {
+    const item = await this.#receive(queue);
+    if (item) return item;
+    for (const deadline = now() + MOVE_WITHIN; await this.#hasDeadLetters(queue); await sleep(POLL_EVERY)) {
+      if (now() > deadline) throw new Error(`The failed messages of ${queue} did not move to its dead-letter queue.`);
+    }
+    return this.#receive(queue);
+  }
+
+  /** Reports whether the server has yet to move failed messages, which it does in the background. */
+  async #hasDeadLetters(queue: string): Promise<boolean> {
+    const { stats, settings } = await this.client.getQueue(queue);
+    if (stats.failed === 0 || !settings.deadLetterQueue) return false;
+    try {
+      return (await this.client.getQueue(settings.deadLetterQueue)).state === "active";
+    } catch (error) {
+      if (hasKind(error, "queue_not_found")) return false;
+      throw error;
+    }
+  }
+
+  async #receive(queue: string): Promise<Received | undefined> {
     const request = this.client.requests.receive({ queue, key: randomUUID(), count: 1, waitMs: 0, leaseMs: LEASE });
     for (;;) {
       const result = await this.client.call(request).catch(requestError);

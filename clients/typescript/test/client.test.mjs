@@ -170,3 +170,17 @@ test("schedules", async (t) => {
   await client.deleteSchedule("often");
   assert.deepEqual(await client.listSchedules(), []);
 });
+
+test("a payload that JSON would empty is rejected", async (t) => {
+  const { client } = await withQueue(t);
+  class Hidden {
+    #id = 1;
+    get id() {
+      return this.#id;
+    }
+  }
+  for (const value of [new Error("a"), new FormData(), new URLSearchParams("a=b"), /a/, new Hidden(), new Map()]) {
+    await assert.rejects(client.send("q", { value }), { name: "TypeError", message: /in the field value/ });
+  }
+  await client.send("q", [{}, [], Object.create(null), new Date(), new URL("http://a"), null]);
+});

@@ -65,3 +65,12 @@ test("drain rejects a queue that would never be empty", async (t) => {
     /paused/,
   );
 });
+
+test("drain returns after the dead letters have moved and their groups have continued", async (t) => {
+  const spool = await withQueue(t);
+  await spool.client.createQueue("dead");
+  await spool.client.updateQueue("q", { maxRetries: 0, deadLetterQueue: "dead" });
+  await spool.client.sendBatch("q", Array(10).fill({ payload: "a", group: "g" }));
+  assert.equal((await spool.drain("q", () => assert.fail(), { allowFailures: true })).length, 10);
+  assert.equal((await spool.sent("dead")).length, 10);
+});

@@ -1,5 +1,14 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { Agent } from "node:http";
+import { createConnection } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Duplex } from "node:stream";
 import { test } from "node:test";
+import { createServer } from "node:tls";
 import { block, connect, scripted, stored, until } from "./rig.mjs";
 
 const keyed = { dedupKey: "k" };
@@ -31,6 +40,39 @@ test("a send without a key fails over only if it certainly had no effect", async
 test("a failed TLS handshake has sent nothing", async (t) => {
   const client = connect((await healthy(t)).url.replace("http", "https"), { retryForMs: 0 });
   await assert.rejects(client.send("q", "a"), { name: "UnavailableError" });
+});
+
+test("an untrusted certificate is reported after one attempt at each node", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "spoolraft-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  execFileSync(process.env.SPOOLRAFT_BINARY, ["cert", "dev", "certs"], { cwd: directory, stdio: "ignore" });
+  const [key, cert] = ["tls.key", "tls.crt"].map((name) => readFileSync(join(directory, "certs/n1", name)));
+  const server = createServer({ key, cert });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const nodes = ["a", "b"].map((path) => `https://127.0.0.1:${server.address().port}/${path}`);
+  await assert.rejects(connect(nodes).send("q", "a"), {
+    name: "UnavailableError",
+    message: /after 2 attempts.*certificate/,
+  });
+});
+
+test("a request is written to a socket that connects only afterward, as those of HTTP mocks do", async (t) => {
+  const { url } = await healthy(t);
+  t.mock.method(Agent.prototype, "createConnection", ({ port, host }) => {
+    const real = createConnection(port, host);
+    const socket = new Duplex({
+      read() {},
+      write(piece, _, done) {
+        socket.emit("connect");
+        real.write(piece, done);
+      },
+    });
+    t.after(() => real.destroy());
+    real.on("data", (piece) => socket.push(piece));
+    return Object.assign(socket, { connecting: true, setTimeout() {}, setKeepAlive() {}, unref() {} });
+  });
+  await connect(url, { retryForMs: 0 }).send("q", "a");
 });
 
 test("an unknown outcome survives a later rejection", async (t) => {

@@ -19,15 +19,22 @@ async function work({ client, stats }, handler, options, done = ({ total, failed
   return errors;
 }
 
-/** Starts a process whose handler prints each payload. At "block", it blocks the event loop until its input ends. */
+/**
+ * Starts a process whose handler prints each payload. At "block", it blocks the event loop until its input ends.
+ * At "wait", it waits for that.
+ */
 function startBlocking(t, { env }, options) {
   const source = `
     import { execSync } from "node:child_process";
     import { writeSync } from "node:fs";
     import { Client, Worker } from "spoolraft";
+    let unblock;
     await new Worker(new Client(), "q", async ({ text }) => {
       writeSync(1, text + " ");
-      if (text === "block") execSync("cat", { stdio: "inherit" });
+      if (text === "wait") await new Promise((resolve) => (unblock = resolve));
+      if (text !== "block") return;
+      execSync("cat", { stdio: "inherit" });
+      unblock?.();
     }, ${JSON.stringify(options)}).run();`;
   const child = spawn(process.execPath, ["--input-type=module", "-e", source], { env: { ...process.env, ...env } });
   child.printed = "";
@@ -66,6 +73,40 @@ describe("a worker", { concurrency: true }, () => {
     assert.equal(next.state, "visible");
     child.stdin.end();
     await until(async () => (await spool.stats()).ackedTotal === 1);
+  });
+
+  test("charges none of several handlers for a blocked event loop", async (t) => {
+    const spool = await withQueue(t, { maxRetries: 0 });
+    await spool.client.send("q", "wait");
+    const child = startBlocking(t, spool, { concurrency: 2, timeoutMs: 5000 });
+    await until(() => child.printed.includes("wait"));
+    await spool.client.send("q", "block");
+    await until(() => child.printed.includes("block"));
+    const overdue = Date.parse((await spool.stats()).sampledAt) + 10_000;
+    await until(async () => Date.parse((await spool.stats()).sampledAt) > overdue);
+    child.stdin.end();
+    await until(async () => (await spool.stats()).pending === 0);
+    assert.equal((await spool.stats()).ackedTotal, 2);
+  });
+
+  test("lets the leases of several handlers expire if the event loop stays blocked", async (t) => {
+    const spool = await withQueue(t, { maxRetries: 0, leaseTimeoutSeconds: 5 });
+    await spool.client.send("q", "wait");
+    const child = startBlocking(t, spool, { concurrency: 2, timeoutMs: 5000 });
+    await until(() => child.printed.includes("wait"));
+    await spool.client.send("q", "block");
+    await until(async () => (await spool.stats()).failed === 2);
+    child.stdin.end();
+    assert.equal((await spool.stats()).nackedTotal, 0);
+  });
+
+  test("keeps the causes of an error in its reason", async (t) => {
+    const spool = await withQueue(t, { maxRetries: 0 });
+    await spool.client.send("q", "a");
+    const cause = new Error("refused");
+    cause.cause = cause;
+    await work(spool, () => Promise.reject(new TypeError("fetch failed", { cause })));
+    assert.equal((await spool.client.listMessages("q"))[0].reason, "TypeError: fetch failed, caused by Error: refused");
   });
 
   test("survives whatever its callbacks throw", async (t) => {

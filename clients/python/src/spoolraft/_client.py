@@ -7,7 +7,7 @@ import math
 import os
 import secrets
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal, TypeVar
 
@@ -16,8 +16,8 @@ import urllib3
 from ._batch import Batch, Item, Outcomes
 from ._errors import BatchError, Error
 from ._lease import Receive
-from ._messages import Delivery, Message, Sent, Settlement, check_seconds, without_none
-from ._requests import Destination, Requests, attributes_header
+from ._messages import Delivery, Message, Payload, Sent, Settlement, check_seconds, without_none
+from ._requests import Destination, Page, Requests, attributes_header
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
@@ -168,12 +168,15 @@ class Client:
 
     def list_topics(self, *, timeout: float | None = None) -> list[dict[str, Any]]:
         """Returns all topics by name, without their subscriptions."""
+        return self._list(self._requests.topics, timeout)
+
+    def _list(self, request: Callable[[str | None], Request[Page]], timeout: float | None) -> list[dict[str, Any]]:
         end = _end(timeout)
-        topics, after = self._call(self._requests.topics(None), end)
+        items, after = self._call(request(None), end)
         while after:
-            page, after = self._call(self._requests.topics(after), end)
-            topics += page
-        return topics
+            page, after = self._call(request(after), end)
+            items += page
+        return items
 
     def delete_topic(self, topic: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
         """Deletes a topic with its subscriptions and deduplication keys. Its copies stay in their queues."""
@@ -211,7 +214,7 @@ class Client:
     def put_schedule(
         self,
         name: str,
-        payload: bytes | str = b"",
+        payload: Payload = b"",
         *,
         cron: str | None = None,
         time_zone: str | None = None,
@@ -241,6 +244,18 @@ class Client:
         """Returns a schedule with its `state`, `lastTick` and `nextTicks`."""
         return self._call(self._requests.schedule(name), _end(timeout))
 
+    def list_schedules(self, *, timeout: float | None = None) -> list[dict[str, Any]]:
+        """Returns all schedules by name."""
+        return self._list(self._requests.schedules, timeout)
+
+    def pause_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+        """Stops a schedule. It stores no message after this has returned."""
+        return self._call(self._requests.change_schedule(name, "pause"), _end(timeout))
+
+    def resume_schedule(self, name: str, *, timeout: float | None = None) -> dict[str, Any]:
+        """Ends a pause. The ticks during the pause are not sent."""
+        return self._call(self._requests.change_schedule(name, "resume"), _end(timeout))
+
     def delete_schedule(self, name: str, *, missing_ok: bool = False, timeout: float | None = None) -> None:
         """Deletes a schedule. The messages that it has sent stay in their queues."""
         self._delete(self._requests.delete_schedule(name), "schedule_not_found" if missing_ok else None, timeout)
@@ -248,7 +263,7 @@ class Client:
     def send(
         self,
         queue: str,
-        payload: bytes | str,
+        payload: Payload,
         *,
         dedup_key: str | None = None,
         delay: float = 0,
@@ -265,7 +280,7 @@ class Client:
     def publish(
         self,
         topic: str,
-        payload: bytes | str,
+        payload: Payload,
         *,
         dedup_key: str | None = None,
         delay: float = 0,

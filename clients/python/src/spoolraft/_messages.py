@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import json
 import math
 import re
 from collections.abc import Mapping
@@ -11,10 +12,11 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
-from ._errors import Cancelled
+from ._errors import Cancelled, Permanent
 from ._state import LeaseState
 
 Json = dict[str, Any]
+Payload = bytes | str | dict[str, Any] | list[Any]
 
 MAX_REASON_BYTES = 256
 MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
@@ -23,9 +25,9 @@ NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
 
 @dataclass(frozen=True)
 class Message:
-    """A message to send or publish. Text is sent as UTF-8, and `delay` is in seconds."""
+    """A message to send or publish. Text is sent as UTF-8, and a dict or list as JSON. `delay` is in seconds."""
 
-    payload: bytes | str
+    payload: Payload
     dedup_key: str | None = None
     delay: float = 0
     attributes: Mapping[str, str] | None = None
@@ -34,8 +36,7 @@ class Message:
     tenant: str | None = None
 
     def __post_init__(self) -> None:
-        if not isinstance(self.payload, bytes | str):
-            raise TypeError(f"the payload must be bytes or str, not {type(self.payload).__name__}; serialize it first")
+        object.__setattr__(self, "payload", serialize(self.payload))
         for name in ("dedup_key", "group", "traceparent", "tenant"):
             value = getattr(self, name)
             if value is not None and not isinstance(value, str):
@@ -52,7 +53,8 @@ class Message:
     @property
     def body(self) -> bytes:
         """The payload as it is stored."""
-        return self.payload.encode() if isinstance(self.payload, str) else self.payload
+        payload = serialize(self.payload)
+        return payload.encode() if isinstance(payload, str) else payload
 
 
 @dataclass(frozen=True)
@@ -92,6 +94,14 @@ class Delivery:
         """The payload, decoded as UTF-8."""
         return self.payload.decode()
 
+    @property
+    def data(self) -> Any:
+        """The payload, decoded as JSON. It raises Permanent if the payload is not JSON."""
+        try:
+            return json.loads(self.payload)
+        except ValueError as e:
+            raise Permanent(f"the payload is not JSON: {e}") from e
+
     def raise_if_cancelled(self) -> None:
         """Raises Cancelled after the handler's timeout, the worker's drain timeout or the loss of the lease."""
         self.sleep(0)
@@ -121,6 +131,17 @@ class Settlement:
             raise TypeError(f"reason must be a str, not {type(self.reason).__name__}")
         if self.reason and self.op not in ("nack", "fail"):
             raise ValueError(f"reason applies only to nack and fail, not to {self.op}")
+
+
+def serialize(payload: Payload) -> bytes | str:
+    if isinstance(payload, bytes | str):
+        return payload
+    if not isinstance(payload, dict | list):
+        raise TypeError(f"the payload must be bytes, str, dict or list, not {type(payload).__name__}; convert it first")
+    try:
+        return json.dumps(payload, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    except (TypeError, ValueError) as e:
+        raise TypeError(f"JSON cannot hold the payload, so nothing was sent: {e}") from e
 
 
 def check_seconds(name: str, value: float | None, *, zero: bool = False, infinite: bool = False) -> None:

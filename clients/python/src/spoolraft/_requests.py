@@ -84,6 +84,12 @@ class Requests:
         body = _encode(without_none(fields) | encode_message(message))
         return Request("PUT", self._schedule(name), _read_schedule, headers=JSON_HEADERS, body=body)
 
+    def schedules(self, after: str | None) -> Request[Page]:
+        return Request("GET", f"{self._spool}/schedules", _read_page, {"limit": MAX_PAGE, "after": after})
+
+    def change_schedule(self, name: str, verb: str) -> Request[Json]:
+        return Request("POST", f"{self._schedule(name)}/{verb}", _read_schedule)
+
     def delete_schedule(self, name: str) -> Request[None]:
         return Request("DELETE", self._schedule(name), _read_nothing, idempotent=False)
 

@@ -30,6 +30,8 @@ __all__ = ["Attempt", "Spool"]
 
 _LEASE = 24 * 3600  # outlasts a session in a debugger without renewals
 _MAX_DELIVERIES = 100  # of one message, after which a drain is considered endless
+_POLL_EVERY = 0.005
+_MAX_POLLS = 12_000  # a count, because the test may have frozen the clock
 
 
 @dataclass
@@ -156,6 +158,29 @@ class Spool:
                 raise RuntimeError(text) from attempt.error
 
     def _next(self, queue: str) -> Delivery | None:
+        """Returns None only once all dead letters have moved, which may unblock an ordered group."""
+        if delivery := self._receive(queue):
+            return delivery
+        for _ in range(_MAX_POLLS):
+            if not self._has_dead_letters(queue):
+                return self._receive(queue)
+            time.sleep(_POLL_EVERY)
+        raise RuntimeError(f"The failed messages of {queue} did not move to its dead-letter queue.")
+
+    def _has_dead_letters(self, queue: str) -> bool:
+        """Reports whether the server has yet to move failed messages, which it does in the background."""
+        source = self.client.get_queue(queue)
+        target = source["settings"].get("deadLetterQueue")
+        if not target or not source["stats"]["failed"]:
+            return False
+        try:
+            return bool(self.client.get_queue(target)["state"] == "active")
+        except Error as e:
+            if e.kind != "queue_not_found":
+                raise
+            return False
+
+    def _receive(self, queue: str) -> Delivery | None:
         while True:
             request = self.client._requests.receive(queue, secrets.token_hex(16), 1, 0, _LEASE)
             try:

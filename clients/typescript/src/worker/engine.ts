@@ -27,6 +27,7 @@ const REPORT_AFTER = 10_000; // A receive is retried for this long before its fa
 const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drain deadline or the end of its lease.
 const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
 const MAX_HELD = 1000; // This many failed messages may wait out their backoff without occupying a slot.
+const BLOCKED_AFTER = 2 * TICK; // An event loop that takes longer to respond counts as blocked.
 const LONGEST_BACKOFF = 300_000;
 
 interface Job {
@@ -39,6 +40,9 @@ interface Job {
   startedAt?: number;
   cancelled?: Cancellation;
 }
+
+/** The started jobs of all engines, which share the application's event loop. */
+const running = new Set<Job>();
 
 /** Receives, renews and settles the messages of one Worker. It runs none of the application's code. */
 export class Engine {
@@ -56,6 +60,9 @@ export class Engine {
   #abortedAt = Infinity;
   /** The application's event loop is blocked, so further messages would only wait. */
   #stalled = false;
+  /** When the ping was sent that the application's event loop has yet to answer. */
+  #pingedAt: number | undefined;
+  #watchedAt = now();
   #leaseWarned = false;
   #onChange: (() => void) | undefined;
 
@@ -71,9 +78,7 @@ export class Engine {
 
   async run(): Promise<void> {
     this.port.on("message", (message) => this.#onMessage(message));
-    const watch = setInterval(() => {
-      for (const job of this.#jobs.values()) this.#inspect(job);
-    }, TICK);
+    const watch = setInterval(() => this.#watch(), TICK);
     void this.#renewer.run((error) => this.#warn("Leases could not be renewed", error));
     try {
       while (!this.#stopping) await (this.#idle > 0 && !this.#stalled ? this.#receive() : this.#change());
@@ -132,7 +137,7 @@ export class Engine {
     } else if (message.type === "verdict") {
       void this.#conclude(message.job, message.verdict);
     } else {
-      if (message.type === "pong") this.#stalled = false;
+      if (message.type === "pong") this.#resume();
       else this.#stoppedAt = Math.min(this.#stoppedAt, now());
       if (message.type === "abort") this.#abortedAt = Math.min(this.#abortedAt, now());
       this.#changed();
@@ -198,6 +203,39 @@ export class Engine {
     }
   }
 
+  #watch(): void {
+    const time = now();
+    const blockedFor = time - (this.#pingedAt ?? time);
+    // Of several handlers, any one may be blocking the others, so none is charged for that time.
+    if (blockedFor > BLOCKED_AFTER && running.size > 1) this.#excuse(time - this.#watchedAt, blockedFor);
+    this.#watchedAt = time;
+    for (const job of this.#jobs.values()) this.#inspect(job);
+    if (this.#jobs.size > 0 && this.plan.timeoutMs < Infinity) this.#ping();
+  }
+
+  /** A loop that stays blocked is treated like a crash: its leases expire, and the server keeps those messages apart. */
+  #excuse(ms: number, blockedFor: number): void {
+    const hung = blockedFor >= this.plan.timeoutMs + 2 * CANCEL_GRACE;
+    for (const job of this.#jobs.values()) {
+      if (job.startedAt === undefined || job.cancelled === "timeout") continue;
+      job.startedAt += ms;
+      job.lease.suspended = hung;
+    }
+    if (hung) this.#stall("The event loop is blocked beyond timeoutMs, so leases are not renewed until it responds.");
+  }
+
+  #ping(): void {
+    if (this.#pingedAt !== undefined) return;
+    this.#pingedAt = now();
+    this.#post({ type: "ping" });
+  }
+
+  #resume(): void {
+    if (this.#stalled) for (const { lease } of this.#jobs.values()) lease.suspended = false;
+    this.#stalled = false;
+    this.#pingedAt = undefined;
+  }
+
   #inspect(job: Job): void {
     const stage = Atomics.load(job.offer.stages, job.index);
     if (stage === Stage.succeeded) void this.#conclude(job.number, { op: "ack" });
@@ -217,6 +255,7 @@ export class Engine {
   #inspectStarted(job: Job): void {
     const time = now();
     job.startedAt ??= time;
+    running.add(job);
     const timeoutAt = job.startedAt + this.plan.timeoutMs;
     const end = Math.min(timeoutAt, this.#drainDeadline);
     const why = time >= end ? (end === timeoutAt ? "timeout" : "shutdown") : job.lease.lost && "lost";
@@ -234,11 +273,11 @@ export class Engine {
     }
   }
 
-  #stall(): void {
+  #stall(warning = "The event loop was blocked for so long that messages were returned to the queue."): void {
     if (this.#stalled) return;
     this.#stalled = true;
-    this.#warn("The event loop was blocked for so long that messages were returned to the queue.");
-    this.#post({ type: "ping" });
+    this.#warn(warning);
+    this.#ping();
   }
 
   /** Settles a job by the first verdict that it gets, and frees its slot. */
@@ -246,6 +285,7 @@ export class Engine {
     const job = this.#jobs.get(number);
     if (!job) return;
     this.#jobs.delete(number);
+    running.delete(job);
     if (verdict.op !== "nack") await this.#settle(job, verdict);
     else if (now() >= this.#drainDeadline) await this.#settle(job, { op: "release" });
     else await this.#retry(job, verdict);

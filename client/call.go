@@ -49,6 +49,7 @@ type call struct {
 
 	receivesFrom string // the queue of a receive whose leases are renewed while its response arrives
 	ownRateWait  bool   // the caller handles rate limits itself, so [Client.do] does not retry after RateLimited
+	ownFallback  bool   // the caller has an alternative for an older cluster, so [Client.do] does not wait for an upgrade
 
 	// read decodes a 2xx response. It reports false if the response is not a valid API
 	// response, such as a page from a proxy.
@@ -91,7 +92,8 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 			return a, nil
 		}
 		attempts.record(err, p)
-		if !c.again(err, k.effect) || k.ownRateWait && err.Kind == RateLimited || !p.next(cmp.Or(k.retrying, ctx), err) {
+		callerHandles := k.ownRateWait && err.Kind == RateLimited || k.ownFallback && err.Kind == UpgradePending
+		if !c.again(err, k.effect) || callerHandles || !p.next(cmp.Or(k.retrying, ctx), err) {
 			if err.Kind == DedupClaimed {
 				err.lease = k.header.Get(headerLease)
 			}

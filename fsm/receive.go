@@ -120,7 +120,8 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 				number, x, ok = q.nextVisible(nowMs, work)
 			}
 		}
-		suspect := x.suspicion > 0 && !instant
+		considered := ok || q.rules < DeliverableSuspects
+		suspect := considered && x.suspicion > 0 && !instant
 		if suspect && q.postponeSuspect(number, x, nowMs) {
 			if *work--; *work <= 0 {
 				break

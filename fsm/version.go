@@ -128,6 +128,10 @@ const (
 	// BriefSuspicion limits the postponements before a suspect's last attempt to two lease timeouts in all.
 	BriefSuspicion Version = 30
 
+	// DeliverableSuspects postpones only a suspect that the receive could deliver. Before, a queue with a
+	// [Settings.TenantConcurrency] and no named tenant also postponed one that was delayed or over that limit.
+	DeliverableSuspects Version = 30
+
 	// Refusals adds [Command.KeepRetention], and with it a reason, to an [OpRelease].
 	Refusals Version = 30
 

@@ -137,7 +137,12 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 // c.PerGroup and the tenant's lease limit allow.
 func (m *Model) deliveryOrder(q *queue, c *fsm.Command, granted *[]*message) iter.Seq2[*message, bool] {
 	next := func() (*message, bool) {
-		return m.selected(q, c.Op == fsm.OpReceive || len(*granted) == int(c.Count)-1)
+		for {
+			head, waited := m.selected(q, c.Op == fsm.OpReceive || len(*granted) == int(c.Count)-1)
+			if head != nil || !m.postponeUndeliverable(q, c) {
+				return head, waited
+			}
+		}
 	}
 	return func(yield func(*message, bool) bool) {
 		for head, waited := next(); head != nil; head, waited = next() {
@@ -186,6 +191,20 @@ func (m *Model) postpone(q *queue, msg *message) bool {
 	msg.change, msg.visibleAtMs = q.changes, untilMs
 	msg.postponements--
 	return true
+}
+
+// postponeUndeliverable is a fault of log version 29, which its logs must repeat. In a queue with a lease limit
+// and no named tenant, a receive that can deliver nothing still postpones the next message if that is a suspect.
+func (m *Model) postponeUndeliverable(q *queue, c *fsm.Command) bool {
+	if affected := m.rules == 29 && q.settings.TenantConcurrency > 0 && len(q.tenantNames()) == 0; !affected {
+		return false
+	}
+	waiting := slices.DeleteFunc(q.heads(), func(msg *message) bool { return msg.state != fsm.StateVisible })
+	if len(waiting) == 0 {
+		return false
+	}
+	next := slices.MinFunc(waiting, func(a, b *message) int { return cmp.Compare(a.readyAtMs(), b.readyAtMs()) })
+	return next.suspectFor(c) && m.postpone(q, next)
 }
 
 // deliverable lists the visible messages that are first in their group or have no group. They are sorted

@@ -157,6 +157,7 @@ func (f meteredFSM) Apply(l *raft.Log) any {
 // complete loads the payloads that an outcome delivers, and counts them as traffic.
 func (n *Node) complete(out *fsm.Outcome) {
 	n.repair.Complete(out)
+	n.noteOldData(&out.Result)
 	bytes := len(out.Result.Payload)
 	for i := range out.Result.Deliveries {
 		bytes += len(out.Result.Deliveries[i].Payload)

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 )
 
 // Overview is a cluster as one of its nodes sees it.
@@ -188,7 +189,7 @@ func (n *Node) warnings() (texts []string) {
 	}
 	for _, id := range n.raft.Members() {
 		if s := n.statusOf(id); s.DiskOld > 0 && (s.Lacks == fsm.OnDisk || s.Full) {
-			texts = append(texts, id.Node()+" is short of disk space, and its "+fsm.OldDataAdvice(s.DiskOld))
+			texts = append(texts, id.Node()+" is short of disk space, and its "+diskspace.OldData(s.DiskOld))
 		}
 	}
 	return texts

@@ -51,6 +51,13 @@ func (n *Node) doAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
 	return outs
 }
 
+// noteOldData sets Max, in the refusal of a node with a full disk, to the size of that node's old data.
+func (n *Node) noteOldData(r *fsm.Result) {
+	if full := r.FullNode(); full != nil {
+		r.Max = n.capacity.OldBytes(full)
+	}
+}
+
 // Rejection returns the result with which the cluster would reject the message of c, or a zero result. It
 // writes nothing. It judges by this node's state, once that has reached the log index or ctx has ended.
 func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.Result {
@@ -61,7 +68,9 @@ func (n *Node) Rejection(ctx context.Context, index uint64, c fsm.Command) fsm.R
 		}
 	}
 	if full := n.capacity.Full(); full != nil {
-		return full.Refusal()
+		r := full.Refusal()
+		n.noteOldData(&r)
+		return r
 	}
 	if c.Topic != "" {
 		n.router.Preview(ctx, &c)

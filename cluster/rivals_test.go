@@ -3,7 +3,6 @@ package cluster
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -218,7 +217,7 @@ func TestAFullNodeNamesItsOldData(t *testing.T) {
 		n := c.start("a")
 		await.Until(t, "the status names it", func() bool { return warnsOf(n, "MiB, which spoolraft cluster prune") })
 		r := mustDo(t, c.leader(), keyed("q", "k", ""))
-		if full := r.FullNode(); full == nil || !strings.Contains(full.Advice(), "cluster prune") {
+		if full := r.FullNode(); full == nil || *full != (fsm.FullNode{Name: "a", On: fsm.OnDisk}) || r.Max == 0 {
 			t.Errorf("a send gets %+v", r)
 		}
 		if _, err := storage.Prune(n.cfg.DataDir); err != nil {

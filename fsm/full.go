@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"fmt"
-	"strings"
-)
+import "strings"
 
 // The resources that a node can run out of.
 const (
@@ -20,8 +17,6 @@ type FullNode struct {
 	// KeysOf is set if the node lacks memory only for more deduplication keys of one queue, topic or channel.
 	// See [Machine.KeyHolder].
 	KeysOf string
-	// OldBytes is the disk space that the node's old data takes. It is set only if the node lacks disk space.
-	OldBytes uint64
 }
 
 // keysOf precedes [FullNode.KeysOf] in a result. Earlier versions show both as part of the node's name.
@@ -31,7 +26,7 @@ const keysOf = " with the deduplication keys of the "
 // reuses [CodeSpoolFull], because a node of an earlier version may have to forward the result, and would
 // not know a new code.
 func (f *FullNode) Refusal() Result {
-	r := Result{Code: CodeSpoolFull, Cap: CapDataBytes, Max: f.OldBytes, Payload: f.On + " " + f.Name}
+	r := Result{Code: CodeSpoolFull, Cap: CapDataBytes, Payload: f.On + " " + f.Name}
 	if f.KeysOf != "" {
 		r.Payload += keysOf + f.KeysOf
 	}
@@ -46,7 +41,7 @@ func (r *Result) FullNode() *FullNode {
 		return nil
 	}
 	name, holder, _ := strings.Cut(name, keysOf)
-	return &FullNode{Name: name, On: on, KeysOf: holder, OldBytes: r.Max}
+	return &FullNode{Name: name, On: on, KeysOf: holder}
 }
 
 func (f *FullNode) String() string {
@@ -63,16 +58,7 @@ func (f *FullNode) Advice() string {
 			"Consuming messages frees no keys. Wait for keys to expire or give that node more memory, and then retry. " +
 			"A shorter deduplication window needs fewer keys, but changing it forgets the current ones."
 	}
-	remedy := "Consume messages or give that node more " + f.On
-	if f.OldBytes > 0 {
-		remedy = "Its " + OldDataAdvice(f.OldBytes) + ". Otherwise consume messages or enlarge its disk"
-	}
-	return "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. " + remedy + ", and then retry."
-}
-
-// OldDataAdvice says how much disk space a node's old data takes, and how to free it.
-func OldDataAdvice(bytes uint64) string {
-	return fmt.Sprintf("old data from a restore, a recovery or a reset takes %d MiB, which spoolraft cluster prune on that node frees", (bytes+1<<20-1)>>20)
+	return "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. Consume messages or give that node more " + f.On + ", and then retry."
 }
 
 // Stores reports whether the command needs room on the nodes: it [Command.Adds], or is an ack-and-send.

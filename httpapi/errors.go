@@ -12,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 )
 
 // problem is an error response. A problem whose details field is nil may be shared between requests, so it
@@ -292,12 +293,12 @@ func problemSpoolFull(quota fsm.CapKind, limit uint64) *problem {
 }
 
 // problemNodeFull returns the response for a node that has too little memory or disk space.
-func problemNodeFull(full *fsm.FullNode) *problem {
+func problemNodeFull(full *fsm.FullNode, oldBytes uint64) *problem {
 	details := map[string]any{"node": full.Name, "limit": full.On}
 	if full.KeysOf != "" {
 		details["keysOf"] = full.KeysOf
 	}
-	return &problem{status: 507, kind: "node_full", details: details, message: full.Advice()}
+	return &problem{status: 507, kind: "node_full", details: details, message: full.Advice() + diskspace.OldDataSentence(oldBytes)}
 }
 
 // upgradeSeconds is the Retry-After of a request that must wait for an operator to upgrade
@@ -357,7 +358,7 @@ func problemOfResult(r *fsm.Result, queue string) *problem {
 		return problemRateLimited(r.RetryAfterMs)
 	case fsm.CodeSpoolFull:
 		if full := r.FullNode(); full != nil {
-			return problemNodeFull(full)
+			return problemNodeFull(full, r.Max)
 		}
 		return problemSpoolFull(r.Cap, r.Max)
 	case fsm.CodeRetentionLimit:

@@ -161,3 +161,12 @@ func TestA503NamesItsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullDiskNamesItsOldData(t *testing.T) {
+	r := (&fsm.FullNode{Name: "n2", On: fsm.OnDisk}).Refusal()
+	r.Max = 5 << 20
+	w := do(newTestServer(t, &fakeBroker{result: r}), "POST", testQueue+"/send", "")
+	if !strings.Contains(w.Body.String(), "5 MiB, which spoolraft cluster prune") {
+		t.Errorf("the response is %s", w.Body)
+	}
+}

@@ -58,7 +58,7 @@ const minMemoryRoom = 8 << 20
 func (c *Monitor) Lacking(cmd *fsm.Command, underWay propose.Cost) *fsm.FullNode {
 	switch l := c.limits.Load(); {
 	case c.cfg.Disk.spent.Load()+underWay.Disk > l.disk.bytes:
-		return c.shortOfDisk(l.disk.member)
+		return &fsm.FullNode{Name: l.disk.member.Node(), On: fsm.OnDisk}
 	case underWay.Memory+int64(cmd.DataBytes()) > l.memory.bytes:
 		return &fsm.FullNode{Name: l.memory.member.Node(), On: fsm.OnMemory}
 	}

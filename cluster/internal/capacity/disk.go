@@ -7,7 +7,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 )
 
 // DiskConfig describes the disk of a data directory.
@@ -48,7 +48,7 @@ func NewDisk(cfg DiskConfig) *Disk {
 	d := &Disk{cfg: cfg, due: make(chan struct{}, 1), shrunk: make(chan struct{}, 1)}
 	d.measureOldData()
 	if old := d.OldBytes(); old > 0 {
-		cfg.Log.Info("this node's "+fsm.OldDataAdvice(old), "dir", cfg.Dir)
+		cfg.Log.Info("this node's "+diskspace.OldData(old), "dir", cfg.Dir)
 	}
 	d.Check()
 	return d
@@ -207,7 +207,7 @@ func orPrune(oldBytes uint64) string {
 	if oldBytes == 0 {
 		return ""
 	}
-	return "; its " + fsm.OldDataAdvice(oldBytes)
+	return "; its " + diskspace.OldData(oldBytes)
 }
 
 // Run checks the disk every second, and when [Disk.spend] asks for it, until stop is closed.

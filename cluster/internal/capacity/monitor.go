@@ -117,8 +117,8 @@ func (c *Monitor) Update() {
 	c.critical.Store(c.isCritical(0))
 	c.exhausted.Store(c.isCritical(c.reserved.Load()))
 	switch {
-	case now != nil && (was == nil || was.Name != now.Name || was.On != now.On):
-		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity"+orPrune(now.OldBytes), "full", now.Name, "on", now.On)
+	case now != nil && (was == nil || *was != *now):
+		c.cfg.Log.Warn("a node is full: sends are rejected until messages are removed or the node gets more capacity"+orPrune(c.OldBytes(now)), "full", now.Name, "on", now.On)
 	case now == nil && was != nil:
 		c.cfg.Log.Info("the cluster has capacity again and accepts sends")
 	}
@@ -164,7 +164,7 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	voters, withSpace := c.cfg.Raft.PeerVoters(), 0
 	count := func(id member.ID, low bool) {
 		if low {
-			full = c.shortOfDisk(id)
+			full = &fsm.FullNode{Name: id.Node(), On: fsm.OnDisk}
 		} else {
 			withSpace++
 		}
@@ -181,13 +181,20 @@ func (c *Monitor) fullDisk() (full *fsm.FullNode) {
 	return full
 }
 
-func (c *Monitor) shortOfDisk(id member.ID) *fsm.FullNode {
-	full := &fsm.FullNode{Name: id.Node(), On: fsm.OnDisk, OldBytes: c.cfg.Disk.OldBytes()}
-	if id != c.cfg.Raft.Self() {
-		v, _ := c.cfg.Mesh.View(id)
-		full.OldBytes = v.DiskOld
+// OldBytes returns the space that old data takes on a full node, or 0 if the node does not lack disk space.
+func (c *Monitor) OldBytes(full *fsm.FullNode) uint64 {
+	if full.On != fsm.OnDisk {
+		return 0
 	}
-	return full
+	if full.Name == c.cfg.Raft.Self().Node() {
+		return c.cfg.Disk.OldBytes()
+	}
+	for _, id := range c.cfg.Raft.Peers() {
+		if v, up := c.cfg.Mesh.View(id); up && id.Node() == full.Name {
+			return v.DiskOld
+		}
+	}
+	return 0
 }
 
 // OnApplied estimates the memory that an applied batch has added, and counts it against this node's memory

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+	"github.com/spoolraft/spoolraft/internal/diskspace"
 )
 
 var (
@@ -110,7 +111,7 @@ var nodeFull = &wire.Kind{Shape: wire.RequestThrottled.Shape, Code: wire.Request
 
 func errorOfFull(r *fsm.Result) *wire.Error {
 	if full := r.FullNode(); full != nil {
-		return nodeFull.Errorf("%s", full.Advice())
+		return nodeFull.Errorf("%s%s", full.Advice(), diskspace.OldDataSentence(r.Max))
 	}
 	if r.Cap == fsm.CapDedupKeys {
 		return wire.RequestThrottled.Errorf("The spool has reached its quota of %d deduplication keys, so the message was not stored. "+

@@ -10,7 +10,9 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // allWait checks that no running node creates a cluster, and that each says why.
@@ -153,6 +155,23 @@ func TestARecoveredNodeYieldsToAClusterThatItCouldNotSee(t *testing.T) {
 		c.stop("a")
 		keepsWaiting(t, c.start("a"), "b, c of the cluster")
 	})
+}
+
+// The look takes as long as a command waits for a leader, so Start must not leave it to the background.
+func TestARecoveredNodeWithJoinAddressesServesOnceStarted(t *testing.T) {
+	testtier.Need(t, testtier.All, "waits in real time")
+	t.Parallel()
+	c := newCluster(t, 1, nil)
+	makeQueue(t, c.nodes["a"], "q")
+	c.stop("a")
+	recoverInPlace(t, c, "a")
+	c.change = func(_ string, cfg *Config) {
+		own := parts.FreeAddress(t)
+		cfg.Discovery, cfg.Gossip.Listen, cfg.Gossip.Join = nil, own, []string{own}
+	}
+	if n := c.start("a"); n.raft.Instance() == nil {
+		t.Errorf("the node has not started Raft: %v", n.Ready())
+	}
 }
 
 // blindfolded finds no nodes at first.

@@ -13,52 +13,57 @@ import (
 
 // This file keeps a restored or recovered node from serving beside another cluster.
 
-const stillLooking = "this node has restored or recovered data, and checks that no other cluster is running before it serves"
-
-// Look starts Raft on restored or recovered data, once the node has looked for other clusters for the given
-// time and may serve. If the node must wait, Look returns and continues in the background.
+// Look looks for other clusters for the given time, and then starts Raft on the restored or recovered data. If the
+// node must wait, Look returns and continues in the background.
 func (j *Joiner) Look(lookTime time.Duration) error {
-	end := time.Now().Add(lookTime)
-	if started, err := j.tryToServe(end); started || err != nil {
+	j.cfg.Log.Info("this node has restored or recovered data, and checks that no other cluster is running before it serves")
+	for end := time.Now().Add(lookTime); time.Now().Before(end); time.Sleep(BootstrapInterval) {
+		if _, err := j.noteOthers(); err != nil {
+			return err
+		}
+	}
+	if started, err := j.tryToServe(); started || err != nil {
 		return err
 	}
 	j.cfg.Life.Tasks().Go(func() {
-		if err := j.keepLooking(end); err != nil && err != lifecycle.ErrClosing {
+		if err := j.keepLooking(); err != nil && err != lifecycle.ErrClosing {
 			j.cfg.Life.Fail(err)
 		}
 	})
 	return nil
 }
 
-func (j *Joiner) keepLooking(notBefore time.Time) error {
+func (j *Joiner) keepLooking() error {
 	for {
 		select {
 		case <-time.After(BootstrapInterval):
 		case <-j.cfg.Life.Tasks().Stopping():
 			return lifecycle.ErrClosing
 		}
-		if started, err := j.tryToServe(notBefore); started || err != nil {
+		if started, err := j.tryToServe(); started || err != nil {
 			return err
 		}
 	}
 }
 
-func (j *Joiner) tryToServe(notBefore time.Time) (started bool, err error) {
+// noteOthers returns the nodes that are in this node's way now, and updates [storage.Identity.Awaits].
+func (j *Joiner) noteOthers() ([]discovery.Peer, error) {
 	self, peers, saved := j.cfg.Announcement(), j.cfg.Discovery.Peers(), j.cfg.Identity.Current().Awaits
 	self.Replaces = j.cfg.Identity.Current().Replaces // The announcement leaves it out.
 	others := inTheWay(self, peers)
-	awaits := awaited(self, saved, others, peers)
-	if awaits != saved {
-		if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.Awaits = awaits }); err != nil {
-			return false, err
-		}
+	if awaits := awaited(self, saved, others, peers); awaits != saved {
+		return others, j.cfg.Identity.Update(func(id *storage.Identity) { id.Awaits = awaits })
 	}
-	switch {
+	return others, nil
+}
+
+func (j *Joiner) tryToServe() (started bool, err error) {
+	others, err := j.noteOthers()
+	switch awaits := j.cfg.Identity.Current().Awaits; {
+	case err != nil:
+		return false, err
 	case len(others) > 0:
 		j.report(notServed(others), true)
-		return false, nil
-	case time.Now().Before(notBefore):
-		j.report(stillLooking, false)
 		return false, nil
 	case awaits != "" && !j.cfg.Requested():
 		j.report(notServedWithout(awaits), true)

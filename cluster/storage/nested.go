@@ -36,7 +36,7 @@ func isAuxiliary(dir string) bool {
 // the node, the result includes that one and the others in it.
 func otherData(dir, nodeID string) map[string]*Identity {
 	dir = filepath.Clean(dir)
-	if own, err := readIdentity(dir); isAuxiliary(dir) || err == nil && own.Isolated {
+	if isAuxiliary(dir) || IsIsolated(dir) {
 		return nil
 	}
 	found, parent := dataInside(dir), filepath.Dir(dir)

@@ -67,9 +67,14 @@ func (r Restoration) RestoreFrom(ctx context.Context, load Loader) (clusterID, a
 	return clusterID, aside, nil
 }
 
+// IsIsolated reports whether dir holds a copy for a drill; see [Restoration.Isolated].
+func IsIsolated(dir string) bool {
+	id, err := readIdentity(dir)
+	return err == nil && id.Isolated
+}
+
 // fitsADrill reports whether dir is absent, empty or the directory of an earlier drill.
 func fitsADrill(dir string) bool {
 	empty, _ := isEmpty(dir)
-	id, err := readIdentity(dir)
-	return empty || err == nil && id.Isolated
+	return empty || IsIsolated(dir)
 }

@@ -193,7 +193,7 @@ func TestBackupsInADirectory(t *testing.T) {
 	}
 }
 
-// One listener stands in for Kafka, Redis, the server of an http step and the production nodes.
+// One listener stands in for Kafka, Redis, the server of an http step, the collector of traces and the production nodes.
 func TestAnIsolatedCopyTouchesNothing(t *testing.T) {
 	needsProcesses(t)
 	t.Parallel()
@@ -222,6 +222,7 @@ func TestAnIsolatedCopyTouchesNothing(t *testing.T) {
 	if r := runCLI(t, nil, "restore", file, "--isolated", "--node-id", drill.id, "--data", drill.data); r.code != 0 {
 		t.Fatalf("restore: %+v", r)
 	}
+	drill.env = []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + outside.URL, "OTEL_TRACES_SAMPLER=always_on"}
 	drill.start("--join", at, "--expect", "3")
 	drill.awaitReady()
 	env := []string{"SPOOLER_API=http://" + drill.http, "SPOOLER_KEY=any"}
@@ -236,6 +237,7 @@ func TestAnIsolatedCopyTouchesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	response.Body.Close()
+	drill.proc.signal(syscall.SIGTERM) // A node exports its last spans when it stops.
 	if response.StatusCode < 500 || calls.Load() > 0 {
 		t.Errorf("a delivery got %d, and the outside saw %d events", response.StatusCode, calls.Load())
 	}

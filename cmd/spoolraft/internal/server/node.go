@@ -73,7 +73,10 @@ type nodeConfig struct {
 func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, error) {
 	config, api := all.cluster, all.api
 	config.Version, config.API = api.Version, at[0].Addr().String()
-	traces := startTraces(ctx, config.NodeID, config.Version, config.Logger)
+	var traces *sdktrace.TracerProvider
+	if !storage.IsIsolated(config.DataDir) {
+		traces = startTraces(ctx, config.NodeID, config.Version, config.Logger)
+	}
 	config.Tracer, api.Tracer = tracerOf(traces), tracerOf(traces)
 	member, err := cluster.Start(ctx, config)
 	if err != nil {

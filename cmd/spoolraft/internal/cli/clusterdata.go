@@ -112,7 +112,10 @@ a cluster, as with --bootstrap manual. Until it has joined one, cluster reinstat
 	}, func(c *cobra.Command, dir string) error {
 		node := nodeOn(dir)
 		if node.Data == "" && !storage.Exists(dir) {
-			return Failure{fmt.Errorf("the node was not reset: %s does not exist. Check --data. A node that has lost its directory needs no reset", dir)}
+			if used := cmp.Or(os.Getenv("SPOOLRAFT_DATA"), installedNode().Data); used != "" {
+				return Failure{fmt.Errorf("the node was not reset: %s does not exist, and this machine's node uses %s. Check --data", dir, used)}
+			}
+			fmt.Fprintf(c.ErrOrStderr(), "Warning: %s does not exist. Unless the node has lost its disk, check --data.\n", dir)
 		}
 		aside, err := storage.ResetAs(dir, node.ID)
 		if err != nil {

@@ -139,17 +139,17 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 	}
 }
 
-// releaseOldData clears [storage.Identity.JoinOnly], which [storage.Prune] waits for, once the node votes and has
+// releaseOldData clears [storage.Identity.NeedsOld], which [storage.Prune] waits for, once the node votes and has
 // all payloads. A member that is short of disk space cannot get that far while it keeps the old data.
 func (n *Node) releaseOldData(stop <-chan struct{}) {
-	for n.identity.Current().JoinOnly {
+	for n.identity.Current().NeedsOld {
 		select {
 		case <-time.After(n.cfg.tuning.pingInterval):
 		case <-stop:
 			return
 		}
 		if n.Ready() == nil || n.disk.Low() && !n.identity.Joining() {
-			_ = n.identity.Update(func(id *storage.Identity) { id.JoinOnly = false }) // The loop repeats a failed update.
+			_ = n.identity.Update(func(id *storage.Identity) { id.NeedsOld = false }) // The loop repeats a failed update.
 		}
 	}
 }

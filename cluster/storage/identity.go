@@ -47,7 +47,8 @@ type Identity struct {
 	Unstarted    bool        `json:"unstarted,omitempty"` // a restore or a recovery created the directory, and its cluster has yet to be cleared to serve
 	LogVersion   fsm.Version `json:"logOp,omitempty"`     // the log version that a program must support to read the log; not set in FirstFormat
 	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
-	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request; cleared once it no longer needs that data
+	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
+	NeedsOld     bool        `json:"needsOld,omitempty"`  // the node was reset and has not caught up since, so [Prune] keeps its old data
 	Restored     bool        `json:"restored,omitempty"`  // a restore or a recovery created the cluster on this node
 	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
 	Isolated     bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself

@@ -80,7 +80,7 @@ func CheckReplaced(dir string) error {
 			return err
 		}
 		member := id.Bootstrapped && !id.Unstarted && id.Ended(dir) == nil
-		if member && !id.JoinOnly {
+		if member && !id.NeedsOld {
 			return nil
 		}
 		if !member || !inUse(dir) || time.Now().After(end) {

@@ -34,7 +34,7 @@ func ResetAs(dir, nodeID string) (aside string, err error) {
 	if old, err := readIdentity(dir); err == nil {
 		nodeID = cmp.Or(old.NodeID, nodeID)
 	}
-	next := &Identity{Format: FirstFormat, Strict: true, JoinOnly: true}
+	next := &Identity{Format: FirstFormat, Strict: true, JoinOnly: true, NeedsOld: true}
 	if member.ValidNode(nodeID) {
 		next.NodeID, next.InstanceID = nodeID, member.NewInstance()
 	}

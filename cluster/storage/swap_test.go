@@ -178,6 +178,21 @@ func TestOldDataIsCountedAndGuarded(t *testing.T) {
 	}
 }
 
+// An earlier release keeps joinOnly for good, and drops the fields that it does not know.
+func TestPruneAcceptsANodeThatJoinedUnderAnEarlierRelease(t *testing.T) {
+	dir := t.TempDir()
+	restoreInto(t, dir, false)
+	_, err := Reset(dir)
+	noError(t, err)
+	id, err := LoadIdentity(dir, "a")
+	noError(t, err)
+	joined := Identity{Format: FirstFormat, NodeID: "a", InstanceID: id.InstanceID, ClusterID: "c", Bootstrapped: true, JoinOnly: true}
+	noError(t, joined.Save(dir))
+	if deleted, err := Prune(dir); err != nil || len(deleted) != 1 {
+		t.Errorf("deleted %q: %v", deleted, err)
+	}
+}
+
 func TestAResetNodeMayRunAnEarlierReleaseOrTakeAnotherName(t *testing.T) {
 	withData, empty := t.TempDir(), t.TempDir()
 	restoreInto(t, withData, false)

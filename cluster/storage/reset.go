@@ -89,7 +89,10 @@ func bringBack(dir string) error {
 func beforeLastSwap(dir string, now *Identity) (string, *Identity) {
 	for _, path := range slices.Backward(oldPaths(dir)) {
 		old, err := readIdentity(path)
-		if err != nil || old.ClusterID == "" {
+		if err != nil {
+			break // The data that was moved last is damaged, and what came before it is outdated.
+		}
+		if old.ClusterID == "" {
 			continue
 		}
 		if undoesRestore := now.Unstarted && !old.Unstarted; undoesRestore || now.wasReset() {

@@ -150,6 +150,23 @@ func TestReinstateUndoesWhatHasNotServed(t *testing.T) {
 	}
 }
 
+func TestReinstateDoesNotReachPastDamagedData(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		restoreInto(t, dir, true)
+		_, err := startOn(t, dir)
+		noError(t, err)
+	}
+	noError(t, os.WriteFile(filepath.Join(dir, IdentityFile), []byte("damage"), 0o600))
+	_, err := ResetAs(dir, "a")
+	noError(t, err)
+	_, _, err = Reinstate(dir)
+	noError(t, err)
+	if id, err := startOn(t, dir); err != nil || id.ClusterID != "" {
+		t.Errorf("the node is back in a cluster that a restore has replaced: %+v, %v", id, err)
+	}
+}
+
 func TestOldDataIsCountedAndGuarded(t *testing.T) {
 	dir := t.TempDir()
 	restoreInto(t, dir, false)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -75,7 +76,9 @@ if the nodes report a second cluster, or if different clusters answer at the --a
 			return Failure{errors.New(splitOf(o))}
 		case wait > 0 && !allHealthy(o):
 			return Failure{fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
-		case !o.Healthy:
+		case !o.Healthy && o.ClusterID != "":
+			return Failure{errors.New("the cluster has no healthy quorum: " + problems(o) + ". " + storage.SeeRecovery)}
+		case !o.Healthy: // The node's own warning says what it waits for.
 			return Failure{errors.New("the cluster has no healthy quorum: " + problems(o))}
 		}
 		return nil

@@ -98,6 +98,7 @@ func TestClusterExitCodes(t *testing.T) {
 	}{
 		{"no majority", "cluster status", []reply{noLeader}, ExitFailed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},
 		{"no majority, as JSON", "cluster status --json", []reply{noLeader}, ExitFailed, 1, "no healthy quorum"},
+		{"no majority, and where to read on", "cluster status", []reply{noLeader}, ExitFailed, 1, "docs/operations/recovery.md"},
 		{"a split", "cluster status", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, ExitFailed, 1, "split brain: c2"},
 		{"one dead for long", "cluster status --wait 1s", []reply{twoOfThree}, ExitFailed, -1, "n3 is not heard of"},
 		{"a leader that begins", "cluster status", []reply{{status: 200, body: `{"clusterId":"c1","leader":"n1","nodes":[` + nodeJSON(1, "leader", true) + `]}`}}, ExitFailed, 1, "the leader is not serving yet"},

@@ -99,6 +99,29 @@ func TestSimilarTenantsGetSimilarShares(t *testing.T) {
 	}
 }
 
+// The lease is taken while the others wait, so that it looks like the start of a hang.
+func TestAnOrphanedLeaseCostsItsTenantNoShare(t *testing.T) {
+	names := []string{"a", "b", "c", "d", "e", ""}
+	for _, tt := range []struct{ slots, tenants, orphans int }{{2, 2, 1}, {2, 3, 1}, {3, 6, 1}, {4, 6, 1}, {4, 6, 4}, {4, 2, 4}} {
+		p := newPool(t, 1, 1, tt.slots, nil)
+		p.addBusy(100, names[:tt.tenants]...)
+		for range tt.orphans {
+			p.ok(recv("q"))
+		}
+		p.run(60_000)
+		p.atLeast(0.9, p.evenness(names[:tt.tenants]...), "the smallest share with %+v", tt)
+	}
+}
+
+// To the machine, this is the same as two slots of which one hangs. So the tenant waits, but only for its lease.
+func TestAnOrphanedLeaseKeepsItsTenantFromTheOnlySlot(t *testing.T) {
+	p := newPool(t, 1, 1, 1, func(s *fsm.Settings) { s.LeaseTimeoutSeconds = 30 })
+	p.addBusy(100, "a", "b")
+	p.ok(recv("q"))
+	p.run(31_000)
+	p.atLeast(1, float64(min(p.tenants["a"].grants, p.tenants["b"].grants)), "the jobs of each tenant")
+}
+
 func TestAScarceRateIsSharedByCount(t *testing.T) {
 	p := newPool(t, 1, 1, 50, func(s *fsm.Settings) { s.RecvRateLimit = perSecond(5, 1) })
 	p.addBusy(0, "quick")

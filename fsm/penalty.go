@@ -31,11 +31,3 @@ func (q *queue) leastPenalized(nowMs int64) (best turn, found bool) {
 	}
 	return best, found
 }
-
-// shareOf returns the share of a message's tenant.
-func (q *queue) shareOf(number uint64) Share {
-	if x, _ := q.messages.get(number); x.tenant != 0 {
-		return q.tenants.get(x.tenant).share
-	}
-	return q.schedule.Unnamed
-}

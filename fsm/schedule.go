@@ -10,7 +10,7 @@ import (
 
 const (
 	waitTurns    = 64 // One turn in this many goes to the tenant that has waited longest.
-	spareTurns   = 8  // One turn in this many can pass over a tenant without leases; see [queue.canSpare].
+	spareTurns   = 8  // One turn in this many can give the last slot to a tenant that may be hanging; see [queue.canSpare].
 	joinsPerTurn = 16 // This bounds the work of a turn after many tenants have become ready at once.
 )
 
@@ -65,9 +65,10 @@ func (q *queue) choose(nowMs int64, maxLoad uint64) (t turn, why grounds, ok boo
 }
 
 // canSpare reports whether a tenant that has leases may go before those that have none. That takes a sign of
-// another consumer that serves them: the lease that one of them got last is still running.
+// another consumer that serves them: the lease that one of them got last is still running. A tenant that has
+// finished no job since its latest grant may be hanging, and so gets only a few such turns.
 func (q *queue) canSpare(t turn) bool {
-	if q.schedule.Turns%spareTurns != spareTurns-1 {
+	if q.shareOf(t.number).Unanswered > 0 && q.schedule.Turns%spareTurns != spareTurns-1 {
 		return false
 	}
 	opener, stored := q.messages.get(q.schedule.Opener)

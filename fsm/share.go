@@ -81,6 +81,14 @@ func (s *Schedule) digest() uint64 {
 // sharesService reports whether the scheduler is in use.
 func (q *queue) sharesService() bool { return q.tenants.len() > 0 && q.rules >= FairShares }
 
+// shareOf returns the share of a message's tenant.
+func (q *queue) shareOf(number uint64) Share {
+	if x, _ := q.messages.get(number); x.tenant != 0 {
+		return q.tenants.get(x.tenant).share
+	}
+	return q.schedule.Unnamed
+}
+
 // changeShare replaces a tenant's share with the result of change, which also gets the number of its leases.
 func (q *queue) changeShare(id tenantID, change func(s Share, load uint64) Share) {
 	if id == 0 {

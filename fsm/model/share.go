@@ -116,7 +116,8 @@ func (q *queue) leastServed(eligible []*message) *message {
 
 // hasSpareSlot reports whether a tenant may fill a receive although tenants without leases wait.
 func (q *queue) hasSpareSlot(tenant string) bool {
-	return q.schedule.Turns%8 == 7 && slices.ContainsFunc(q.messages, func(msg *message) bool {
+	mayAsk := q.shares[tenant].Unanswered == 0 || q.schedule.Turns%8 == 7
+	return mayAsk && slices.ContainsFunc(q.messages, func(msg *message) bool {
 		return msg.number == q.schedule.Opener && msg.state == fsm.StatePending && msg.tenant() != tenant
 	})
 }

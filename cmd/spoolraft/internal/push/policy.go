@@ -21,6 +21,12 @@ const (
 	outageAfter = 10
 	// probeEvery is the interval between requests during an outage, and the shortest delay of a released message.
 	probeEvery = time.Second
+	// skipEvery is the pace at which messages are passed over between probes, to get beyond a run of bad ones.
+	skipEvery = 20 * time.Millisecond
+	// freeDenials is how often a message may be denied right after an answer before that uses its retries.
+	freeDenials = 3
+	// maxDenials limits the number of messages whose denials are remembered.
+	maxDenials = 100_000
 	// A released message waits for its age divided by ageShare, but at most maxDelay.
 	ageShare = 10
 	maxDelay = time.Minute
@@ -28,13 +34,15 @@ const (
 
 // policy has the rule for a message, in decide, and the rule for an outage, in admit.
 type policy struct {
-	mu sync.Mutex
+	mu      sync.Mutex
+	denials map[string]int // how often each message, by id, was denied right after an answer
 	// The following fields describe the failures since the service last answered with 2xx or 422.
 	answered  bool          // whether there was such an answer, and no failure since
 	messages  []string      // the ids of up to outageAfter of them
 	tenants   []string      // up to outageAfter of their tenants
 	recovered chan struct{} // not nil during an outage, and closed at its end
 	probeAt   time.Time
+	skipAt    time.Time
 }
 
 // decide records the result of a request, and returns how to settle its message. A nack without a delay gets
@@ -50,10 +58,18 @@ func (p *policy) decide(d *client.Delivery, status int, retryAfter time.Duration
 		p.noteAnswer()
 		return client.OpFail, 0
 	}
-	free := p.recovered != nil || isRefusal(status) || suggestsWrongSetup(status) && !p.answered
+	counts := p.recovered == nil
+	switch {
+	case isBusy(status):
+		counts = false
+	case deniesAccess(status):
+		counts = p.answered && p.noteDenial(d.ID) > freeDenials
+	case suggestsWrongSetup(status):
+		counts = p.answered
+	}
 	p.noteFailure(d)
 	switch {
-	case !free:
+	case counts:
 		return client.OpNack, retryAfter
 	case retryAfter > 0:
 		return client.OpRelease, retryAfter
@@ -75,6 +91,15 @@ func (p *policy) noteFailure(d *client.Delivery) {
 	}
 }
 
+// noteDenial returns how often the message has been denied, including this time.
+func (p *policy) noteDenial(id string) int {
+	if p.denials == nil || len(p.denials) == maxDenials {
+		p.denials = map[string]int{}
+	}
+	p.denials[id]++
+	return p.denials[id]
+}
+
 func remember(names []string, name string) []string {
 	if len(names) == outageAfter || slices.Contains(names, name) {
 		return names
@@ -82,8 +107,8 @@ func remember(names []string, name string) []string {
 	return append(names, name)
 }
 
-// admit reports whether a message may be posted. During an outage, it waits for the next probe, which one
-// message gets. The others should make room, because a later message may be one that the service accepts.
+// admit reports whether a message may be posted. During an outage, one message gets the next probe. The
+// others should make room, because a later message may be one that the service accepts.
 func (p *policy) admit(ctx context.Context, tenant string) bool {
 	recovered, wait := p.claimRequest(tenant)
 	if recovered == nil {
@@ -94,7 +119,7 @@ func (p *policy) admit(ctx context.Context, tenant string) bool {
 		return false
 	case <-recovered:
 		return true
-	case <-time.After(wait):
+	case <-time.After(p.claimSkip(wait)):
 		recovered, _ = p.claimRequest(tenant)
 		return recovered == nil
 	}
@@ -116,12 +141,24 @@ func (p *policy) claimRequest(tenant string) (recovered <-chan struct{}, wait ti
 	return nil, 0
 }
 
-// isRefusal reports whether a status says that the service is down or overloaded, or that the worker has the
-// wrong address or credentials.
-func isRefusal(status int) bool {
+// claimSkip returns how long a message waits before it makes room, which is at most until the next probe.
+func (p *policy) claimSkip(untilProbe time.Duration) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	wait := min(max(time.Until(p.skipAt), 0)+skipEvery, untilProbe)
+	p.skipAt = time.Now().Add(wait)
+	return wait
+}
+
+// isBusy reports whether a status says that the service is down or overloaded.
+func isBusy(status int) bool {
+	return status == unreachable || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+}
+
+// deniesAccess reports whether a status says that the worker has the wrong address or credentials.
+func deniesAccess(status int) bool {
 	switch status {
-	case unreachable, http.StatusTooManyRequests, http.StatusServiceUnavailable,
-		http.StatusUnauthorized, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired:
+	case http.StatusUnauthorized, http.StatusMethodNotAllowed, http.StatusProxyAuthRequired:
 		return true
 	}
 	return status/100 == 3

@@ -91,6 +91,49 @@ func TestAnAnswerEndsAnOutage(t *testing.T) {
 	}
 }
 
+func TestARunOfBadMessagesIsPassedOverAtASteadyPace(t *testing.T) {
+	const bad = 1000
+	for _, slots := range []int{1, 8} {
+		synctest.Test(t, func(t *testing.T) {
+			var p policy
+			var ids atomic.Int64
+			var all sync.WaitGroup
+			start := time.Now()
+			for range slots {
+				all.Go(func() {
+					for id := ids.Add(1); id <= bad; id = ids.Add(1) {
+						if p.admit(t.Context(), "") {
+							p.decide(numbered(int(id), ""), 500, 0)
+						}
+					}
+				})
+			}
+			all.Wait()
+			if took := time.Since(start); took < 15*time.Second || took > 25*time.Second {
+				t.Errorf("with %d slots, the messages behind them wait for %v", slots, took)
+			}
+		})
+	}
+}
+
+func TestOnlyADenialAmongSuccessesUsesRetries(t *testing.T) {
+	for status, want := range map[int]int{302: 7, 401: 7, 405: 7, 407: 7, unreachable: 0, 429: 0, 503: 0} {
+		var p policy
+		counted := 0
+		for i := range 20 { // Every other refusal follows a success.
+			if i%2 == 0 {
+				p.decide(numbered(1+i, ""), 200, 0)
+			}
+			if op, _ := p.decide(numbered(0, ""), status, 0); op == client.OpNack {
+				counted++
+			}
+		}
+		if counted != want {
+			t.Errorf("status %d used %d retries, want %d", status, counted, want)
+		}
+	}
+}
+
 func TestARefusedTenantHoldsUpNoOther(t *testing.T) {
 	var p policy
 	for i := range 100 {

@@ -1,16 +1,21 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
+
+// optionalInputWait is how long a command waits for input that it can do without.
+const optionalInputWait = 3 * time.Second
 
 // input is a file or standard input.
 type input struct {
@@ -51,6 +56,22 @@ func isOwnInput(stdin io.Reader) bool {
 	}
 	parents, err := os.Stat(fmt.Sprintf("/proc/%d/fd/0", os.Getppid()))
 	return err == nil && !os.SameFile(own, parents)
+}
+
+// awaitInput returns the input once it begins or ends, or nil if it stays silent. Programs such as sshd give
+// their commands a pipe that they never close.
+func awaitInput(in io.Reader) io.Reader {
+	buffered, ready := bufio.NewReader(in), make(chan struct{})
+	go func() {
+		_, _ = buffered.Peek(1) // The next read reports a failure.
+		close(ready)
+	}()
+	select {
+	case <-ready:
+		return buffered
+	case <-time.After(optionalInputWait):
+		return nil
+	}
 }
 
 // readText reads and decodes a whole input.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -54,8 +55,8 @@ func schedulePutCommand() *cobra.Command {
 		Long: `Create or replace a schedule, and show its next three ticks. The cluster stores one message
 for each tick. An equal schedule is left unchanged, and a pause stays in effect. The payload
 is the argument, a file, or empty. On Linux, it can also be piped to this command. Standard
-input that the command only inherits, as in a loop, is read only with --file -.
-See docs/guides/recurring-jobs.md.`,
+input that the command only inherits, as in a loop, or that is silent for three seconds, is
+read only with --file -. See docs/guides/recurring-jobs.md.`,
 		Example: `  spoolraft schedule put nightly --cron '30 2 * * *' --time-zone Europe/Berlin --queue reports 'sales'
   spoolraft schedule put poll --every 10s --topic feeds --missed all`,
 		Args: cobra.RangeArgs(1, 2),
@@ -82,8 +83,14 @@ See docs/guides/recurring-jobs.md.`,
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
 		}
-		if len(args) > 1 || file != "" || isOwnInput(c.InOrStdin()) {
-			if s.Payload, err = readPayload(c.InOrStdin(), args[1:], file); err != nil {
+		var source io.Reader
+		if len(args) > 1 || file != "" {
+			source = c.InOrStdin()
+		} else if isOwnInput(c.InOrStdin()) {
+			source = awaitInput(c.InOrStdin())
+		}
+		if source != nil {
+			if s.Payload, err = readPayload(source, args[1:], file); err != nil {
 				return err
 			}
 		} else if isPipe(c.InOrStdin()) {

@@ -102,11 +102,12 @@ function rejectLoss(key: string, value: unknown): unknown {
 
 /** Reports whether an object is of a class that keeps its content where JSON.stringify does not look. */
 function hidesContent(value: object): boolean {
-  if (Array.isArray(value) || types.isBoxedPrimitive(value)) return false;
+  if (Array.isArray(value) || types.isTypedArray(value) || types.isBoxedPrimitive(value)) return false;
+  const type = typeOf(value);
+  if (["Promise", "Map", "Set", "ArrayBuffer", "Blob", "File"].includes(type)) return true;
   const prototype = Object.getPrototypeOf(value);
   const plain = prototype === null || Object.getPrototypeOf(prototype) === null;
-  if (plain) return false;
-  return (
-    Object.keys(value).length === 0 || ["Promise", "Map", "Set", "ArrayBuffer", "Blob", "File"].includes(typeOf(value))
-  );
+  if (plain || Object.keys(value).length > 0) return false;
+  // An instance of the application's own class may simply have no field set.
+  return type !== "Object" || Object.values(Object.getOwnPropertyDescriptors(prototype)).some((field) => field.get);
 }

@@ -183,4 +183,8 @@ test("a payload that JSON would empty is rejected", async (t) => {
     await assert.rejects(client.send("q", { value }), { name: "TypeError", message: /in the field value/ });
   }
   await client.send("q", [{}, [], Object.create(null), new Date(), new URL("http://a"), null]);
+  class Filter {
+    matches() {}
+  }
+  await client.send("q", { filter: new Filter(), bytes: new Uint8Array() });
 });

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"net"
 	"reflect"
 	"testing"
@@ -125,7 +126,10 @@ func TestANoticeNeedsAQuorumOfTwoAndAnEntryOfTheTerm(t *testing.T) {
 // configuration without having been one in term 3.
 func TestADeposedLeaderSendsNoNotice(t *testing.T) {
 	s := newNoticeStreamIn(t, 4, threeVoters, nil)
-	s.mustSend(t, awaitedAfter(7))
+	a := awaitedAfter(7) // AppendEntries would refuse it, unless the term changed just after its check.
+	if err := errors.Join(s.send(*a), s.notify(a)); err != nil {
+		t.Fatal(err)
+	}
 	if got := s.t.Noticed(3); got != 0 {
 		t.Errorf("noticed entry %d", got)
 	}

@@ -225,6 +225,13 @@ func TestThePipelineSendsTheWholeLog(t *testing.T) {
 	if _, err := s.read(2, 3, r.CurrentTerm()-1); !errors.Is(err, errDeposed) {
 		t.Errorf("reading entries for an earlier term: %v", err)
 	}
+	stale := &raft.AppendEntriesRequest{Term: r.CurrentTerm() - 1, PrevLogEntry: r.LastIndex(), PrevLogTerm: r.CurrentTerm()}
+	if _, err := s.AppendEntries(stale, nil); !errors.Is(err, errDeposed) {
+		t.Errorf("a request of an earlier term on the pipeline: %v", err)
+	}
+	if err := s.t.AppendEntries("b/1", "b/1", stale, new(raft.AppendEntriesResponse)); !errors.Is(err, errDeposed) {
+		t.Errorf("a single request of an earlier term: %v", err)
+	}
 }
 
 func TestRoundTripIsThatOfAQuorum(t *testing.T) {

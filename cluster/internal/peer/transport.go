@@ -114,6 +114,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 	if isHeartbeat(args) {
 		return t.heartbeat(id, to, *args, resp)
 	}
+	if t.deposed(args.Term) {
+		return errDeposed
+	}
 	part, rest := *args, args.Entries
 	for {
 		n := fitting(rest)
@@ -163,6 +166,13 @@ func (t *Transport) appendPart(id raft.ServerID, to raft.ServerAddress, a raft.A
 // isHeartbeat recognizes the requests that Raft's heartbeat goroutine sends.
 func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
+}
+
+// deposed reports whether this node is in a later term. Raft's replication can outlast its term, and then reads
+// entries of the next leader. A request that passes this check was read before any of those arrived.
+func (t *Transport) deposed(term uint64) bool {
+	r := t.config.Raft.Load()
+	return r != nil && r.CurrentTerm() > term
 }
 
 // replicates reports whether this node is the leader of the term, and id is a member.

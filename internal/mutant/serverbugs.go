@@ -210,7 +210,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"fsm/sweep.go", "q.claims.oldestMs + q.windowMs()", "OLD - when(BUG, q.windowMs()/2)"}},
 }, {
 	Name: "keys-forgotten-by-the-next-leader", Breaks: "a new leader initialises the machine once more, which forgets every key",
-	Rules: []string{"keys", "requests"},
+	Rules: []string{"keys", "requests", "reads"},
 	Edits: []Edit{
 		{"cluster/internal/leadership/role.go", "l.cfg.Replica.Sealer(); !ok", "OLD || BUG"},
 		{"fsm/machine.go", "func (m *Machine) init(c *Command) Result {", "OLD if BUG { for _, q := range m.queues.Values() { q = m.own(q); q.claims = newClaims(); sp, _ := m.spools.Get(q.spool); m.done(m.ownSpool(sp), q) } }"},
@@ -245,7 +245,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"fsm/job.go", "text, placed := q.shared.get(q, number, x.payload)", `OLD; if BUG && text != "" { text = text[:len(text)-1] + "?" }`}},
 }, {
 	Name: "new-payload-file-not-fsynced", Breaks: "a snapshot refers to a payload file that is only in the page cache",
-	Rules: []string{"progress", "backup", "messages"},
+	Rules: []string{"progress", "backup", "messages", "requests"},
 	Edits: []Edit{{"backlog/pile.go", "p.err = p.to.Sync()", unless}},
 }, {
 	Name: "notice-before-the-fsync", Breaks: "the leader sends a commit notice before its own fsync, so a follower acknowledges an entry that only it has stored",

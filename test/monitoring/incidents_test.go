@@ -75,6 +75,7 @@ func TestEveryAlertFires(t *testing.T) {
 	buggy := buildWithBug(t)
 	incidents := []incident{
 		{"spoolraft-versions", parts.StartClusterOf(t, released, 3), rollBackAfter(binary), []string{"SpoolraftNodeOutdated"}},
+		{"spoolraft-group", append(parts.StartClusterOf(t, binary, 1), parts.StartClusterOf(t, binary, 1)...), shareKafkaGroup, []string{"SpoolraftChannelGroupShared"}},
 		{"spoolraft-bug", parts.StartClusterOf(t, binary, 2), runOnOneNode(buggy), []string{"SpoolraftStatesDiffer"}},
 		{"spoolraft-nodes", parts.StartClusterOf(t, binary, 3), loseNodes,
 			[]string{"SpoolraftUnknownOutcomes", "SpoolraftNoLeader", "SpoolraftClusterUnstable", "SpoolraftRequestsRejected"}},
@@ -516,6 +517,21 @@ func breakChannels(t *testing.T, nodes []*parts.Node, s server) {
 	s.awaitData(t, "a channel without credentials counts as unread",
 		`spoolraft_channel_kafka_unread_partitions{channel="rejected"} > 0 unless spoolraft_channel_kafka_topic_lag_records`)
 	redis.Kill()
+}
+
+// shareKafkaGroup lets two clusters of one node each consume a topic in the same group.
+func shareKafkaGroup(t *testing.T, nodes []*parts.Node, _ server) {
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "payments"))
+	must(t, err)
+	t.Cleanup(kafka.Close)
+	for _, n := range nodes {
+		c := clientOf(t, n)
+		_, err = c.CreateQueue(t.Context(), "orders", client.Settings{})
+		must(t, err)
+		_, err = c.PutChannel(t.Context(), "payments", json.RawMessage(fmt.Sprintf(`{"deduplication": {"header": "Payment"}, "steps": [{"enqueue": {"queue": "orders"}}],
+			"ingress": {"kafka": {"brokers": [%q], "topic": "payments", "group": "shared"}}}`, kafka.ListenAddrs()[0])))
+		must(t, err)
+	}
 }
 
 // mixUpKeyFiles gives each node its own SQS master key, and then damages the files.

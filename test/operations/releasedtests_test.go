@@ -119,3 +119,20 @@ func inDir(t *testing.T, dir string, env []string, program string, args ...strin
 	cmd.Dir, cmd.Env = dir, env
 	return cmd
 }
+
+// TestReleasedWorkerScenarios runs the scenarios and worker programs of the latest release with today's
+// server, command line and clients. The scenarios find those by their paths, so they run in a copy of the checkout.
+func TestReleasedWorkerScenarios(t *testing.T) {
+	testtier.Need(t, testtier.Nightly, "repeats the scenarios for workers")
+	release := releases.Latest()
+	excluded, source, mixed := exclusions(t, release, "workers"), unpack(t, release), t.TempDir()
+	const assemble = `git clone -q --shared --no-checkout "$0" "$1" &&
+		git -C "$0" ls-files -z -co --exclude-standard ':!test/workers' | tar -cC "$0" --null --ignore-failed-read -T - | tar -xC "$1" &&
+		cp -R "$2/test/workers" "$1/test"`
+	succeed(t, exec.Command("bash", "-o", "pipefail", "-c", assemble, checkout(t), mixed, source))
+	args := []string{"test", "-vet=off", "-count=1", "-timeout=30m", "./test/workers"}
+	if len(excluded) > 0 {
+		args = append(args, "-skip="+strings.Join(excluded, "|"))
+	}
+	succeed(t, inDir(t, mixed, append(os.Environ(), "TEST_TIER=all"), "go", args...))
+}

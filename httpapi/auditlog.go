@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
@@ -83,8 +84,24 @@ func (s *Server) logAudit(c *request) {
 			attrs = append(attrs, slog.Bool("toOrigin", true))
 		}
 	}
+	if c.op.name == "key_put" {
+		attrs = append(attrs, grantedBy(c.payload)...)
+	}
 	if rejected == maxRejectedAudits {
 		attrs = append(attrs, slog.Bool("repeatsOmitted", true))
 	}
 	s.logger.LogAttrs(context.Background(), slog.LevelInfo, "audit", attrs...)
+}
+
+// grantedBy returns the permissions that the body of a key_put gives to a key. The spools are "*" if the key
+// may use all of them. It returns nothing if the request was rejected before its body was read.
+func grantedBy(body string) []slog.Attr {
+	key, err := apikey.ParseRequest(body)
+	if err != nil {
+		return nil
+	}
+	return []slog.Attr{
+		slog.String("scopes", strings.Join(key.Scopes, ",")),
+		slog.String("spools", cmp.Or(strings.Join(key.Spools, ","), "*")),
+	}
 }

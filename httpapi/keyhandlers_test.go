@@ -343,11 +343,13 @@ func TestAuditLog(t *testing.T) {
 	do(s, "DELETE", testQueue+"?mode=force", "", "Authorization", "Bearer recv-key")
 	do(s, "DELETE", testQueue+"?mode=force", "", "Authorization", "Bearer nobody")
 	do(s, "PUT", "/v1/keys/"+idOf("k"), `{"name":"n","scopes":["send"]}`, asAdmin...)
+	do(s, "PUT", "/v1/keys/"+idOf("k"), `{"name":"n","scopes":["send","admin"],"spools":["default"]}`, asAdmin...)
 	do(s, "DELETE", "/v1/cluster/nodes/n3", "", asAdmin...)
 	want := []string{
 		`"operation":"queue_create","status":201,"outcome":"ok","remote":"192.0.2.1:1234","key":"everything","spool":"default","queue":"orders"}`,
 		`"operation":"queue_delete","status":403,"outcome":"forbidden","remote":"192.0.2.1:1234","key":"worker"}`,
-		`"operation":"key_put","status":201,"outcome":"ok","remote":"192.0.2.1:1234","document":"` + idOf("k") + `"}`,
+		`"operation":"key_put","status":201,"outcome":"ok","remote":"192.0.2.1:1234","document":"` + idOf("k") + `","scopes":"send","spools":"*"}`,
+		`"operation":"key_put","status":200,"outcome":"ok","remote":"192.0.2.1:1234","document":"` + idOf("k") + `","scopes":"send,admin","spools":"default"}`,
 		`"operation":"cluster_remove","status":204,"outcome":"ok","remote":"192.0.2.1:1234","member":"n3"}`,
 	}
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")

@@ -96,12 +96,19 @@ func (m *requestMetrics) add(op *operation) {
 	if op.body == bodyBatch {
 		m.items.WithLabelValues(op.name, problemUnconfirmed.label())
 	}
-	m.common[op] = commonMetrics{ok: m.requests.WithLabelValues(op.name, outcomeOK), latency: m.latency.WithLabelValues(op.name)}
+	m.common[op] = m.seriesOf(op)
+}
+
+func (m *requestMetrics) seriesOf(op *operation) commonMetrics {
+	return commonMetrics{ok: m.requests.WithLabelValues(op.name, outcomeOK), latency: m.latency.WithLabelValues(op.name)}
 }
 
 // observe counts a finished request.
 func (m *requestMetrics) observe(c *request, d time.Duration) {
-	common := m.common[c.op]
+	common, routed := m.common[c.op]
+	if !routed {
+		common = m.seriesOf(c.op)
+	}
 	common.latency.Observe(d.Seconds())
 	if outcome := c.result(); outcome == outcomeOK {
 		common.ok.Inc()

@@ -7,6 +7,7 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/faultcall"
 )
 
 // bodyRule is the kind of body that an operation accepts.
@@ -188,6 +189,8 @@ func (s *Server) register() {
 		op := &opNotFound
 		if err == echo.ErrMethodNotAllowed {
 			op = &opMethodNotAllowed
+		} else if call, ok := faultcall.Of(ec.Request()); ok {
+			op = faultOperations[call.Action]
 		}
 		_ = s.serve(op, ec)
 	}

@@ -11,7 +11,8 @@
 //     never claims that nothing changed.
 //   - An injected response equals, byte for byte, the response that the API or a proxy in front of it
 //     would send.
-//   - Only a key with the admin scope adds, lists or removes rules.
+//   - Only a key with the admin scope adds, lists or removes rules, and only rules that affect nothing
+//     outside its spools.
 //   - A rule's random choices depend only on the rule, including its seed. The n-th request that the rule
 //     matches has the same outcome in every run.
 //

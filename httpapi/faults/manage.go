@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/spoolraft/spoolraft/httpapi/internal/faultcall"
 )
 
 // rulesPath is the URL path of the list of rules. The path of a single rule is rulesPath, a slash and the
@@ -37,7 +40,7 @@ type stateJSON struct {
 }
 
 func (r *rule) json() ruleJSON {
-	return ruleJSON{ID: strconv.FormatUint(r.id, 10), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds()}
+	return ruleJSON{ID: r.name(), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds()}
 }
 
 // errorJSON has the form of the API's errors.
@@ -46,52 +49,75 @@ type errorJSON struct {
 	Message string `json:"message"`
 }
 
-// manage serves the requests that list, add and remove rules.
+// manage serves the requests that list, add and remove rules. It passes each one through the API, which
+// checks its key and audits it. The body is read first, so that a slow request cannot outlast that check.
 func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Request) {
-	if !authorized(api, w, r) {
-		return
-	}
-	if r.URL.RawQuery != "" {
-		refuse(w, http.StatusBadRequest, "", "This request does not accept query parameters. Nothing was changed. Remove them and retry.")
-		return
-	}
 	id, one := strings.CutPrefix(r.URL.Path, rulesPath+"/")
+	var action faultcall.Action
+	var serve handler
 	switch {
+	case r.URL.RawQuery != "":
+		serve = refusal(http.StatusBadRequest, "This request does not accept query parameters. Nothing was changed. Remove them and retry.")
 	case !one && r.Method == http.MethodGet:
-		writeJSON(w, http.StatusOK, stateJSON{i.list(), i.pendingSends.Load(), i.requestPrefix})
+		serve = i.list
 	case !one && r.Method == http.MethodPost:
-		i.add(w, r)
+		action, serve = faultcall.Add, i.readRule(w, r)
 	case !one && r.Method == http.MethodDelete:
-		i.clear()
-		w.WriteHeader(http.StatusNoContent)
+		action, serve = faultcall.Clear, i.clear
 	case one && r.Method == http.MethodDelete:
-		i.remove(w, id)
+		action, serve = faultcall.Remove, func(w http.ResponseWriter, key reach) *rule { return i.remove(w, key, id) }
+	case one:
+		serve = wrongMethod("DELETE")
 	default:
-		allow := "GET, POST, DELETE"
-		if one {
-			allow = "DELETE"
-		}
-		w.Header().Set("Allow", allow)
-		refuse(w, http.StatusMethodNotAllowed, "", "This path does not support the request method. Nothing was changed. The Allow header lists the supported methods.")
+		serve = wrongMethod("GET, POST, DELETE")
+	}
+	api.ServeHTTP(w, faultcall.Attach(r, faultcall.Call{Action: action, Serve: func(w http.ResponseWriter, spools []string) faultcall.Rule {
+		return serve(w, spools).logged()
+	}}))
+}
+
+// handler responds to an admin key's request, and returns the rule that it concerned, if any.
+type handler func(w http.ResponseWriter, key reach) *rule
+
+// reach lists the spools to which an API key is restricted. It is nil if the key may use all spools.
+type reach []string
+
+// covers reports whether the rule affects nothing outside the key's spools.
+func (key reach) covers(r *rule) bool {
+	closesPort := r.Fault == faultRefuse
+	return key == nil || slices.Contains(key, r.Spool) && !closesPort
+}
+
+const beyondReach = "This API key is restricted to specific spools, and the rule affects others: it names another spool or none, or it closes the port. Nothing was changed. Use an admin key for all spools."
+
+// logged describes a rule, which may be nil or may have no id yet, for the API's logs.
+func (r *rule) logged() (logged faultcall.Rule) {
+	if r == nil {
+		return logged
+	}
+	if r.id != 0 {
+		logged.ID = r.name()
+	}
+	logged.Spool, logged.Queue, logged.Topic = r.Spool, r.Queue, r.Topic
+	return logged
+}
+
+// name returns the rule's id as clients see it.
+func (r *rule) name() string { return strconv.FormatUint(r.id, 10) }
+
+func refusal(status int, message string) handler {
+	return func(w http.ResponseWriter, _ reach) *rule {
+		refuse(w, status, "", message)
+		return nil
 	}
 }
 
-// authorized reports whether the request's key has the admin scope. If it does not, the client gets the
-// API's rejection. To find out, authorized sends the API a probe request with the same key. The probe
-// needs the admin scope and has an invalid queue name, so an admin key gets 400, and nothing is read or
-// changed.
-func authorized(api http.Handler, w http.ResponseWriter, r *http.Request) bool {
-	probe := r.Clone(r.Context())
-	probe.Method, probe.Body, probe.ContentLength = http.MethodPut, http.NoBody, 0
-	probe.URL.Path, probe.URL.RawPath, probe.URL.RawQuery = "/v1/spools/default/queues/!", "", ""
-	probe.Header = http.Header{"Authorization": r.Header["Authorization"]}
-	verdict := hold(w)
-	api.ServeHTTP(verdict, probe)
-	if verdict.status == http.StatusBadRequest {
-		return true
+func wrongMethod(allow string) handler {
+	return func(w http.ResponseWriter, _ reach) *rule {
+		w.Header().Set("Allow", allow)
+		refuse(w, http.StatusMethodNotAllowed, "", "This path does not support the request method. Nothing was changed. The Allow header lists the supported methods.")
+		return nil
 	}
-	verdict.release()
-	return false
 }
 
 func (i *Injector) hasRules() bool {
@@ -100,70 +126,113 @@ func (i *Injector) hasRules() bool {
 	return len(i.rules) > 0
 }
 
-func (i *Injector) list() []ruleJSON {
+func (i *Injector) list(w http.ResponseWriter, key reach) *rule {
+	state := stateJSON{Items: []ruleJSON{}, Injector: i.requestPrefix}
 	i.mu.Lock()
-	defer i.mu.Unlock()
-	items := make([]ruleJSON, len(i.rules))
-	for n, r := range i.rules {
-		items[n] = r.json()
+	for _, r := range i.rules {
+		if key.covers(r) {
+			state.Items = append(state.Items, r.json())
+		}
 	}
-	return items
+	state.PendingSends = i.pendingSends.Load()
+	i.mu.Unlock()
+	writeJSON(w, http.StatusOK, state)
+	return nil
 }
 
-func (i *Injector) add(w http.ResponseWriter, r *http.Request) {
+// readRule reads the rule in a request's body, and returns the handler that adds or rejects it.
+func (i *Injector) readRule(w http.ResponseWriter, r *http.Request) handler {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRuleBytes))
 	if tooLarge := new(http.MaxBytesError); errors.As(err, &tooLarge) {
-		refuse(w, http.StatusRequestEntityTooLarge, "", fmt.Sprintf("The body is larger than %d bytes, so no rule was added.", maxRuleBytes))
-		return
+		return refusal(http.StatusRequestEntityTooLarge, fmt.Sprintf("The body is larger than %d bytes, so no rule was added.", maxRuleBytes))
 	} else if err != nil {
-		refuse(w, http.StatusBadRequest, "", "The body ended before its declared length, so no rule was added.")
-		return
+		return refusal(http.StatusBadRequest, "The body ended before its declared length, so no rule was added.")
 	}
 	s, err := parseSpec(body)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, "", "The rule is invalid: "+err.Error()+". Nothing was changed; correct it and send it again.")
-		return
+		return refusal(http.StatusBadRequest, "The rule is invalid: "+err.Error()+". Nothing was changed; correct it and send it again.")
 	}
-	added, ok := i.addRule(s)
-	if !ok {
-		refuse(w, http.StatusConflict, "", fmt.Sprintf("The limit of %d rules has been reached, so this one was not added. Remove some first.", maxRules))
-		return
-	}
-	i.logger.Warn("a fault rule was added", "rule", added.ID, "fault", s.Fault, "when", s.When, "operation", s.Operation)
-	writeJSON(w, http.StatusCreated, added)
+	return func(w http.ResponseWriter, key reach) *rule { return i.add(w, key, newRule(0, s)) }
 }
 
-func (i *Injector) addRule(s spec) (ruleJSON, bool) {
+func (i *Injector) add(w http.ResponseWriter, key reach, r *rule) *rule {
+	if !key.covers(r) {
+		refuse(w, http.StatusForbidden, "", beyondReach)
+		return r
+	}
+	added, ok := i.addRule(r)
+	if !ok {
+		refuse(w, http.StatusConflict, "", fmt.Sprintf("The limit of %d rules has been reached, so this one was not added. Remove some first.", maxRules))
+		return r
+	}
+	i.logger.Warn("a fault rule was added", "rule", added.ID, "fault", r.Fault, "when", r.When, "operation", r.Operation)
+	writeJSON(w, http.StatusCreated, added)
+	return r
+}
+
+func (i *Injector) addRule(r *rule) (ruleJSON, bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if len(i.rules) >= maxRules {
 		return ruleJSON{}, false
 	}
 	i.lastID++
-	r := newRule(i.lastID, s)
+	r.id = i.lastID
 	i.rules = append(i.rules, r)
 	return r.json(), true
 }
 
-func (i *Injector) clear() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.rules = nil
-	i.logger.Warn("all fault rules were removed")
+func (i *Injector) clear(w http.ResponseWriter, key reach) *rule {
+	i.removeRules(key.covers)
+	if key == nil {
+		i.logger.Warn("all fault rules were removed")
+	} else {
+		i.logger.Warn("the fault rules of some spools were removed", "spools", strings.Join(key, ","))
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
 }
 
-func (i *Injector) remove(w http.ResponseWriter, id string) {
-	i.mu.Lock()
-	had := len(i.rules)
-	i.rules = slices.DeleteFunc(i.rules, func(r *rule) bool { return strconv.FormatUint(r.id, 10) == id })
-	removed := len(i.rules) < had
-	i.mu.Unlock()
-	if !removed {
-		refuse(w, http.StatusNotFound, "rule_not_found", "There is no rule with this id, so nothing was changed. GET "+rulesPath+" lists the rules.")
-		return
+func (i *Injector) remove(w http.ResponseWriter, key reach, id string) *rule {
+	r := i.find(w, key, id)
+	if r != nil {
+		i.removeRules(func(other *rule) bool { return other == r })
+		i.logger.Warn("a fault rule was removed", "rule", id)
+		w.WriteHeader(http.StatusNoContent)
 	}
-	i.logger.Warn("a fault rule was removed", "rule", id)
-	w.WriteHeader(http.StatusNoContent)
+	return r
+}
+
+func (i *Injector) removeRules(chosen func(*rule) bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.rules = slices.DeleteFunc(i.rules, chosen)
+}
+
+// find returns the rule with the given id. If there is none that the key may change, it rejects the request
+// and returns nil.
+func (i *Injector) find(w http.ResponseWriter, key reach, id string) *rule {
+	switch r := i.ruleNamed(id); {
+	case r == nil:
+		refuse(w, http.StatusNotFound, "rule_not_found", "There is no rule with this id, so nothing was changed. GET "+rulesPath+" lists the rules.")
+	case !key.covers(r):
+		refuse(w, http.StatusForbidden, "", beyondReach)
+	default:
+		return r
+	}
+	return nil
+}
+
+func (i *Injector) ruleNamed(id string) *rule {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, r := range i.rules {
+		if r.name() == id {
+			return r
+		}
+	}
+	return nil
 }
 
 func refuse(w http.ResponseWriter, status int, kind, message string) {

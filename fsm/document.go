@@ -24,8 +24,8 @@ func (k DocumentKind) known() bool { return k >= ChannelDocument && k <= Schedul
 // inChannels reports whether documents of this kind have further state, and are stored in Machine.channels.
 func (k DocumentKind) inChannels() bool { return k == ChannelDocument || k == ScheduleDocument }
 
-// document is a piece of configuration that the machine stores but does not interpret. It is an
-// immutable value.
+// document is a piece of configuration that the machine stores but, apart from [keyWithout], does not
+// interpret. It is an immutable value.
 type document struct {
 	name        string
 	version     uint64
@@ -54,6 +54,8 @@ func (m *Machine) putDocument(c *Command) Result {
 		return Result{Code: CodeInvalidCommand}
 	case (c.Version != 0 || c.Kind == ScheduleDocument) && c.Version != was.version:
 		return Result{Code: CodeVersionConflict, Version: was.version}
+	case !exists && c.Kind == ScheduleDocument && m.rules >= WholeSpools && !m.hasSpoolOf(c.Name):
+		return Result{Code: CodeSpoolNotFound}
 	case !exists && m.documentCount(c.Kind) >= MaxDocuments:
 		return Result{Code: CodeDocumentLimit, Max: MaxDocuments}
 	}

@@ -208,6 +208,8 @@ type Query struct {
 	Stable bool        `json:",omitempty"` // each of the IDs is a [StableID]
 	Scan   bool        `json:",omitempty"`
 
+	Permit Permit `json:",omitzero"` // see [Permits]
+
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
 	// an incomplete answer. Abandoned may be nil.
 	Abandoned func() bool `json:"-"`
@@ -221,6 +223,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.Permit != Permit{}:
+		return Permits
 	case q.Kind == QueryTrail, q.Stable, q.Scan, q.IDs != nil:
 		return Trails
 	case q.Group != "":
@@ -274,6 +278,7 @@ type Answer struct {
 	Topics       []TopicStats   `json:",omitempty"`
 	Tenants      []TenantInfo   `json:",omitempty"`
 	Publishes    []FoundPublish `json:",omitempty"` // on the first page, from log version [Trails] on
+	Rules        Version        `json:",omitempty"` // the adopted log version; set by QuerySpool, from log version [WholeSpools] on
 
 	placed *Placed // the payload's location, if it is not loaded
 }

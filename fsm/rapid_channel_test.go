@@ -49,6 +49,9 @@ func (a *author) channelCommand(t *rapid.T, c fsm.Command) fsm.Command {
 		c.Version = oneOf[uint64](t, "version", 0, 0, 0, 1, 2, 3)
 		if c.Op == fsm.OpPutDocument {
 			c.Payload = oneOf(t, "document", "", "{}", "{}", `{"a":1}`)
+			if c.Kind == fsm.APIKeyDocument {
+				c.Payload = keyText(oneOf(t, "scopes", `"send"`, `"send","read"`, ""), oneOf(t, "spools", `"other"`, `"default","other"`, `"default"`))
+			}
 			if seldom(t, "large", 60) {
 				c.Payload = strings.Repeat("d", oneOf(t, "size", fsm.MaxDocumentBytes, fsm.MaxDocumentBytes+1))
 			}
@@ -153,4 +156,17 @@ func claimStats(m *model.Model) (all []fsm.ClaimStats) {
 		all = append(all, d.Claims)
 	}
 	return all
+}
+
+// permit draws a permit for one or two documents, which usually names their current versions.
+func (a *author) permit(t *rapid.T) (p fsm.Permit) {
+	for range oneOf(t, "documents", 1, 2) {
+		kind, name := oneOf(t, "kind", fsm.APIKeyDocument, fsm.ChannelDocument), oneOf(t, "name", documentNames...)
+		version := oneOf[uint64](t, "version", 0, 1, 2)
+		if found := a.preview.Read(fsm.Query{Kind: fsm.QueryDocument, Document: kind, Name: name}).Documents; len(found) > 0 && !seldom(t, "outdated", 3) {
+			version = found[0].Version
+		}
+		p = p.And(fsm.PermitOf(kind, name, version))
+	}
+	return p
 }

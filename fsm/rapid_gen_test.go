@@ -50,6 +50,10 @@ func (a *author) batch(t *rapid.T, nowMs int64) fsm.Batch {
 	n := rapid.IntRange(0, 8).Draw(t, "commands")
 	for range n {
 		c := a.command(t)
+		adopted := a.preview.Read(fsm.Query{Kind: fsm.QuerySpool, Spool: fsm.DefaultSpool}).Rules
+		if adopted >= fsm.Permits && seldom(t, "permit", 12) {
+			c.Permit = a.permit(t)
+		}
 		a.remember(c, a.preview.Apply(fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}})[0])
 		b.Commands = append(b.Commands, c)
 	}

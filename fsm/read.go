@@ -15,6 +15,10 @@ import (
 func (m *Machine) Read(nowMs int64, q Query) Answer {
 	nowMs = max(nowMs, m.nowMs)
 	a := Answer{AppliedIndex: m.index}
+	if !m.Honors(q.Permit) {
+		a.Code = CodeStalePermit
+		return a
+	}
 	switch q.Kind {
 	case QueryDocument, QueryDocuments:
 		m.readDocuments(&q, &a)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/hex"
+	"slices"
 	"strings"
 )
 
@@ -46,6 +47,11 @@ func (m *Machine) scheduleIDs(prefix string) (ids []string) {
 		return ok
 	})
 	return ids
+}
+
+// hasSpoolOf reports whether the spool of a schedule exists.
+func (m *Machine) hasSpoolOf(scheduleID string) bool {
+	return slices.ContainsFunc(m.spools.Values(), func(sp *spool) bool { return strings.HasPrefix(scheduleID, ScheduleID(sp.name, "")) })
 }
 
 // lastTick returns the tick of a schedule's last stored message, or 0.

@@ -36,6 +36,7 @@ func TestSchedulesMatchTheModel(t *testing.T) {
 			apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: id})
 			apply(fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: "::schedule:a:channel"})
 		}
+		apply(fsm.AdoptRules(oneOf(rt, "rules", fsm.Schedules, fsm.WholeSpools), false))
 		for range 30 {
 			nowMs += oneOf[int64](rt, "time", 0, 999, 2000)
 			c := fsm.Command{

@@ -175,6 +175,9 @@ func TestEachQueryNeedsItsVersion(t *testing.T) {
 		if of.Tag.Get("json") == "-" {
 			continue // This field is not transmitted.
 		}
+		if of.Name == "Permit" { // Package quick cannot fill its private field.
+			q.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1)
+		}
 		for some := seeded.New(seeded.NewSource(1)); field.IsZero(); {
 			value, _ := quick.Value(field.Type(), some)
 			field.Set(value)

@@ -141,6 +141,8 @@ const (
 
 	CodeCoalescingFixed       Code = 57 // the update would change [Settings.Coalesce]
 	CodeCoalescingNeedsTarget Code = 58 // the settings would have Coalesce without a DeadLetterQueue
+
+	CodeStalePermit Code = 59 // a document has changed since a node allowed the request; see [Permit]
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

@@ -88,6 +88,9 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 	for _, id := range m.scheduleIDs(ScheduleID(sp.name, "")) { // They must not send to a later spool of this name.
 		m.deleteDocument(&Command{Kind: ScheduleDocument, Name: id})
 	}
+	if m.rules >= WholeSpools {
+		m.removeFromKeys(sp.name)
+	}
 	m.spools.Delete(sp.name)
 	return Result{}
 }
@@ -157,6 +160,9 @@ func (m *Machine) readSpool(q *Query, a *Answer) {
 		return
 	}
 	a.Spools = []SpoolInfo{*sp.info()}
+	if m.rules >= WholeSpools {
+		a.Rules = m.rules
+	}
 }
 
 func (m *Machine) readSpools(q *Query, a *Answer) {

@@ -15,7 +15,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 30
+	LastVersion Version = 31
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -153,6 +153,14 @@ const (
 
 	// Coalescence adds [Settings.Coalesce] and [Query.Group].
 	Coalescence Version = 30
+
+	// Permits adds [Command.Permit] and [Query.Permit]. Nodes do not refuse a request because it has one. They
+	// drop the permit of a command until the cluster has adopted this version, and that of a query for an older leader.
+	Permits Version = 31
+
+	// WholeSpools makes [OpDeleteSpool] remove the spool from the API keys, and refuses a new schedule for a
+	// spool that does not exist. It also adds [Answer.Rules].
+	WholeSpools Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -220,6 +228,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optStoresVersion != 0 {
 		v = max(v, FencedClaims)
+	}
+	if c.Permit != (Permit{}) {
+		v = max(v, Permits)
 	}
 	if c.publishes() {
 		v = max(v, Topics)

@@ -13,7 +13,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: {}}
 
 // featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {

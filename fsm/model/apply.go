@@ -10,13 +10,23 @@ func (m *Model) Apply(b fsm.Batch) []fsm.Result {
 	m.catchUp()
 	results := make([]fsm.Result, 0, len(b.Commands))
 	for i := range b.Commands {
-		results = append(results, m.command(&b.Commands[i]))
+		results = append(results, m.permitted(b.Commands[i]))
 		m.catchUp()
 	}
 	return results
 }
 
 func refuse(code fsm.Code) fsm.Result { return fsm.Result{Code: code} }
+
+// permitted applies a command unless its permit is outdated. The permit has no other effect, so a repeat may
+// have a different one.
+func (m *Model) permitted(c fsm.Command) fsm.Result {
+	if m.outdated(c.Permit) {
+		return refuse(fsm.CodeStalePermit)
+	}
+	c.Permit = fsm.Permit{}
+	return m.command(&c)
+}
 
 func (m *Model) command(c *fsm.Command) fsm.Result {
 	m.enter(c.Spool)

@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -96,6 +97,17 @@ func (m *Model) documentNamed(kind fsm.DocumentKind, name string) *document {
 	return nil
 }
 
+// outdated reports whether a document of a permit has been created, changed or deleted since.
+func (m *Model) outdated(p fsm.Permit) bool {
+	for kind, listed := range p.Documents() {
+		d := m.documentNamed(kind, listed.Name)
+		if d == nil && listed.Version != 0 || d != nil && d.version != listed.Version {
+			return true
+		}
+	}
+	return false
+}
+
 func (m *Model) put(c *fsm.Command) fsm.Result {
 	d := m.documentNamed(c.Kind, c.Name)
 	if d == nil && c.Version != 0 {
@@ -105,6 +117,10 @@ func (m *Model) put(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeVersionConflict, Version: d.version}
 	}
 	if d == nil {
+		owns := func(s *spool) bool { return strings.HasPrefix(c.Name, fsm.ScheduleID(s.name, "")) }
+		if c.Kind == fsm.ScheduleDocument && m.rules >= 31 && !slices.ContainsFunc(m.spools, owns) {
+			return refuse(fsm.CodeSpoolNotFound)
+		}
 		if len(m.documentsOf(c.Kind)) >= 1_000 {
 			return fsm.Result{Code: fsm.CodeDocumentLimit, Max: 1_000}
 		}

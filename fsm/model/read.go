@@ -12,6 +12,8 @@ import (
 func (m *Model) Read(q fsm.Query) fsm.Answer {
 	m.enter(q.Spool)
 	switch {
+	case m.outdated(q.Permit):
+		return fsm.Answer{Code: fsm.CodeStalePermit}
 	case q.Kind == fsm.QuerySpools:
 		return m.Spools(q)
 	case q.Kind == fsm.QueryDocument:
@@ -22,6 +24,8 @@ func (m *Model) Read(q fsm.Query) fsm.Answer {
 		return m.readClaim(q)
 	case m.spool == nil:
 		return fsm.Answer{Code: fsm.CodeSpoolNotFound}
+	case q.Kind == fsm.QuerySpool && m.rules >= 31:
+		return fsm.Answer{Spools: []fsm.SpoolInfo{m.spool.info()}, Rules: m.rules}
 	case q.Kind == fsm.QuerySpool:
 		return fsm.Answer{Spools: []fsm.SpoolInfo{m.spool.info()}}
 	case m.suspended:

@@ -2,6 +2,7 @@ package model
 
 import (
 	"cmp"
+	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
@@ -65,8 +66,36 @@ func (m *Model) deleteSpool() fsm.Result {
 			m.deleteDocument(&fsm.Command{Kind: d.kind, Name: d.name})
 		}
 	}
+	if m.rules >= 31 {
+		m.dismissKeys()
+	}
 	m.spools = slices.DeleteFunc(m.spools, func(s *spool) bool { return s == m.spool })
 	return fsm.Result{}
+}
+
+// dismissKeys takes the current spool from the API keys that list it, and revokes those that list no other.
+func (m *Model) dismissKeys() {
+	for _, d := range m.documentsOf(fsm.APIKeyDocument) {
+		var key struct {
+			Name         string   `json:"name"`
+			Scopes       []string `json:"scopes"`
+			Spools       []string `json:"spools,omitempty"`
+			CreatedAtMs  int64    `json:"createdAtMs"`
+			LastUsedAtMs int64    `json:"lastUsedAtMs,omitempty"`
+			InFile       bool     `json:"inFile,omitempty"`
+		}
+		if json.Unmarshal([]byte(d.text), &key) != nil || !slices.Contains(key.Spools, m.spool.name) {
+			continue
+		}
+		if others := slices.DeleteFunc(slices.Clone(key.Spools), func(s string) bool { return s == m.spool.name }); len(others) > 0 {
+			key.Spools = others
+		} else {
+			key.Scopes = []string{}
+		}
+		if text, _ := json.Marshal(key); string(text)+"\n" != d.text {
+			m.put(&fsm.Command{Kind: d.kind, Name: d.name, Payload: string(text) + "\n"})
+		}
+	}
 }
 
 // Spools serves QuerySpools.

@@ -9,7 +9,7 @@ import (
 // FaultRule makes requests fail on purpose, to test a program against a server that was started
 // with --faults. Zero values select the server's defaults. See docs/guides/testing-retries.md.
 type FaultRule struct {
-	ID          string  `json:"id,omitempty"` // assigned by the server
+	ID          string  `json:"id,omitempty"` // assigned by the server, which uses a given id if no other rule has it
 	Fault       string  `json:"fault"`
 	When        string  `json:"when,omitempty"`
 	Operation   string  `json:"operation,omitempty"`
@@ -28,13 +28,15 @@ type FaultRule struct {
 	Injected        uint64 `json:"injected,omitempty"`
 	HiddenSuccesses uint64 `json:"hiddenSuccesses,omitempty"`
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"` // the longest injected delay that a sender waited through without disconnecting or retrying
+	Ended           bool   `json:"ended,omitempty"`         // see [Client.EndFault]
 }
 
 // FaultState is the state of fault injection on a server that was started with --faults.
 type FaultState struct {
 	Items        []FaultRule `json:"items"`
-	PendingSends int         `json:"pendingSends"` // sends that the server is delaying or executing now
-	Injector     string      `json:"injector"`     // the id of the server's set of rules; nodes that share one set report the same id
+	PendingSends int         `json:"pendingSends"`     // sends that the server is delaying or executing now
+	Injector     string      `json:"injector"`         // the id of the server's set of rules; nodes that share one set report the same id
+	NextID       string      `json:"nextId,omitempty"` // the id that the next rule gets; empty if the server is too old to accept an id
 }
 
 const faultsPath = "/faults"
@@ -53,6 +55,13 @@ func (c *Client) Faults(ctx context.Context) ([]FaultRule, error) {
 // FaultState returns the rules and the number of sends in progress.
 func (c *Client) FaultState(ctx context.Context) (FaultState, error) {
 	return fetch[FaultState](ctx, c, call{method: http.MethodGet, path: faultsPath})
+}
+
+// EndFault makes a rule inject nothing more, and lets the requests that it is delaying continue at once.
+// The rule stays listed with its statistics.
+func (c *Client) EndFault(ctx context.Context, id string) error {
+	_, err := c.do(ctx, call{effect: once, method: http.MethodPost, path: faultsPath + "/" + url.PathEscape(id) + "/end", read: noBody(http.StatusNoContent)})
+	return err
 }
 
 // ClearFaults removes all rules.

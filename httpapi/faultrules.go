@@ -10,6 +10,7 @@ import (
 var faultOperations = map[faultcall.Action]*operation{
 	faultcall.List:   {name: "faults_list", method: http.MethodGet, ownChecks: true, scope: ScopeAdmin, run: manageFaults},
 	faultcall.Add:    {name: "fault_add", method: http.MethodPost, ownChecks: true, scope: ScopeAdmin, run: manageFaults},
+	faultcall.End:    {name: "fault_end", method: http.MethodPost, ownChecks: true, scope: ScopeAdmin, run: manageFaults},
 	faultcall.Remove: {name: "fault_remove", method: http.MethodDelete, ownChecks: true, scope: ScopeAdmin, run: manageFaults},
 	faultcall.Clear:  {name: "faults_clear", method: http.MethodDelete, ownChecks: true, scope: ScopeAdmin, run: manageFaults},
 }

@@ -60,6 +60,7 @@ func TestAKeyOfOneSpoolCannotAffectAnother(t *testing.T) {
 		g.call("shop", "POST", rulesPath, foreign, 403)
 		g.call("boss", "POST", rulesPath, foreign, 201)
 		g.call("shop", "DELETE", fmt.Sprint(rulesPath, "/", n+1), "", 403)
+		g.call("shop", "POST", fmt.Sprint(rulesPath, "/", n+1, "/end"), "", 403)
 	}
 	g.call("shop", "POST", rulesPath, `{"fault":"503","spool":"default"}`, 201)
 	g.wantRules("shop", "5")

@@ -32,15 +32,15 @@ func readAhead(w http.ResponseWriter, r *http.Request) []byte {
 	return body
 }
 
-// delay pauses a request for d. If the request is a send, and its client neither disconnects nor retries
-// during the pause, the client's timeout is evidently longer than d. delay then records d in the
-// longestWait statistic of each delay rule that fired.
-func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
-	if d == 0 {
-		return
+// delay pauses a request for each of the given delay rules in turn. If the request is a send, and its
+// client neither disconnects nor retries meanwhile, the client's timeout is evidently longer than the
+// pauses. delay then records their sum in the longestWait statistic of each delay rule that fired.
+func (i *Injector) delay(r *http.Request, p *plan, rules []*rule) {
+	var waited time.Duration
+	for _, delaying := range rules {
+		waited += pause(r.Context(), delaying)
 	}
-	pause(r.Context(), d)
-	if p.send == "" || hasLeft(r) {
+	if waited == 0 || p.send == "" || hasLeft(r) {
 		return
 	}
 	i.mu.Lock()
@@ -50,21 +50,28 @@ func (i *Injector) delay(r *http.Request, p *plan, d time.Duration) {
 	}
 	for _, fired := range p.rules {
 		if fired.Fault == faultDelay {
-			fired.longestWait = max(fired.longestWait, d)
+			fired.longestWait = max(fired.longestWait, waited)
+			i.save(fired)
 		}
 	}
 }
 
-// pause waits for d even if the client disconnects, as a request that is delayed in the network
-// would. Only the server's shutdown ends the wait early.
-func pause(ctx context.Context, d time.Duration) {
+// pause waits for a rule's delay even if the client disconnects, as a request that is delayed in the
+// network would. It returns that delay, or 0 if the end of the rule or the server's shutdown cut it short.
+func pause(ctx context.Context, r *rule) time.Duration {
+	d := time.Duration(r.DelayMs) * time.Millisecond
 	timer := time.NewTimer(d)
 	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-		if context.Cause(ctx) == context.Canceled {
-			<-timer.C
+	for done := ctx.Done(); ; done = nil {
+		select {
+		case <-timer.C:
+			return d
+		case <-r.ended:
+			return 0
+		case <-done:
+			if context.Cause(ctx) != context.Canceled {
+				return 0
+			}
 		}
 	}
 }

@@ -30,6 +30,7 @@ type Injector struct {
 	mu     sync.Mutex
 	rules  []*rule // in the order in which they were added
 	lastID uint64
+	saved  *journal         // nil if the rules are kept only in memory
 	latest map[string]*plan // the faults chosen for the latest attempt of each send in progress, keyed by [plan.send]
 }
 
@@ -58,8 +59,8 @@ func (i *Injector) Wrap(api http.Handler, ports ...*Port) http.Handler {
 
 // plan holds the faults that the rules chose for one request.
 type plan struct {
-	delayBefore time.Duration
-	delayAfter  time.Duration
+	delayBefore []*rule
+	delayAfter  []*rule
 	end         *rule // the rule whose fault replaces the response, or nil
 	rules       []*rule
 	late        []*rule // rules that fire only if a receive returns a message, and so must wait for its response
@@ -82,22 +83,31 @@ func (i *Injector) decide(t target, send string) *plan {
 			p.late = append(p.late, r)
 			continue
 		}
-		if !r.fires(t) {
+		if !i.try(r, t) {
 			continue
 		}
 		p.rules = append(p.rules, r)
-		delay := time.Duration(r.DelayMs) * time.Millisecond
 		switch {
 		case r.Fault != faultDelay:
 			p.end = r
 			return p
 		case r.When == before:
-			p.delayBefore += delay
+			p.delayBefore = append(p.delayBefore, r)
 		default:
-			p.delayAfter += delay
+			p.delayAfter = append(p.delayAfter, r)
 		}
 	}
 	return p
+}
+
+// try reports whether the rule fires, and saves its counters if they have changed.
+func (i *Injector) try(r *rule, t target) bool {
+	matched := r.matched
+	fires := r.fires(t)
+	if r.matched != matched {
+		i.save(r)
+	}
+	return fires
 }
 
 // decideLate evaluates the rules in p.late after a receive has returned a message. It returns the first
@@ -106,7 +116,7 @@ func (i *Injector) decideLate(p *plan, t target) *rule {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, r := range p.late {
-		if slices.Contains(i.rules, r) && r.fires(t) { // The rule may have been removed during a long poll.
+		if slices.Contains(i.rules, r) && i.try(r, t) { // The rule may have been removed during a long poll.
 			i.logInjection(r, t)
 			return r
 		}
@@ -154,7 +164,7 @@ func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseW
 			}
 		}
 		i.inject(w, p.end.Fault, t, i.nextRequestID())
-	case p.end == nil && p.delayAfter == 0 && p.late == nil:
+	case p.end == nil && p.delayAfter == nil && p.late == nil:
 		api.ServeHTTP(w, r)
 	default:
 		held := hold(w)
@@ -170,6 +180,7 @@ func (i *Injector) serveTarget(api http.Handler, ports []*Port, w http.ResponseW
 		if held.status/100 == 2 {
 			i.mu.Lock()
 			p.end.hidden++
+			i.save(p.end)
 			i.mu.Unlock()
 		}
 		if p.end.Fault == faultCut {

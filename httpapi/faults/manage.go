@@ -28,19 +28,22 @@ type ruleJSON struct {
 	Injected        uint64 `json:"injected"`
 	HiddenSuccesses uint64 `json:"hiddenSuccesses"`
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"`
+	Ended           bool   `json:"ended,omitempty"`
 }
 
 // stateJSON is the response to a list request. PendingSends lets a test program wait until no send is in
 // progress before it inspects a queue. Injector is the id of the [Injector] that holds the rules. Two
-// nodes that report the same id share their rules.
+// nodes that report the same id share their rules. NextID lets a client choose one id for a rule that it
+// adds to several nodes.
 type stateJSON struct {
 	Items        []ruleJSON `json:"items"`
 	PendingSends int64      `json:"pendingSends"`
 	Injector     string     `json:"injector"`
+	NextID       string     `json:"nextId"`
 }
 
 func (r *rule) json() ruleJSON {
-	return ruleJSON{ID: r.name(), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds()}
+	return ruleJSON{ID: r.name(), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds(), Ended: r.hasEnded()}
 }
 
 // errorJSON has the form of the API's errors.
@@ -49,10 +52,11 @@ type errorJSON struct {
 	Message string `json:"message"`
 }
 
-// manage serves the requests that list, add and remove rules. It passes each one through the API, which
+// manage serves the requests that list, add, end and remove rules. It passes each one through the API, which
 // checks its key and audits it. The body is read first, so that a slow request cannot outlast that check.
 func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Request) {
 	id, one := strings.CutPrefix(r.URL.Path, rulesPath+"/")
+	ending, ends := strings.CutSuffix(id, "/end")
 	var action faultcall.Action
 	var serve handler
 	switch {
@@ -64,6 +68,10 @@ func (i *Injector) manage(api http.Handler, w http.ResponseWriter, r *http.Reque
 		action, serve = faultcall.Add, i.readRule(w, r)
 	case !one && r.Method == http.MethodDelete:
 		action, serve = faultcall.Clear, i.clear
+	case one && ends && r.Method == http.MethodPost:
+		action, serve = faultcall.End, func(w http.ResponseWriter, key reach) *rule { return i.end(w, key, ending) }
+	case one && ends:
+		serve = wrongMethod("POST")
 	case one && r.Method == http.MethodDelete:
 		action, serve = faultcall.Remove, func(w http.ResponseWriter, key reach) *rule { return i.remove(w, key, id) }
 	case one:
@@ -134,7 +142,7 @@ func (i *Injector) list(w http.ResponseWriter, key reach) *rule {
 			state.Items = append(state.Items, r.json())
 		}
 	}
-	state.PendingSends = i.pendingSends.Load()
+	state.PendingSends, state.NextID = i.pendingSends.Load(), strconv.FormatUint(i.lastID+1, 10)
 	i.mu.Unlock()
 	writeJSON(w, http.StatusOK, state)
 	return nil
@@ -177,9 +185,13 @@ func (i *Injector) addRule(r *rule) (ruleJSON, bool) {
 	if len(i.rules) >= maxRules {
 		return ruleJSON{}, false
 	}
-	i.lastID++
-	r.id = i.lastID
+	r.id = r.wantedID
+	if taken := slices.ContainsFunc(i.rules, func(other *rule) bool { return other.id == r.id }); taken || r.id == 0 {
+		r.id = i.lastID + 1
+	}
+	i.lastID = max(i.lastID, r.id)
 	i.rules = append(i.rules, r)
+	i.save(r)
 	return r.json(), true
 }
 
@@ -207,7 +219,29 @@ func (i *Injector) remove(w http.ResponseWriter, key reach, id string) *rule {
 func (i *Injector) removeRules(chosen func(*rule) bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.rules = slices.DeleteFunc(i.rules, chosen)
+	all := i.rules
+	i.rules = slices.DeleteFunc(slices.Clone(all), chosen)
+	for _, r := range all {
+		if chosen(r) {
+			i.record(entry{ruleJSON: r.json(), Removed: true})
+		}
+	}
+}
+
+// end makes a rule inject nothing more, and lets the requests that it delays continue.
+func (i *Injector) end(w http.ResponseWriter, key reach, id string) *rule {
+	r := i.find(w, key, id)
+	if r == nil {
+		return nil
+	}
+	i.mu.Lock()
+	if !r.hasEnded() {
+		close(r.ended)
+		i.save(r)
+	}
+	i.mu.Unlock()
+	w.WriteHeader(http.StatusNoContent)
+	return r
 }
 
 // find returns the rule with the given id. If there is none that the key may change, it rejects the request

@@ -60,6 +60,8 @@ const (
 
 // spec is the JSON form of a rule.
 type spec struct {
+	wantedID uint64 // the id that the request asked for, or 0
+
 	Fault       string  `json:"fault"`
 	When        string  `json:"when"`
 	Operation   string  `json:"operation,omitempty"` // empty matches every operation under /v1
@@ -89,6 +91,16 @@ type rule struct {
 	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
 	longestWait time.Duration      // the longest injected delay during which the client of a send neither disconnected nor retried
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
+	ended       chan struct{}      // closed once the rule injects nothing more and delays no request
+}
+
+func (r *rule) hasEnded() bool {
+	select {
+	case <-r.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 // newRule returns the rule for a spec. The seed of the rule's random generator combines s.Seed with the
@@ -101,7 +113,7 @@ func newRule(id uint64, s spec) *rule {
 	}
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s %s %s %s", s.Fault, s.When, s.Operation, s.Queue+s.Topic) // never fails
-	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[attempt]uint64)}
+	return &rule{spec: s, id: id, random: rand.New(rand.NewPCG(uint64(s.Seed), h.Sum64())), attempts: make(map[attempt]uint64), ended: make(chan struct{})}
 }
 
 // match reports whether r.Operation selects the request t, or at least one item of t if t is a batch. For
@@ -138,7 +150,7 @@ func (r *rule) awaitsResponse(t target) bool {
 // rule's conditions, fires counts it as matched and returns true with the probability r.Probability.
 func (r *rule) fires(t target) bool {
 	attempts, ok := r.match(t)
-	if !ok ||
+	if !ok || r.hasEnded() ||
 		r.Spool != "" && !t.isIn(r.Spool) ||
 		r.Queue != "" && r.Queue != t.queue ||
 		r.Topic != "" && r.Topic != t.topic ||
@@ -172,6 +184,14 @@ func parseSpec(body []byte) (spec, error) {
 // set assigns one member of the JSON object.
 func (s *spec) set(name string, value json.Token) error {
 	switch name {
+	case "id":
+		text, _ := value.(string)
+		n, err := strconv.ParseUint(text, 10, 32)
+		if err != nil || n == 0 {
+			return errors.New(`id must be a positive whole number in a string, such as "7"; omit it to get the next one`)
+		}
+		s.wantedID = n
+		return nil
 	case "fault":
 		return setText(&s.Fault, name, value)
 	case "when":
@@ -213,7 +233,7 @@ func (s *spec) set(name string, value json.Token) error {
 		s.Probability = p
 		return nil
 	default:
-		return fmt.Errorf("the field %q is unknown; a rule has fault, when, operation, spool, queue, topic, delayMs, forMs, probability, count, firstOfKey and seed", name)
+		return fmt.Errorf("the field %q is unknown; a rule has id, fault, when, operation, spool, queue, topic, delayMs, forMs, probability, count, firstOfKey and seed", name)
 	}
 }
 

@@ -12,6 +12,7 @@ type Action int
 const (
 	List Action = iota
 	Add
+	End
 	Remove
 	Clear
 )

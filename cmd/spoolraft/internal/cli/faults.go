@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,10 @@ func faultsCommand() *cobra.Command {
 		Short:   "Inject faults to test how producers and workers retry",
 		GroupID: groupServer,
 		Long: `Inject faults to test how producers and workers retry. The server must have been
-started with --faults. See docs/guides/testing-retries.md.`,
+started with --faults. See docs/guides/testing-retries.md.
+
+Each command covers all addresses in --api, and warns of a node that it cannot reach.
+A node keeps its rules and their counters across restarts.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 		Example: `  spoolraft dev --faults
@@ -60,6 +62,9 @@ the next rule is evaluated; every other fault ends the request.
 default is before for 409, 503, reset, refuse and delay, and after for the others. 409
 and 503 cannot occur after, because they promise that nothing changed.
 
+With several addresses, each node gets the rule and counts for itself. A refuse rule
+goes only to the first node, so that clients can fail over to the others.
+
 To test a worker, use --operation receives and --operation settlements. They match
 single and batch requests.`,
 		Example: `  spoolraft faults add drop --operation send --probability 0.3
@@ -79,10 +84,10 @@ single and batch requests.`,
 	f.DurationVar(&delay, flagDelay, 0, "length of a delay fault, such as 250ms or 3s")
 	f.DurationVar(&shut, flagFor, 0, "how long a refuse fault closes the node's port, up to 1m")
 	f.Float64Var(&rule.Probability, flagProbability, 1, "fraction of the matching requests that fail")
-	f.Uint64Var(&rule.Count, flagCount, 0, "maximum number of faults to inject (default: unlimited, or 1 for refuse)")
+	f.Uint64Var(&rule.Count, flagCount, 0, "maximum number of faults that each node injects (default: unlimited, or 1 for refuse)")
 	f.Uint64Var(&rule.FirstOfKey, "first-of-key", 0, "only the first N attempts with each deduplication key, receive key or lease")
 	f.Uint32Var(&seed, flagSeed, 0, "random seed; the same seed selects the same requests (default: random)")
-	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
+	return r.command(c, func(c *cobra.Command, _ *client.Client, args []string) error {
 		switch {
 		case !(rule.Probability > 0 && rule.Probability <= 1):
 			return usagef("--probability must be above 0 and at most 1")
@@ -101,21 +106,24 @@ single and batch requests.`,
 		if f.Changed(flagSeed) {
 			rule.Seed = &seed
 		}
-		nodes, err := r.injectors(c.Context())
+		set, err := r.faultSet(c.Context(), c.ErrOrStderr(), "it does not get the rule")
 		if err != nil {
-			return explainNoFaults(err)
+			return err
 		}
-		var added client.FaultRule
-		for i, node := range nodes {
-			if added, err = node.AddFault(c.Context(), rule); err != nil {
-				return afterSome(explainNoFaults(err), i, "nodes that accepted the rule")
-			}
-			rule.Seed = added.Seed
+		nodes := set.nodes
+		if rule.Fault == "refuse" && len(nodes) > 1 {
+			nodes = nodes[:1]
+			notef(c.ErrOrStderr(), "the rule closes only the port of %s, so that clients can fail over; to close another, list its address first", nodes[0].address)
 		}
-		if r.json {
-			return r.printResponse(c, nil)
+		added, err := set.add(c.Context(), rule, nodes)
+		if err != nil || r.json {
+			return r.printResponse(c, err)
 		}
-		return printFaults(c, added)
+		shared := &sharedRule{FaultRule: added}
+		for _, n := range nodes {
+			shared.include(added, n.address)
+		}
+		return printFaults(c, shared)
 	})
 }
 
@@ -126,19 +134,50 @@ func faultsListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the fault rules and their counters",
-		Long: `List the fault rules and their counters. MATCHED counts the requests that matched a rule,
-and INJECTED those that it made fail. HIDDEN counts the injected faults that concealed a
-success: repeating such a send without a deduplication key stores the message twice.`,
+		Long: `List the fault rules and their counters, summed over all addresses. MATCHED counts the
+requests that matched a rule, and INJECTED those that it made fail. HIDDEN counts the
+injected faults that concealed a success: repeating such a send without a deduplication
+key stores the message twice.`,
 		Example: `  spoolraft faults list`,
 		Args:    cobra.NoArgs,
 	}
-	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
-		rules, err := api.Faults(c.Context())
-		if err != nil || r.json {
-			return r.printResponse(c, explainNoFaults(err))
+	return r.spoolless(c, func(c *cobra.Command, _ *client.Client, _ []string) error {
+		set, err := r.faultSet(c.Context(), c.ErrOrStderr(), "its rules and counts are missing")
+		if err != nil {
+			return err
+		}
+		if len(r.addresses()) == 1 {
+			if err := set.nodes[0].refresh(c.Context()); err != nil || r.json {
+				return r.printResponse(c, explainNoFaults(err))
+			}
+		}
+		if r.json {
+			return printJSON(c.OutOrStdout(), listingOf(set))
+		}
+		rules := set.rules()
+		for _, rule := range rules {
+			if len(rule.Nodes) < len(set.nodes) {
+				notef(c.ErrOrStderr(), "rule %s (%s) applies only at %s", rule.ID, rule.Fault, strings.Join(rule.Nodes, ", "))
+			}
 		}
 		return printFaults(c, rules...)
 	})
+}
+
+// faultListing is the JSON output of "faults list" for several addresses. It extends a single node's response.
+type faultListing struct {
+	Items        []*sharedRule `json:"items"`
+	PendingSends int           `json:"pendingSends"`
+	Injector     string        `json:"injector"` // of the first node
+	Skipped      []string      `json:"skipped,omitempty"`
+}
+
+func listingOf(set faultSet) faultListing {
+	listing := faultListing{Items: set.rules(), Injector: set.nodes[0].state.Injector, Skipped: set.skipped}
+	for _, n := range set.nodes {
+		listing.PendingSends += n.state.PendingSends
+	}
+	return listing
 }
 
 func faultsClearCommand() *cobra.Command {
@@ -150,60 +189,21 @@ func faultsClearCommand() *cobra.Command {
   spoolraft faults clear 2`,
 		Args: cobra.ArbitraryArgs,
 	}
-	return r.spoolless(c, func(c *cobra.Command, api *client.Client, ids []string) error {
+	return r.spoolless(c, func(c *cobra.Command, _ *client.Client, ids []string) error {
+		set, err := r.faultSet(c.Context(), c.ErrOrStderr(), "it keeps its rules: run this command again when it is back")
+		if err != nil {
+			return err
+		}
 		if len(ids) == 0 {
-			nodes, err := r.injectors(c.Context())
-			cleared := 0
-			for _, node := range nodes {
-				if failed := node.ClearFaults(c.Context()); failed != nil {
-					err = errors.Join(err, failed)
-				} else {
-					cleared++
-				}
-			}
-			return afterSome(explainNoFaults(err), cleared, "nodes cleared")
+			return set.clear(c.Context())
 		}
 		for i, id := range ids {
-			if err := api.ClearFault(c.Context(), id); err != nil {
-				return afterSome(explainNoFaults(err), i, "rules removed")
+			if err := set.remove(c.Context(), id); err != nil {
+				return afterSome(err, i, "rules removed")
 			}
 		}
 		return nil
 	})
-}
-
-// injectors returns one client for each distinct fault injector among the configured nodes, so that the
-// caller can add a rule exactly once to each injector. It skips unreachable nodes, and nodes that share an
-// injector with an earlier node.
-func (r *remote) injectors(ctx context.Context) (nodes []*client.Client, err error) {
-	var silent error
-	addresses := r.addresses()
-	seen := make(map[string]bool)
-	for _, address := range addresses {
-		node, err := r.clientOf([]string{address})
-		if err != nil {
-			return nil, err
-		}
-		if len(addresses) > 1 {
-			state, err := node.FaultState(ctx)
-			if e := new(client.Error); errors.As(err, &e) && e.Status == 0 {
-				silent = err
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			if seen[state.Injector] {
-				continue
-			}
-			seen[state.Injector] = true
-		}
-		nodes = append(nodes, node)
-	}
-	if len(nodes) == 0 {
-		return nil, silent
-	}
-	return nodes, nil
 }
 
 // explainNoFaults replaces a 404 with the explanation that the server needs --faults.
@@ -211,24 +211,21 @@ func explainNoFaults(err error) error {
 	return reword(err, http.StatusNotFound, "", "Fault injection is disabled: the server was started without --faults.")
 }
 
-func printFaults(c *cobra.Command, rules ...client.FaultRule) error {
+func printFaults(c *cobra.Command, rules ...*sharedRule) error {
 	rows := [][]string{{
 		"ID", "FAULT", "WHEN", "OPERATION", "SPOOL", "QUEUE", "PROBABILITY", "LEFT", "SEED", "MATCHED", "INJECTED", "HIDDEN",
 	}}
 	for _, f := range rules {
-		fault, left, seed := f.Fault, "-", "-"
+		fault, left := f.Fault, "-"
 		if d := f.DelayMs + f.ForMs; d > 0 { // At most one of the two is set.
 			fault += " " + (time.Duration(d) * time.Millisecond).String()
 		}
-		if f.Count > 0 {
-			left = count(f.Count - min(f.Count, f.Injected))
-		}
-		if f.Seed != nil {
-			seed = count(*f.Seed)
+		if f.Count > 0 || f.Ended {
+			left = count(f.left)
 		}
 		rows = append(rows, []string{
-			f.ID, fault, f.When, orAny(f.Operation), orAny(f.Spool), faultTarget(f),
-			strconv.FormatFloat(f.Probability, 'g', -1, 64), left, seed, count(f.Matched), count(f.Injected), count(f.HiddenSuccesses),
+			f.ID, fault, f.When, orAny(f.Operation), orAny(f.Spool), faultTarget(f.FaultRule),
+			strconv.FormatFloat(f.Probability, 'g', -1, 64), left, seedOf(f.FaultRule), count(f.Matched), count(f.Injected), count(f.HiddenSuccesses),
 		})
 	}
 	return table(c.OutOrStdout(), rows)

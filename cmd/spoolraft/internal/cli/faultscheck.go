@@ -46,6 +46,7 @@ func faultsCheckCommand() *cobra.Command {
 		Long: `Compare a queue with a file that lists what a producer sent, one payload per line. Run it
 after the producer has finished and before anything is received. It waits for delayed
 sends and closed ports, removes all fault rules, and reads every message without leasing it.
+In its summary, "calls struck" counts the requests that got a fault.
 
 The exit code is 0 if each line is stored as often as it occurs in the file. It is 1 if
 the counts differ, if no fault was injected, or if the producer waited longer than
@@ -74,9 +75,9 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 		if err != nil {
 			return err
 		}
-		v, err := r.endFaults(c.Context(), time.Duration(wait))
+		v, err := r.endFaults(c.Context(), c.ErrOrStderr(), time.Duration(wait))
 		if err != nil {
-			return explainNoFaults(err)
+			return err
 		}
 		stored, err := payloads(c.Context(), api, args[0])
 		if err != nil {
@@ -108,34 +109,25 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 
 // endFaults waits for the sends in flight and removes the fault injection rules from all nodes. It returns
 // the rules' statistics.
-func (r *remote) endFaults(ctx context.Context, wait time.Duration) (v verdict, err error) {
-	nodes, err := r.injectors(ctx)
+func (r *remote) endFaults(ctx context.Context, stderr io.Writer, wait time.Duration) (v verdict, err error) {
+	set, err := r.faultSet(ctx, stderr, "its faults are not counted and it keeps its rules")
 	if err != nil {
 		return v, err
 	}
-	until := time.Now().Add(wait)
-	for _, node := range nodes {
-		state, err := node.FaultState(ctx)
-		for err == nil && state.PendingSends > 0 {
-			if time.Now().After(until) {
-				return v, Failure{fmt.Errorf("%d sends are still in flight, so the result is not final: increase --wait", state.PendingSends)}
-			}
-			time.Sleep(settlePause)
-			state, err = node.FaultState(ctx)
-		}
-		if err == nil {
-			err = node.ClearFaults(ctx)
-		}
-		if err != nil {
-			return v, err
-		}
-		for _, rule := range state.Items {
-			v.Injected += rule.Injected
-			v.HiddenSuccesses += rule.HiddenSuccesses
-			v.LongestWaitMs = max(v.LongestWaitMs, rule.LongestWaitMs)
-		}
+	if err := set.awaitSends(ctx, wait); err != nil {
+		return v, err
 	}
-	return v, nil
+	v.count(set.rules())
+	return v, set.clear(ctx)
+}
+
+// count adds the statistics of the rules to v.
+func (v *verdict) count(rules []*sharedRule) {
+	for _, rule := range rules {
+		v.Injected += rule.Injected
+		v.HiddenSuccesses += rule.HiddenSuccesses
+		v.LongestWaitMs = max(v.LongestWaitMs, rule.LongestWaitMs)
+	}
 }
 
 func readLines(stdin io.Reader, name string) (lines []string, err error) {

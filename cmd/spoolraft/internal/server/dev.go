@@ -54,7 +54,8 @@ func devCommand() *cobra.Command {
 consecutive ports. It accepts any API key, so keep it on the loopback interface. Data is
 temporary unless --data is set.
 
---faults enables fault injection (see spoolraft faults). All nodes share the fault rules.
+--faults enables fault injection (see spoolraft faults). All nodes share the fault rules,
+and --data keeps them across restarts.
 
 If OTEL_EXPORTER_OTLP_ENDPOINT is set to a URL, traces are exported there.
 
@@ -124,6 +125,9 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	if config.faults {
 		injector = faults.New(logger)
 		injector.SQSAccount = config.sqs.Account
+		if config.data != "" && injector.KeepIn(data) > 0 {
+			fmt.Fprintln(stderr, "The fault rules of an earlier run still apply. To remove them, run: spoolraft faults clear")
+		}
 	}
 	nodes, err := config.start(ctx, listeners, data, queues, logger, injector)
 	if err == nil {

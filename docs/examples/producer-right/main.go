@@ -1,8 +1,9 @@
 // Command producer-right sends each line of its standard input to a queue as one order. It
 // stores each order once, even if requests fail:
 //
-//	producer-right QUEUE < orders.txt
+//	producer-right [QUEUE] < orders.txt
 //
+// SPOOLER_API lists the nodes, and SPOOLER_QUEUE is the default queue.
 // Each line starts with an order number, which becomes the deduplication key. The function try
 // decides which failures to retry.
 package main
@@ -17,6 +18,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,17 +37,24 @@ const (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 2 {
+	queue := os.Getenv("SPOOLER_QUEUE")
+	if len(os.Args) > 1 {
+		queue = os.Args[1]
+	}
+	if queue == "" || len(os.Args) > 2 {
 		log.Fatal("usage: producer-right QUEUE < ORDERS, with SPOOLER_API and SPOOLER_KEY set")
 	}
-	url := strings.TrimSuffix(os.Getenv("SPOOLER_API"), "/v1") + "/v1/spools/default/queues/" + os.Args[1] + "/send"
+	var urls []string
+	for node := range strings.SplitSeq(os.Getenv("SPOOLER_API"), ",") {
+		urls = append(urls, strings.TrimSuffix(node, "/v1")+"/v1/spools/default/queues/"+queue+"/send")
+	}
 	failed := false
 	orders := bufio.NewScanner(os.Stdin)
 	for orders.Scan() {
 		// The key is the order number. It is the same in every attempt, and in every run of
 		// this program.
 		key, _, _ := strings.Cut(orders.Text(), " ")
-		if err := send(url, key, orders.Text()); err != nil {
+		if err := send(urls, key, orders.Text()); err != nil {
 			log.Printf("%s: %v", key, err)
 			failed = true
 		}
@@ -58,15 +67,17 @@ func main() {
 	}
 }
 
-// send retries an order until it is stored, it is rejected permanently, or orderTimeout passes.
-func send(url, key, order string) error {
+// send retries an order until it is stored, it is rejected permanently, or orderTimeout passes. After a
+// failure, it moves the next node to the front of urls.
+func send(urls []string, key, order string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), orderTimeout)
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		again, wait, err := try(ctx, url, key, order)
+		again, wait, err := try(ctx, urls[0], key, order)
 		if err == nil || !again {
 			return err
 		}
+		copy(urls, slices.Concat(urls[1:], urls[:1]))
 		// Jitter keeps producers from retrying at the same moment.
 		wait = max(wait, pause/2+rand.N(pause/2))
 		select {

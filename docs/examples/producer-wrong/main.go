@@ -1,7 +1,7 @@
 // Command producer-wrong is a variant of producer-right that makes the two most common mistakes. It uses
 // retries and deduplication keys, and works correctly as long as no request fails:
 //
-//	producer-wrong QUEUE < orders.txt
+//	producer-wrong [QUEUE] < orders.txt
 package main
 
 import (
@@ -16,10 +16,15 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 2 {
+	queue := os.Getenv("SPOOLER_QUEUE")
+	if len(os.Args) > 1 {
+		queue = os.Args[1]
+	}
+	if queue == "" || len(os.Args) > 2 {
 		log.Fatal("usage: producer-wrong QUEUE < ORDERS, with SPOOLER_API and SPOOLER_KEY set")
 	}
-	url := strings.TrimSuffix(os.Getenv("SPOOLER_API"), "/v1") + "/v1/spools/default/queues/" + os.Args[1] + "/send"
+	node, _, _ := strings.Cut(os.Getenv("SPOOLER_API"), ",")
+	url := strings.TrimSuffix(node, "/v1") + "/v1/spools/default/queues/" + queue + "/send"
 	orders := bufio.NewScanner(os.Stdin)
 	for orders.Scan() {
 		if err := send(url, orders.Text()); err != nil {

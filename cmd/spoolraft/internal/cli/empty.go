@@ -16,7 +16,7 @@ var (
 
 	// dataCommands lists the commands whose arguments after the first are the user's own data,
 	// which may be empty.
-	dataCommands = []string{"send", "publish", "work"}
+	dataCommands = []string{"send", "publish", "work", "test"}
 )
 
 // rejectEmpty makes c and its subcommands return a usage error for an empty argument or flag value. An

@@ -16,19 +16,21 @@ func faultsCommand() *cobra.Command {
 		Use:     "faults",
 		Short:   "Inject faults to test how producers and workers retry",
 		GroupID: groupServer,
-		Long: `Inject faults to test how producers and workers retry. The server must have been
-started with --faults. See docs/guides/testing-retries.md.
+		Long: `Inject faults to test how producers and workers retry. faults test does the whole job
+for a producer. The other commands need a server that was started with --faults.
+See docs/guides/testing-retries.md.
 
-Each command covers all addresses in --api, and warns of a node that it cannot reach.
+Each of them covers all addresses in --api, and warns of a node that it cannot reach.
 A node keeps its rules and their counters across restarts.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-		Example: `  spoolraft dev --faults
+		Example: `  spoolraft faults test --sent orders.txt -- ./producer
+  spoolraft dev --faults
   spoolraft faults add drop --operation send --probability 0.3
   spoolraft faults list
   spoolraft faults check orders --sent orders.txt`,
 	}
-	c.AddCommand(faultsAddCommand(), faultsListCommand(), faultsClearCommand(), faultsCheckCommand())
+	c.AddCommand(faultsTestCommand(), faultsAddCommand(), faultsListCommand(), faultsClearCommand(), faultsCheckCommand())
 	return c
 }
 

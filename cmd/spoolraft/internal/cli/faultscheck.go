@@ -114,7 +114,7 @@ func (r *remote) endFaults(ctx context.Context, stderr io.Writer, wait time.Dura
 	if err != nil {
 		return v, err
 	}
-	if err := set.awaitSends(ctx, wait); err != nil {
+	if err := set.awaitSends(ctx, wait, "increase --wait"); err != nil {
 		return v, err
 	}
 	v.count(set.rules())

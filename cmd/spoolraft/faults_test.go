@@ -2,7 +2,13 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
@@ -118,5 +124,104 @@ func TestFaultsAreOffByDefault(t *testing.T) {
 		if warned := strings.Contains(m.proc.stderr.String(), `"level":"WARN","msg":"fault injection is on`); warned != asked {
 			t.Errorf("faults asked for: %v, warned of: %v", asked, warned)
 		}
+	}
+}
+
+// The nodes of a cluster have separate injectors, whose rules the commands treat as one set.
+func TestFaultRulesActAsOneSet(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	members := newCluster(t, "--faults")
+	var addresses []string
+	for _, m := range members {
+		addresses = append(addresses, "http://"+m.http)
+	}
+	cli := func(line string) ran {
+		t.Helper()
+		r := runCLI(t, []string{"SPOOLER_KEY=k", "SPOOLER_API=" + strings.Join(addresses, ",")}, strings.Fields(line)...)
+		if r.code != 0 {
+			t.Fatalf("%s: %+v", line, r)
+		}
+		return r
+	}
+	wantRules := func(want string) {
+		t.Helper()
+		var page struct {
+			Items []struct {
+				ID, Fault string
+				Injected  int
+				Nodes     []string
+			}
+		}
+		err := json.Unmarshal([]byte(cli("faults list --json").stdout), &page)
+		got := ""
+		for _, r := range page.Items {
+			got += fmt.Sprintf("%s: %s at %d nodes, %d injected;", r.ID, r.Fault, len(r.Nodes), r.Injected)
+		}
+		if err != nil || got != want {
+			t.Errorf("the rules are %q (%v), want %q", got, err, want)
+		}
+	}
+	injects := func(m *member) bool {
+		t.Helper()
+		r, err := m.call("GET", "/v1/features", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.status == http.StatusBadGateway
+	}
+	last := members[2]
+	restart := func(flags ...string) {
+		last.start(flags...)
+		last.awaitReady()
+	}
+
+	cli("faults add 500 --operation ack --api " + addresses[1]) // The nodes' next ids now differ.
+	cli("faults add 502 --operation features")
+	if !injects(members[0]) || !injects(last) || !injects(last) {
+		t.Error("a node lacks the rule")
+	}
+	last.proc.signal(syscall.SIGKILL)
+	for _, line := range []string{"faults list", "faults add 504 --operation ack", "faults clear 1"} {
+		if r := cli(line); !strings.Contains(r.stderr, addresses[2]+" cannot be reached") {
+			t.Errorf("%s: %+v", line, r)
+		}
+	}
+	restart()
+	if r := cli("faults list"); injects(last) || !strings.Contains(r.stderr, addresses[2]+" was started without --faults") {
+		t.Errorf("a node without --faults injects faults, or is not named: %+v", r)
+	}
+	last.proc.signal(syscall.SIGKILL)
+	restart("--faults")
+	wantRules("2: 502 at 3 nodes, 3 injected;3: 504 at 2 nodes, 0 injected;")
+	cli("faults clear 2 3")
+	if slices.ContainsFunc(members, injects) {
+		t.Error("a node has kept the rule")
+	}
+
+	cli("queue create jobs --dedup-window 1h")
+	cli("faults add refuse --for 1m --operation send")
+	wantRules("4: refuse at 1 nodes, 0 injected;")
+	cli("send jobs x --dedup-key k")
+}
+
+func TestDevKeepsFaultRulesWithItsData(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	data := t.TempDir()
+	p := devStarted(t, nil, "--faults", "--data", data)
+	for _, line := range []string{"queue create jobs --dedup-window 1h", "faults add drop --operation send --count 1", "send jobs x --dedup-key k"} {
+		if r := runCLI(t, exports(p), strings.Fields(line)...); r.code != 0 {
+			t.Fatalf("%s: %+v", line, r)
+		}
+	}
+	p.signal(syscall.SIGTERM)
+	p = devStarted(t, nil, "--faults", "--data", data)
+	sent := filepath.Join(t.TempDir(), "sent")
+	if err := os.WriteFile(sent, []byte("x\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if r := runCLI(t, exports(p), "faults", "check", "jobs", "--sent", sent); r.code != 0 || !strings.Contains(p.stderr.String(), "still apply") {
+		t.Errorf("faults check: %+v, and dev says %q", r, p.stderr)
 	}
 }

@@ -1,0 +1,207 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+var buildProducer = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "build", "-o", binary+"-producer", "./testdata/producer").CombinedOutput()
+})
+
+// trial prepares a run of "faults test" with the producer in testdata.
+type trial struct {
+	t              *testing.T
+	sent, producer string
+	temp           string // the temporary directory of the command
+}
+
+func newTrial(t *testing.T) trial {
+	t.Helper()
+	needsProcesses(t)
+	t.Parallel()
+	if out, err := buildProducer(); err != nil {
+		t.Fatalf("the producer does not build: %v\n%s", err, out)
+	}
+	sent := filepath.Join(t.TempDir(), "my orders.txt")
+	if err := os.WriteFile(sent, []byte("\ufefforder-1\r\norder-2\r\n\r\norder-3\r\norder-4"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return trial{t, sent, binary + "-producer", t.TempDir()}
+}
+
+type trialCase struct {
+	Case, Outcome, Mistake, Reason, Repeat string
+	Sent, Stored, Injected                 int
+	Lost, Repeated                         []string
+}
+
+// run runs the command, and checks that its exit code and its report agree and that it leaves no data.
+func (tr trial) run(flags, producerArgs string, passes bool) []trialCase {
+	tr.t.Helper()
+	args := slices.Concat([]string{"faults", "test", "--json", "--sent", tr.sent}, strings.Fields(flags), []string{"--", tr.producer}, strings.Fields(producerArgs))
+	r := runCLI(tr.t, []string{"TMPDIR=" + tr.temp, "SPOOLER_KEY=k"}, args...)
+	var report struct {
+		Passed bool
+		Cases  []trialCase
+	}
+	err := json.Unmarshal([]byte(r.stdout), &report)
+	if err != nil || report.Passed != passes || r.code != map[bool]int{true: 0, false: 1}[passes] {
+		tr.t.Fatalf("%+v (%v)", r, err)
+	}
+	for _, c := range report.Cases {
+		if !strings.Contains(r.stderr, "\n"+c.Case+" ") || !strings.Contains(r.stderr, c.Mistake+c.Reason) {
+			tr.t.Errorf("the text lacks %+v:\n%s", c, r.stderr)
+		}
+	}
+	tr.wantNoData()
+	return report.Cases
+}
+
+func (tr trial) wantNoData() {
+	tr.t.Helper()
+	if left, err := os.ReadDir(tr.temp); err != nil || len(left) > 0 {
+		tr.t.Errorf("the command left %v (%v)", left, err)
+	}
+}
+
+// dev starts a server with fault injection, and returns its address.
+func (tr trial) dev() string {
+	return nodeLine.FindStringSubmatch(devStarted(tr.t, nil, "--faults").stdout.String())[1]
+}
+
+func (tr trial) wantNoTraces(api string) {
+	tr.t.Helper()
+	for _, what := range []string{"faults", "queue"} {
+		if r := runCLI(tr.t, nil, what, "list", "--api", api, "--key", "k"); r.code != 0 || strings.Contains(r.stdout, "faults-test") {
+			tr.t.Errorf("%s list: %+v", what, r)
+		}
+	}
+}
+
+func TestFaultsTestPassesACorrectProducer(t *testing.T) {
+	cases := newTrial(t).run("--attempt-timeout 2s", "-timeout 2s", true)
+	var names []string
+	for _, c := range cases {
+		names = append(names, c.Case)
+		if c.Outcome != "passed" || c.Sent != 4 || c.Stored != 4 || (c.Injected == 0) != (c.Case == "none") {
+			t.Errorf("%+v", c)
+		}
+	}
+	if got := strings.Join(names, " "); got != "none drop reset refuse cut 409 500 502 504 503 delay delay-after all leader" {
+		t.Errorf("the cases are %s", got)
+	}
+}
+
+func TestFaultsTestNamesEachMistake(t *testing.T) {
+	for _, tt := range []struct{ producer, flags, outcome, mistake string }{
+		{"no-key", "--case drop", "repeated", "no deduplication key"},
+		{"key-per-attempt", "--case drop", "repeated", "a new key for each attempt"},
+		{"lost-connection-is-success", "--case reset", "lost", "treated as success"},
+		{"gives-up", "--case refuse", "error", "does not fail over, or gives up too soon"},
+		{"-batch reads-body-outside-loop", "--case cut", "error", "outside the retry loop"},
+		{"4xx-is-final", "--case 409", "lost", "Every 4xx"},
+		{"error-means-not-stored", "--case 500", "repeated", "nothing was stored"},
+		{"parses-every-error", "--case 502", "error", "JSON parse error"},
+		{"parses-every-error", "--case 504", "error", "JSON parse error"},
+		{"ignores-503", "--case 503", "lost", "status is ignored"},
+		{"no-timeout", "--case delay --attempt-timeout 1ms", "no-timeout", "no timeout"},
+		{"-timeout 1s cancelled-means-not-stored", "--case delay-after", "repeated", "cancelled attempt"},
+		{"hangs", "--case reset --attempt-timeout 1ms --hang-after 5s", "hung", "neither stores anything nor exits"},
+		{"one-key", "", "lost", "a key of its own"},
+		{"changes-payload", "", "changed", "differs from its line"},
+		{"-batch", "--case 409", "left-out", ""},
+		{"", "--case leader", "left-out", ""},
+	} {
+		t.Run(tt.producer+" "+tt.flags, func(t *testing.T) {
+			tr := newTrial(t)
+			api := tr.dev()
+			got := tr.run("--api "+api+" "+tt.flags, tt.producer, false)
+			if len(got) != 1 || got[0].Outcome != tt.outcome || !strings.Contains(got[0].Mistake, tt.mistake) {
+				t.Errorf("got %+v", got)
+			}
+			tr.wantNoTraces(api)
+		})
+	}
+}
+
+func TestFaultsTestKillsTheProducersNode(t *testing.T) {
+	testtier.Need(t, testtier.Nightly, "starts another cluster")
+	if got := newTrial(t).run("--case leader", "gives-up", false)[0]; got.Outcome != "error" || got.Injected != 1 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// The producer stores every line, but at a node that the test was not told of, so no fault strikes.
+func TestFaultsTestFailsACaseWithoutAFault(t *testing.T) {
+	tr := newTrial(t)
+	members := newCluster(t, "--faults")
+	producer := tr.producer
+	tr.producer = "env"
+	got := tr.run("--case drop --api http://"+members[0].http, "SPOOLER_API=http://"+members[1].http+" "+producer, false)[0]
+	if got.Outcome != "untested" || got.Stored != 4 {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestFaultsTestPrintsTheCommandThatRepeatsACase(t *testing.T) {
+	tr := newTrial(t)
+	var lines strings.Builder
+	for n := range 30 {
+		lines.WriteString("order-" + strconv.Itoa(n) + "\n")
+	}
+	if err := os.WriteFile(tr.sent, []byte(lines.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	first := tr.run("--case 503 --api "+tr.dev(), "ignores-503", false)[0]
+	shell := exec.CommandContext(t.Context(), "sh", "-c", strings.Replace(first.Repeat, "spoolraft faults test", binary+" faults test --json", 1))
+	shell.Env = append(cleanEnv(), "SPOOLER_KEY=k")
+	out, _ := shell.Output() // The case fails again.
+	var again struct{ Cases [1]trialCase }
+	if err := json.Unmarshal(out, &again); err != nil || len(first.Lost) < 2 || !slices.Equal(again.Cases[0].Lost, first.Lost) {
+		t.Errorf("%s printed %s (%v), but the first run lost %q", first.Repeat, out, err, first.Lost)
+	}
+}
+
+func TestFaultsTestLeavesNothingAfterASignal(t *testing.T) {
+	for _, cluster := range []string{"temporary", "running"} {
+		t.Run(cluster, func(t *testing.T) {
+			tr := newTrial(t)
+			args, api := []string{"faults", "test", "--sent", tr.sent, "--case", "delay"}, ""
+			if cluster == "running" {
+				api = tr.dev()
+				args = append(args, "--api", api, "--key", "k")
+			}
+			// The producer reports its child, which ignores the request to stop.
+			p := launch(t, []string{"TMPDIR=" + tr.temp}, append(args, "--", "sh", "-c", `trap '' TERM; sleep 1000 & echo "$! started"; wait`)...)
+			await.Until(t, "the producer", func() bool { return strings.Contains(p.stderr.String(), " started") })
+			started := []string{strings.Fields(p.stderr.String())[0]}
+			children, _ := filepath.Glob("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/task/*/children") // Only Linux has these.
+			for _, file := range children {
+				pids, _ := os.ReadFile(file)
+				started = append(started, strings.Fields(string(pids))...)
+			}
+			p.signal(syscall.SIGTERM)
+			for _, pid := range started {
+				if command, _ := os.ReadFile("/proc/" + pid + "/cmdline"); len(command) > 0 {
+					t.Errorf("%q is still running", command)
+				}
+			}
+			tr.wantNoData()
+			if api != "" {
+				tr.wantNoTraces(api)
+			}
+		})
+	}
+}

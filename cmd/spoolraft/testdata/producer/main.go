@@ -1,0 +1,105 @@
+// Command producer is the producer of the tests of "spoolraft faults test". It follows the rules for
+// idempotent sends, except for the one mistake that its argument names.
+package main
+
+import (
+	"bufio"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+)
+
+var (
+	timeout = flag.Duration("timeout", 20*time.Second, "the limit of one attempt")
+	batch   = flag.Bool("batch", false, "send each line as a batch, whose response has a body")
+	nodes   = strings.Split(os.Getenv("SPOOLER_API"), ",")
+	node    int
+)
+
+func makes(mistake string) bool { return flag.Arg(0) == mistake }
+
+func main() {
+	log.SetFlags(0)
+	flag.Parse()
+	if makes("no-timeout") {
+		*timeout = 0
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		send(lines.Text())
+	}
+}
+
+func send(line string) {
+	key := line
+	switch {
+	case makes("no-key"):
+		key = ""
+	case makes("one-key"):
+		key = "customer"
+	case makes("changes-payload"):
+		line = strings.ToUpper(line)
+	}
+	for attempt := 1; ; attempt++ {
+		status, body, err := try(key, line)
+		network, _ := errors.AsType[net.Error](err)
+		timedOut := network != nil && network.Timeout()
+		switch {
+		case err == nil && status/100 == 2:
+			return
+		case makes("lost-connection-is-success") && err != nil && !timedOut,
+			makes("4xx-is-final") && status/100 == 4,
+			makes("ignores-503") && status == 503:
+			return
+		case makes("gives-up") && attempt == 3:
+			log.Fatal("giving up")
+		case makes("hangs"):
+			time.Sleep(time.Hour)
+		case makes("parses-every-error") && err == nil && !json.Valid(body):
+			log.Fatal("the response is not JSON")
+		case makes("key-per-attempt"), makes("error-means-not-stored") && status == 500, makes("cancelled-means-not-stored") && timedOut:
+			key = rand.Text()
+		}
+		if !makes("gives-up") {
+			node = (node + 1) % len(nodes)
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func try(key, line string) (status int, body []byte, err error) {
+	url := nodes[node] + "/v1/spools/" + os.Getenv("SPOOLER_SPOOL") + "/queues/" + os.Getenv("SPOOLER_QUEUE") + "/send"
+	if *batch {
+		url, line, key = url+"-batch", fmt.Sprintf(`{"items":[{"payload":%q,"dedupString":%q}]}`, line, key), ""
+	}
+	req, err := http.NewRequest(http.MethodPost, url, strings.NewReader(line))
+	if err != nil {
+		log.Fatal(err)
+	}
+	req.Header.Set("Authorization", "Bearer "+os.Getenv("SPOOLER_KEY"))
+	if key != "" {
+		req.Header.Set("Spooler-Dedup-String", key)
+	}
+	res, err := (&http.Client{Timeout: *timeout}).Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer res.Body.Close()
+	if body, err = io.ReadAll(res.Body); err != nil && makes("reads-body-outside-loop") {
+		log.Fatal(err)
+	}
+	if *batch && err == nil && res.StatusCode == http.StatusOK {
+		var outcome struct{ Items [1]struct{ Status int } }
+		err = json.Unmarshal(body, &outcome)
+		return outcome.Items[0].Status, body, err
+	}
+	return res.StatusCode, body, err
+}

@@ -68,6 +68,12 @@ def test_keyed_sends_survive_faults(any_spool: Spool) -> None:
     assert Counter(drain(any_spool)) == Counter(key.encode() for key in keys)
 
 
+def test_the_first_response_of_a_client_may_be_cut(spool: Spool) -> None:
+    spool.fault("cut", "send", count=1)
+    assert spool.connect().send("q", "order", dedup_key="order").duplicate
+    assert spool.injected() == 1
+
+
 def test_a_send_without_a_key_is_not_repeated(spool: Spool) -> None:
     spool.fault("drop", "send", count=1)
     spool.fault("drop", "send_batch", count=1)

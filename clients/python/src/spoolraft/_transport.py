@@ -49,6 +49,12 @@ class Response:
     def json(self) -> Any:
         return json.loads(self.body)
 
+    @property
+    def ends_in_headers(self) -> bool:
+        """Whether the connection ended before the headers did, which `http.client` takes for a whole response."""
+        framed = self.status == 204 or "Content-Length" in self.headers or "Transfer-Encoding" in self.headers
+        return not framed and not self.body
+
 
 @dataclass(frozen=True)
 class Request(Generic[T]):
@@ -413,6 +419,9 @@ class Transport:
                 raise Failure(error_of(status, response.json(), retry_after, change=change))
         except (LookupError, TypeError, ValueError):
             pass
+        if response.ends_in_headers:
+            lost = OutcomeUnknown if change else Unavailable
+            raise Failure(lost(f"The connection was lost in the middle of the response ({status})."))
         # A proxy's page says nothing about what a node did. Only its rate limit applies before it forwards.
         outcome = Refused if status == 429 else OutcomeUnknown if change else Unavailable
         text = " ".join(response.body[:200].decode(errors="replace").split())

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/spoolraft/spoolraft/durable"
 )
 
 const (
@@ -21,7 +19,7 @@ const (
 )
 
 // journal is the file in which an injector keeps its rules. Each line is an [entry], which replaces the
-// earlier ones with its id. Appends are not fsynced, so they survive a killed process but not a power failure.
+// earlier ones with its id. Nothing is fsynced, so it survives a killed process but not a power failure.
 type journal struct {
 	path     string
 	file     *os.File // nil until the first change, and after an error
@@ -140,7 +138,10 @@ func (j *journal) append(e entry) error {
 
 func (j *journal) rewrite(all []entry) (err error) {
 	j.close()
-	if err = durable.WriteFile(j.path, linesOf(all...)); err == nil {
+	if err = os.WriteFile(j.path+".tmp", linesOf(all...), 0o600); err == nil {
+		err = os.Rename(j.path+".tmp", j.path)
+	}
+	if err == nil {
 		j.file, err = os.OpenFile(j.path, os.O_WRONLY|os.O_APPEND, 0)
 	}
 	return err

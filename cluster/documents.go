@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/spoolraft/spoolraft/fsm"
+import (
+	"context"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 // Documents reads the stored configurations of one kind, such as API keys, from this node's own state,
 // which may be stale. It also returns a Go channel that is closed at the next change of a document or of
@@ -10,6 +14,14 @@ func (n *Node) Documents(kind fsm.DocumentKind) ([]fsm.DocumentInfo, <-chan stru
 	a := n.replica.Read(fsm.Query{Kind: fsm.QueryDocuments, Document: kind, Limit: fsm.MaxDocuments})
 	return a.Documents, changed
 }
+
+// ConfirmPermit asks the leader whether the documents that allowed the request of ctx still do, and returns an
+// error if not. A node that cannot reach the leader returns nil. Only the server's own APIs make such contexts.
+func (n *Node) ConfirmPermit(ctx context.Context) error { return n.permissions.Confirm(ctx) }
+
+// Uninformed waits briefly until every member has applied the changes that were acknowledged before the call,
+// such as the revocation of an API key. It returns the names of the members that may not have.
+func (n *Node) Uninformed(ctx context.Context) []string { return n.permissions.Uninformed(ctx) }
 
 // NowMs returns this node's estimate of log time, the cluster-wide clock that the leader stamps on log
 // entries, in Unix milliseconds.

@@ -20,6 +20,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/membership"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
+	"github.com/spoolraft/spoolraft/cluster/internal/permissions"
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/publish"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
@@ -74,6 +75,8 @@ type Node struct {
 	waits      *waits.List
 	heavyReads chan struct{} // a semaphore that limits concurrent expensive queries
 	scans      chan struct{} // the same for searches that scan a spool
+
+	permissions *permissions.Checker
 
 	// These parts work in the background.
 	joiner     *membership.Joiner
@@ -142,6 +145,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		n.Shutdown(ctx)
 		return nil, err
 	}
+	n.permissions = permissions.New(permissions.Config{
+		Raft: n.raft, Mesh: n.mesh, LeaderWait: n.cfg.tuning.leaderWait, Applied: n.replica.AppliedIndex, Read: n.Read,
+	})
 	return n, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/repair"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 const maxHeavyReads = 8 // limits concurrent expensive queries, each of which holds a copy-on-write view of the state (an [fsm.Image])
@@ -22,6 +23,24 @@ const maxHeavyReads = 8 // limits concurrent expensive queries, each of which ho
 func (n *Node) Read(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	ctx, cancel := n.withDeadline(ctx)
 	defer cancel()
+	holder := permit.Of(ctx)
+	if holder == nil {
+		return n.readAtLeader(ctx, q)
+	}
+	for {
+		q.Permit = holder.Permit()
+		a, err := n.readAtLeader(ctx, q)
+		if err != nil || a.Code != fsm.CodeStalePermit {
+			return a, err
+		}
+		if err := permit.Renew(ctx); err != nil {
+			return fsm.Answer{}, err
+		}
+	}
+}
+
+// readAtLeader runs a query at the leader, and waits for one if necessary.
+func (n *Node) readAtLeader(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	again := raftview.NewBackoff()
 	for begun := time.Now(); ; {
 		if !n.life.Requests().Enter() {
@@ -76,6 +95,9 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	l := n.mesh.LeaderLink()
 	if l == nil {
 		return fsm.Answer{}, fsm.ErrNoLeader
+	}
+	if !mesh.SupportsVersion(l, fsm.Permits) {
+		q.Permit = fsm.Permit{}
 	}
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {

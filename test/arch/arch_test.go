@@ -69,14 +69,14 @@ func list(t *testing.T) []*pkg {
 // shared with the server.
 var mayImport = map[string][]string{
 	"fsm":      nil,
-	"channel":  {"fsm"},
+	"channel":  {"internal/permit", "fsm"},
 	"snapshot": {"fsm"},
 	"budget":   nil,
 	"history":  nil,
 	"durable":  nil,
 	"backlog":  {"fsm", "durable"},
-	"cluster":  {"snapshot", "backlog", "fsm", "budget", "durable", "history"},
-	"httpapi":  {"internal/schedule", "channel", "fsm", "budget", "history"},
+	"cluster":  {"internal/permit", "snapshot", "backlog", "fsm", "budget", "durable", "history"},
+	"httpapi":  {"internal/permit", "internal/schedule", "channel", "fsm", "budget", "history"},
 	"client":   nil,
 	"console":  nil,
 	"cmd":      {"internal/schedule", "client", "console", "httpapi", "cluster", "channel", "snapshot", "backlog", "fsm", "budget", "durable"},
@@ -85,6 +85,7 @@ var mayImport = map[string][]string{
 	"internal": nil, // These packages are test helpers, except for the shared libraries listed below.
 	"docs":     nil, // The examples use only HTTP, like a reader's own program.
 
+	"internal/permit":   {"fsm"},
 	"internal/schedule": {"fsm"},
 }
 
@@ -136,7 +137,7 @@ func TestImportDirections(t *testing.T) {
 // the packages before it in the list, so that it can be read and tested without the later ones.
 var nodeParts = []string{
 	"seam", "simnet", "health", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
-	"capacity", "admission", "snapshotter", "repair", "leadership", "membership",
+	"capacity", "admission", "permissions", "snapshotter", "repair", "leadership", "membership",
 }
 
 // maxClusterFiles limits the size of package cluster, which should only connect the packages in

@@ -30,6 +30,9 @@ func New(cfg Config) *Controller { return &Controller{cfg: cfg} }
 // example, a receive that would find no message needs no log entry. Accept overwrites the items slice.
 func (a *Controller) Accept(items ...*propose.Item) {
 	items = a.cfg.Versions.Filter(items)
+	if a.cfg.Replica.Rules() < fsm.Permits {
+		propose.DropPermits(items)
+	}
 	batch := items[:0]
 	for _, i := range items {
 		switch {
@@ -77,6 +80,8 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 	switch {
 	case !leads:
 		i.Refuse(fsm.ErrNoLeader)
+	case !a.cfg.Replica.Honors(i.Command().Permit):
+		i.Resolve(fsm.Result{Code: fsm.CodeStalePermit})
 	case changes(i.Command(), p) && !a.ration(i):
 		i.Refuse(propose.ErrCritical)
 	case changes(i.Command(), p), a.replays(i.Command()):

@@ -446,16 +446,22 @@ func (m *Mesh) CloseIfSilent(id member.ID, limit time.Duration) {
 // has caught up and reports that it is ready. For the same reason, it pings the members that last failed to
 // connect to a member that is now running.
 func (m *Mesh) RefreshLagging(ctx context.Context) {
+	m.Refresh(ctx, slices.DeleteFunc(m.cfg.Raft.Peers(), func(id member.ID) bool {
+		v, _ := m.View(id)
+		return !v.Lags() && !slices.ContainsFunc(v.Health.Unreached, m.Alive)
+	}))
+}
+
+// Refresh pings the given members, and waits for at most one ping interval until it has their statuses.
+func (m *Mesh) Refresh(ctx context.Context, members []member.ID) {
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.PingInterval)
 	defer cancel()
 	var pongs []chan struct{}
-	for _, id := range m.cfg.Raft.Peers() {
-		if v, _ := m.View(id); v.Lags() || slices.ContainsFunc(v.Health.Unreached, m.Alive) {
-			if l := m.Link(id); l != nil {
-				pong := make(chan struct{})
-				pongs = append(pongs, pong)
-				m.pingThen(l, sync.OnceFunc(func() { close(pong) }))
-			}
+	for _, id := range members {
+		if l := m.Link(id); l != nil {
+			pong := make(chan struct{})
+			pongs = append(pongs, pong)
+			m.pingThen(l, sync.OnceFunc(func() { close(pong) }))
 		}
 	}
 	for _, pong := range pongs {

@@ -137,7 +137,9 @@ func (c *call) again(items []*Item) (open []*Item, overflow bool) {
 	return open, overflow
 }
 
-func isRetried(err error) bool { return err == fsm.ErrNoLeader || isUndecided(err) }
+func isRetried(err error) bool {
+	return err == fsm.ErrNoLeader || err == errPermitRenewed || isUndecided(err)
+}
 
 // end sets the outcome of the items to err.
 func (c *call) end(items []*Item, err error) {

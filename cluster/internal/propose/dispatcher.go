@@ -9,6 +9,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 // DispatcherConfig holds what a [Dispatcher] needs from its node.
@@ -89,7 +90,7 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 //
 // It retries a command as long as the command is provably in no log, so that a leader change causes a
 // delay instead of errors. If only some of the commands fit into the leader's queue, dispatch offers the
-// rest in further rounds.
+// rest in further rounds. It also repeats the commands whose permit was stale, if the permit can be renewed.
 func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 	items := c.begin()
 	if d.cfg.Rules() >= fsm.Compression {
@@ -97,7 +98,7 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 			i.cmd = i.cmd.Compressed()
 		}
 	}
-	again := raftview.NewBackoff()
+	again, holder := raftview.NewBackoff(), permit.Of(ctx)
 	for begun := time.Now(); len(items) > 0; {
 		if !d.cfg.Requests.Enter() {
 			c.end(items, fsm.ErrClosed)
@@ -108,12 +109,16 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 		if len(c.items) > 1 {
 			id.number = d.calls.Add(1)
 		}
+		if holder != nil {
+			stamp(items, holder.Permit())
+		}
 		c.expect(items, id)
 		d.cfg.Offer(ctx, items)
 		c.wait(ctx)
 		d.cfg.Requests.Exit()
+		renewed := holder != nil && c.renewPermit(ctx)
 		var overflow bool
-		if items, overflow = c.again(items); overflow {
+		if items, overflow = c.again(items); overflow || renewed {
 			if !hasTimeForAnother(ctx, time.Since(begun)) {
 				return
 			}

@@ -119,6 +119,7 @@ func RefuseAll(items []*Item, err error) {
 // full node.
 func (i *Item) Truncate(n int, full *fsm.FullNode) {
 	prefix := fsm.SendInOrder(i.cmd.Sends()[:n])
+	prefix.Permit = i.cmd.Permit
 	i.cmd, i.to = &prefix, &truncatedSend{item: i, whole: i.cmd, to: i.to, full: full}
 }
 

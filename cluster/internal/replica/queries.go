@@ -42,6 +42,13 @@ func (r *Replica) Rejection(c *fsm.Command) fsm.Result {
 	return r.m.Rejection(c)
 }
 
+// Honors calls [fsm.Machine.Honors].
+func (r *Replica) Honors(p fsm.Permit) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.m.Honors(p)
+}
+
 // LogTimeMs returns log time, which is the latest timestamp of any applied entry.
 func (r *Replica) LogTimeMs() int64 {
 	r.mu.RLock()

@@ -63,13 +63,24 @@ func (g *Gate) Filter(items []*propose.Item) []*propose.Item {
 	return slices.DeleteFunc(items, func(i *propose.Item) bool {
 		err := g.dropUnsupportedTrace(i.Command())
 		if err == nil {
-			err = g.Check(i.Command())
+			err = g.checkWithoutPermit(i.Command())
 		}
 		if err != nil {
 			i.Refuse(err)
 		}
 		return err != nil
 	})
+}
+
+// checkWithoutPermit is like [Gate.Check], but ignores the command's permit. Only the leader knows for certain
+// whether the cluster has adopted log version [fsm.Permits], and it drops the permit if not.
+func (g *Gate) checkWithoutPermit(c *fsm.Command) error {
+	if c.Permit == (fsm.Permit{}) || g.adopted() >= fsm.Permits {
+		return g.Check(c)
+	}
+	bare := *c
+	bare.Permit = fsm.Permit{}
+	return g.Check(&bare)
 }
 
 // dropUnsupportedTrace removes a command's trace context if the cluster has not adopted log version

@@ -47,6 +47,10 @@ type Env struct {
 	// as processed, the channel records the key here. Only a channel that also looks up its keys in this store
 	// (see [OtherStores.Cluster]) uses the fallback.
 	Replicated Store
+	// Read runs a query at the leader, for the channels that [Channel.LoadedFrom] was called on.
+	Read func(ctx context.Context, q fsm.Query) (fsm.Answer, error)
+	// Confirm is called before each http step, and stops a delivery that is no longer allowed. It may be nil.
+	Confirm func(ctx context.Context) error
 
 	// unsettled records the deliveries that have succeeded, but whose deduplication keys no store has recorded
 	// as processed yet. It maps a channelKey to the fsm.Owner of that key. Its entries survive changes to a
@@ -88,6 +92,7 @@ type Channel struct {
 	slots       slots
 	pendingEnds pendingEnds
 	others      OtherStores
+	permit      fsm.Permit // see [Channel.LoadedFrom]
 }
 
 // New returns a channel. The store may be nil if the configuration has no deduplication.
@@ -144,16 +149,21 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	if err != nil {
 		return nil, err
 	}
+	if d.Record == nil {
+		ctx = ch.permitted(ctx, d)
+	} else {
+		ctx = ch.permitted(ctx, nil)
+	}
+	l := ch.newLoad(d, key)
 	var c Claim
 	if key != "" {
 		c = ch.newClaim(d, key)
 		if err := ch.checkElsewhere(ctx, c); err != nil {
-			return nil, err
+			return nil, l.refusalIfWithdrawn(err)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, ch.config.Timeout)
 	defer cancel()
-	l := ch.newLoad(d, key)
 	switch atomic, ok := ch.store.(AtomicStore); {
 	case key == "":
 		err = ch.process(ctx, l, 0)
@@ -165,7 +175,7 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	if codings := l.headers[contentEncoding]; len(codings) > 0 && err == nil {
 		d.Answer.set(contentEncoding, strings.Join(codings, ", "))
 	}
-	return l.body, err
+	return l.body, l.refusalIfWithdrawn(err)
 }
 
 func (ch *Channel) newClaim(d *Delivery, key string) Claim {
@@ -293,7 +303,7 @@ func (ch *Channel) observe(e Event) {
 }
 
 func (ch *Channel) storeFailed(err error) {
-	if ch.env.Observe != nil {
+	if ch.env.Observe != nil && !isWithdrawn(err) {
 		ch.env.Observe(ch.name, EventStoreError, err)
 	}
 }

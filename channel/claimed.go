@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 const (
@@ -30,7 +31,7 @@ func (ch *Channel) processClaimed(ctx context.Context, c Claim, l *load) error {
 	switch {
 	case errors.Is(err, errRemoved):
 		return NotFound()
-	case err != nil && ch.config.Deduplication.Deny:
+	case err != nil && ch.config.Deduplication.Deny, isWithdrawn(err):
 		if mayHold {
 			ch.endLater(c, released)
 		}
@@ -114,13 +115,14 @@ const (
 )
 
 // end ends a delivery's claim on a deduplication key. Depending on the "as" argument, it either releases
-// the key or records it as processed. It does so even if the delivery's timeout has passed.
+// the key or records it as processed. It does so even if the delivery's timeout has passed, or its
+// permission has been withdrawn.
 //
 // Both operations are idempotent, so end retries them while the key store fails, for example during an
 // election. The "within" argument limits how long end blocks. After that time, the retries continue in the
 // background.
 func (ch *Channel) end(ctx context.Context, c Claim, as ending, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
+	ctx, cancel := context.WithTimeout(permit.Without(context.WithoutCancel(ctx)), within)
 	defer cancel()
 	for {
 		over, err := ch.tryEnd(ctx, c, as)

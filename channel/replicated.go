@@ -132,6 +132,9 @@ func unsentMessage(err error) error {
 	if errors.Is(err, fsm.ErrUnknown) {
 		return temporaryf("it is unknown whether the message was stored")
 	}
+	if isWithdrawn(err) {
+		return temporaryError{err}
+	}
 	return temporaryf("the cluster cannot accept messages right now")
 }
 

@@ -77,8 +77,15 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 		ctx, span := ch.startSend(ctx, s.Enqueue)
 		err = ch.env.Append(ctx, m)
 		endSpan(span, err)
+		l.acted = l.acted || err == nil
 		return err
 	case s.HTTP != nil:
+		if confirm := ch.env.Confirm; confirm != nil {
+			if err := confirm(ctx); err != nil {
+				return temporaryError{err}
+			}
+		}
+		l.acted = true
 		return ch.request(ctx, s.HTTP, l)
 	default:
 		if key := ch.keyForCall(step, l); key != l.key {
@@ -240,7 +247,7 @@ func (ch *Channel) call(ctx context.Context, s *CallStep, l *load, depth int) er
 	case depth > maxCallDepth:
 		return fmt.Errorf("channel calls are nested more than %d levels deep", maxCallDepth)
 	}
-	ctx, cancel := context.WithTimeout(ctx, to.config.Timeout)
+	ctx, cancel := context.WithTimeout(to.permitted(ctx, nil), to.config.Timeout)
 	defer cancel()
 	if err := errors.Join(to.limitRate(), to.checkBody(l.body)); err != nil {
 		return err

@@ -23,13 +23,13 @@ func (c *request) authorize(need Scope) *problem {
 		return problemUnauthorized
 	}
 	digest := apikey.DigestOf(text)
+	c.keysSeen = c.s.keys.Sources()
 	k, p := c.s.findKey(digest)
 	if p != nil {
 		return p
 	}
-	// Charge the request's memory to this API key only the first time that the request is authorized. A long
-	// poll, for example, is authorized again after it has waited (see [request.authorizeAgain]). By then it
-	// already holds memory, which must stay charged to the same key.
+	// Charge the request's memory to this API key only the first time that the request is authorized. A
+	// delivery to a channel may be authorized twice, and its memory must stay charged to the same key.
 	if c.key == nil && !c.bodyRead {
 		c.chargeTo(ownerOf(digest))
 	}
@@ -41,6 +41,7 @@ func (c *request) authorize(need Scope) *problem {
 // A request that is authorized again is not rejected for that reason, because it may have had effects.
 func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *problem {
 	again := c.key != nil
+	c.digest, c.scopes = digest, need
 	if p := c.permit(k, need); p != nil {
 		return p
 	}
@@ -56,7 +57,6 @@ func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *proble
 // scopes.
 func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	c.key = k
-	c.s.keys.RecordUse(k, c.start)
 	if k.Blocked {
 		return problemBlocked
 	}
@@ -78,14 +78,36 @@ func (c *request) rejectOwnChannel() *problem {
 // authorizeAgain repeats the checks for a request that has waited, because its API key may have
 // been revoked or restricted in the meantime.
 func (c *request) authorizeAgain() *problem {
-	var p *problem
-	if c.sqs != nil {
-		p = c.authorizeSQS()
-	} else {
-		p = c.authorize(c.op.scope)
-	}
+	k, p := c.s.findKey(c.digest)
 	if p != nil {
 		return p
+	}
+	plain.Touch(c.r)
+	return c.permitAgain(k)
+}
+
+// authorizeAfterBody repeats the checks if any API key has changed while the body arrived.
+func (c *request) authorizeAfterBody() *problem {
+	if c.key == nil || c.keysSeen == c.s.keys.Sources() {
+		return nil
+	}
+	return c.authorizeAgain()
+}
+
+// permitAgain checks that a later version of the request's API key has everything that the request relies on.
+func (c *request) permitAgain(k *apikey.Key) *problem {
+	if p := c.permit(k, c.scopes); p != nil {
+		return p
+	}
+	if c.sqs != nil {
+		// Some actions need the admin scope only if they change something, which the adapter may have decided.
+		if c.scopes == ScopeAdmin && c.sqs.Caller.Admin && k.Scopes&ScopeAdmin == 0 {
+			return problemScope(ScopeAdmin)
+		}
+		c.spool = c.sqs.Spool
+	}
+	if unscoped := c.scopes == 0; unscoped {
+		return nil
 	}
 	return c.authorizeSpool()
 }

@@ -23,7 +23,7 @@ const (
 )
 
 func backup(c *request) *problem {
-	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
+	ctx, cancel := context.WithTimeout(c.permitted(context.Background()), brokerTimeout)
 	defer cancel()
 	state, err := c.s.cluster.Backup(ctx)
 	if err != nil {
@@ -47,6 +47,9 @@ func backup(c *request) *problem {
 // confirmBackup records that a backup was stored safely. Only the program that takes the backup can
 // know that, because its upload can fail after the node has sent the last byte.
 func confirmBackup(c *request) *problem {
+	if p := c.confirmKey(); p != nil {
+		return p
+	}
 	c.s.metrics.backupTime.SetToCurrentTime()
 	c.respond(http.StatusNoContent)
 	return nil

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -80,14 +81,11 @@ func (b *batchPlan) record(item int, result batch.Result, outcome string) {
 	b.counts = append(b.counts, itemCount{outcome, 1})
 }
 
-// doAll proposes commands together.
-func (c *request) doAll(commands []fsm.Command) []fsm.Outcome {
-	return c.s.broker.DoAll(c.batchContext(commands), commands)
-}
+func mayHaveApplied(o fsm.Outcome) bool { return !errors.Is(o.Err, fsm.ErrNotApplied) }
 
 // runBatch proposes the plan's commands and writes the response. It calls the succeeded callback to build
 // the result of each command that was not rejected.
-func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) {
+func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func(*fsm.Result) batch.Result) *problem {
 	settled := true // Recycle the plan only if no command ended with an error. After an error, the broker may still be using the command.
 	if len(b.commands) > 0 {
 		record := func(item int, o *fsm.Outcome) {
@@ -99,7 +97,10 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 				b.record(item, result, outcomeOK)
 			}
 		}
-		outcomes := c.doAll(b.commands)
+		outcomes := c.s.broker.DoAll(c.batchContext(b.commands), b.commands)
+		if c.withdrawn != nil && !slices.ContainsFunc(outcomes, mayHaveApplied) {
+			return c.withdrawn
+		}
 		for i := range outcomes {
 			o, ordered := &outcomes[i], b.ordered[b.items[i]]
 			settled = settled && o.Err == nil
@@ -122,6 +123,7 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 	if settled {
 		b.recycle()
 	}
+	return nil
 }
 
 func (c *request) problemOfOutcome(o *fsm.Outcome) *problem {

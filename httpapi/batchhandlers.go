@@ -33,7 +33,7 @@ func sendBatch(c *request) *problem {
 	}
 	c.noteIgnoredKey(keyed)
 	b := c.planSends(items)
-	c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
+	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		c.warnIfUngrouped(r)
 		switch {
 		case r.Code == fsm.CodeDuplicate:
@@ -44,7 +44,6 @@ func sendBatch(c *request) *problem {
 			return batch.Result{Status: http.StatusCreated, ID: r.ID}
 		}
 	})
-	return nil
 }
 
 // planSends builds the commands of a send-batch. All items of one group become a single command, at
@@ -131,10 +130,9 @@ func settleBatch(c *request) *problem {
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
 	}
 	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.
-	c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
+	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}
 	})
-	return nil
 }
 
 func receiveBatch(c *request) *problem {

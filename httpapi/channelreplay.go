@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel/host"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // replayTime limits how long one request replays dead letters. Clients repeat the request to
@@ -22,6 +23,11 @@ type replayJSON struct {
 }
 
 func replayChannel(c *request) *problem {
+	// This read checks the API key at the leader. The records do not run under the key, because one that was
+	// refused for it would count as failed.
+	if _, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: 1}); p != nil {
+		return p
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), replayTime)
 	defer cancel()
 	control := http.NewResponseController(c.w)

@@ -255,6 +255,9 @@ func deliver(c *request) *problem {
 		if p == nil {
 			p = c.readBody()
 		}
+		if p == nil {
+			p = c.authorizeAfterBody()
+		}
 		if p != nil {
 			return p
 		}
@@ -263,7 +266,7 @@ func deliver(c *request) *problem {
 	}
 	control := http.NewResponseController(c.w)
 	_ = control.SetWriteDeadline(time.Time{}) // Clear the write deadline, because the channel's own timeout applies instead.
-	body, err := c.s.channels.Deliver(c.traced(context.Background()), c.document, d)
+	body, err := c.s.channels.Deliver(c.permitted(c.traced(context.Background())), c.document, d)
 	_ = control.SetWriteDeadline(time.Now().Add(bodyTimeout))
 	var repeat *channel.Refusal
 	if errors.As(err, &repeat) && repeat.Status == http.StatusOK {

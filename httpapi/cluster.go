@@ -122,7 +122,7 @@ func clusterOverview(c *request) *problem {
 
 // removeNode removes a node from the cluster. The removal continues if the client disconnects.
 func removeNode(c *request) *problem {
-	if err := c.s.cluster.Remove(context.Background(), c.node, c.query.instance); err != nil {
+	if err := c.s.cluster.Remove(c.permitted(context.Background()), c.node, c.query.instance); err != nil {
 		return problemOfClusterError(err)
 	}
 	c.respond(http.StatusNoContent)
@@ -130,7 +130,7 @@ func removeNode(c *request) *problem {
 }
 
 func transferLeadership(c *request) *problem {
-	leader, err := c.s.cluster.Transfer(context.Background(), c.query.to)
+	leader, err := c.s.cluster.Transfer(c.permitted(context.Background()), c.query.to)
 	if err != nil {
 		return problemOfClusterError(err)
 	}

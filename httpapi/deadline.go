@@ -81,5 +81,5 @@ func (c *request) receiveContext(maxBytes int64) context.Context {
 
 // transferContext returns the context for a command that may move so many bytes between nodes.
 func (c *request) transferContext(bytes int64) context.Context {
-	return c.traced(c.s.deadlines.next(bytes))
+	return c.permitted(c.traced(c.s.deadlines.next(bytes)))
 }

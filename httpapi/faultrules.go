@@ -30,6 +30,9 @@ func manageFaults(c *request) *problem {
 	if p := c.authorize(c.op.scope); p != nil {
 		return p
 	}
+	if p := c.confirmKey(); p != nil {
+		return p
+	}
 	call, _ := faultcall.Of(c.r)
 	w := c.ec.Response()
 	rule := call.Serve(w, c.key.Spools)

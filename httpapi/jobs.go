@@ -207,8 +207,11 @@ func putJob(c *request) *problem {
 		return p
 	}
 	c.job = command.JobOrder
-	if command.Action == fsm.ActionMove && c.key.Scopes&ScopeSend == 0 {
-		return problemScope(ScopeSend)
+	if command.Action == fsm.ActionMove {
+		c.scopes |= ScopeSend
+	}
+	if p := c.permit(c.key, c.scopes); p != nil {
+		return p
 	}
 	q, p := c.findQueue()
 	if p != nil {

@@ -39,6 +39,9 @@ func showKey(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
+	if p := c.confirmKey(); p != nil {
+		return p
+	}
 	scopes := c.key.Scopes & AllScopes // Omit [apikey.Backup]. Released OpenAPI documents do not list that scope, so clients that were generated from them would reject the response.
 	if scopes == 0 {
 		return problemScope(ScopeRead)
@@ -79,7 +82,7 @@ func putKey(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
-	command, created, err := c.s.keys.PutCommand(c.document, &document, c.start)
+	command, created, err := c.s.keys.PutCommand(c.commandContext(), c.document, &document, c.start)
 	if err != nil {
 		return problemOfKeys(err)
 	}
@@ -89,19 +92,22 @@ func putKey(c *request) *problem {
 	status := http.StatusOK
 	if created {
 		status = http.StatusCreated
+	} else {
+		c.awaitSpread()
 	}
 	c.respondJSON(status, keyOf(c.document, document))
 	return nil
 }
 
 func deleteKey(c *request) *problem {
-	command, err := c.s.keys.RevokeCommand(c.document)
+	command, err := c.s.keys.RevokeCommand(c.commandContext(), c.document)
 	if err != nil {
 		return problemOfKeys(err)
 	}
 	if p := c.changeKey(command); p != nil {
 		return p
 	}
+	c.awaitSpread()
 	c.respond(http.StatusNoContent)
 	return nil
 }
@@ -111,7 +117,7 @@ func deleteKey(c *request) *problem {
 func (c *request) changeKey(command *fsm.Command) *problem {
 	result, p := c.do(command)
 	for result.Code == fsm.CodeDocumentLimit {
-		if found, err := c.s.keys.Evict(); err != nil {
+		if found, err := c.s.keys.Evict(c.commandContext()); err != nil {
 			return problemOfKeys(err)
 		} else if !found {
 			return problemKeyLimit(result.Max)
@@ -134,8 +140,10 @@ func showSQSCredential(c *request) *problem {
 	if p := c.checkUnscoped(); p != nil {
 		return p
 	}
-	text, _ := bearer(c.r.Header["Authorization"])
-	id, secret, ok := c.s.keys.IssueCredential(apikey.DigestOf(text))
+	if p := c.confirmKey(); p != nil {
+		return p
+	}
+	id, secret, ok := c.s.keys.IssueCredential(c.digest)
 	if !ok && !c.s.anyKey { // !ok means that the server has no master key to derive AWS credentials from. With Config.AnyKey that is harmless, because the server accepts any id and secret.
 		return problemNoSQSKeys
 	}

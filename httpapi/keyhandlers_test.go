@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
@@ -96,6 +97,24 @@ func TestKeyChangesDuringLongPoll(t *testing.T) {
 	}
 }
 
+func TestAnIdleLongPollEndsWithItsKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newLocalBroker()
+		s, path, status := newTestServer(t, b, withKeys(t)), "/v1/keys/"+idOf("srk_mine"), make(chan int, 1)
+		wantStatus(t, do(s, "PUT", testQueue, "{}", asAdmin...), 201)
+		wantStatus(t, do(s, "PUT", path, `{"name": "shop", "scopes": ["receive"]}`, asAdmin...), 201)
+		go func() {
+			status <- do(s, "POST", testQueue+"/recv?waitSeconds=20", "", "Authorization", "Bearer srk_mine").Code
+		}()
+		<-b.waiting
+		wantStatus(t, do(s, "DELETE", path, "", asAdmin...), 204)
+		synctest.Wait()
+		if waited, got := len(status) == 0, <-status; waited || got != 401 {
+			t.Errorf("the poll got %d; it kept waiting after the revocation: %v", got, waited)
+		}
+	})
+}
+
 // withAdminKey configures a key file that contains only admin-key.
 func withAdminKey(t *testing.T) func(*Config) {
 	keys, err := ParseKeys(strings.NewReader("admin-key\n"))
@@ -165,7 +184,13 @@ func TestRevokedKeysAreEvicted(t *testing.T) {
 // TestKeysEndWithTheirSpool checks that a key does not apply to a later spool with the same
 // name.
 func TestKeysEndWithTheirSpool(t *testing.T) {
-	s := newTestServer(t, newLocalBroker(), withKeys(t))
+	for _, version := range []fsm.Version{fsm.WholeSpools - 1, fsm.LastVersion} {
+		t.Run(fmt.Sprint("log version ", version), func(t *testing.T) { testKeysEndWithTheirSpool(t, version) })
+	}
+}
+
+func testKeysEndWithTheirSpool(t *testing.T, version fsm.Version) {
+	s := newTestServer(t, newLocalBrokerAt(version), withKeys(t))
 	remake := func() {
 		t.Helper()
 		wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
@@ -181,11 +206,14 @@ func TestKeysEndWithTheirSpool(t *testing.T) {
 	if got := look("srk_one", "team"); got != 200 {
 		t.Fatalf("the key of the spool gets %d", got)
 	}
+	wantStatus(t, do(s, "PUT", "/v1/spools/team/topics/t", "{}", asAdmin...), 201)
+	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 409)
+	wantStatus(t, do(s, "DELETE", "/v1/spools/team/queues/q?mode=force", "", asAdmin...), 202)
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 409)
 	if got := look("srk_one", "team"); got != 200 {
 		t.Errorf("after a refused delete the key of the spool gets %d", got)
 	}
-	wantStatus(t, do(s, "DELETE", "/v1/spools/team/queues/q?mode=force", "", asAdmin...), 202)
+	wantStatus(t, do(s, "DELETE", "/v1/spools/team/topics/t", "", asAdmin...), 204)
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 204)
 
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_ahead"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)
@@ -215,9 +243,9 @@ func (b undeletableSpools) Do(ctx context.Context, c *fsm.Command) (fsm.Result, 
 }
 
 // TestFailedSpoolDeletionAfterKeyChange makes a spool deletion fail after it has already changed an API
-// key. The response must not claim that nothing was changed.
+// key, as it can during an upgrade. The response must not claim that nothing was changed.
 func TestFailedSpoolDeletionAfterKeyChange(t *testing.T) {
-	s := newTestServer(t, undeletableSpools{newLocalBroker()}, withKeys(t))
+	s := newTestServer(t, undeletableSpools{newLocalBrokerAt(fsm.WholeSpools - 1)}, withKeys(t))
 	wantStatus(t, do(s, "PUT", "/v1/spools/team", "{}", asAdmin...), 201)
 	wantStatus(t, do(s, "DELETE", "/v1/spools/team", "", asAdmin...), 503)
 	wantStatus(t, do(s, "PUT", "/v1/keys/"+idOf("srk_one"), `{"name": "k", "scopes": ["read"], "spools": ["team"]}`, asAdmin...), 201)

@@ -172,7 +172,7 @@ paths:
       summary: Delete a spool that has no queues or topics.
       description: |
         Requires the scope `admin`. The spool `default` cannot be deleted. API keys stored in the cluster lose their access to this
-        spool, even if it is created again.
+        spool, even if it is created again. A spool that a channel delivers into cannot be deleted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
       responses:
@@ -2472,7 +2472,7 @@ paths:
       responses:
         "200":
           description: The existing API key was updated.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Uninformed-Nodes: { $ref: "#/components/headers/UninformedNodes" } }
           content: { application/json: { schema: { $ref: "#/components/schemas/Key" } } }
         "201":
           description: The API key was created and is valid on every node.
@@ -2503,7 +2503,7 @@ paths:
       responses:
         "204":
           description: Every node now rejects the API key, even if its key file contains it.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Uninformed-Nodes: { $ref: "#/components/headers/UninformedNodes" } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -2797,6 +2797,11 @@ components:
         Whether the responding node was the leader when the request arrived. Any node accepts any request, but a follower forwards
         writes to the leader, which costs a round trip.
       schema: { type: string, enum: ["true", "false"] }
+    UninformedNodes:
+      description: |
+        The nodes that may not have learned of the change, separated by commas. While such a node cannot reach the leader, it still
+        accepts the key's earlier permissions for stale reads and for the http steps of channels.
+      schema: { type: string, example: "n2, n3" }
     MessageId:
       description: The id of the message.
       required: true

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 func receive(c *request) *problem {
@@ -35,9 +35,7 @@ func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 // receive that repeats an earlier receive key gets the same leases. Without the binding, a client with
 // another API key could obtain those leases by using the same receive key.
 func (c *request) scopedReceiveKey() fsm.Fingerprint {
-	apiKey, _ := bearer(c.r.Header["Authorization"])
-	digest := apikey.DigestOf(apiKey)
-	return fsm.FingerprintOf(string(digest[:]) + c.query.receiveKey)
+	return fsm.FingerprintOf(string(c.digest[:]) + c.query.receiveKey)
 }
 
 func (c *request) hasReceiveKey() bool { return c.receiveKey != fsm.Fingerprint{} }
@@ -180,7 +178,7 @@ func (c *request) releaseLeases(r *fsm.Result) {
 	for i, lease := range leases {
 		releases[i] = fsm.Command{Op: fsm.OpRelease, Spool: c.spool, Token: lease}
 	}
-	_ = c.doAll(releases)
+	_ = c.s.broker.DoAll(permit.Without(c.commandContext()), releases)
 }
 
 // clientGone reports whether the client has closed its connection. On a [plain.Conn], it also reports true

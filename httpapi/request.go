@@ -40,7 +40,14 @@ type request struct {
 	resume func()     // continues a parked long poll: one that has hijacked its connection from net/http, to use less memory while it waits
 	sqs    *sqs.Call  // nil unless the request is for the SQS API
 
-	key      *apikey.Key // nil until the request's API key has been found
+	key       *apikey.Key // nil until the request's API key has been found
+	digest    apikey.Digest
+	scopes    Scope          // the scopes that the request needs
+	keysSeen  apikey.Sources // what this node knew when it looked for the key
+	withdrawn *problem       // set if the leader has found that the key no longer permits the request
+
+	stopWatching func() // set while a long poll watches its API key
+
 	spool    string
 	queue    string // from the path, or the target of an ack-and-send
 	topic    string // from the path, or the target of an ack-and-send
@@ -102,7 +109,9 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *r
 // field).
 func (c *request) runAndEnd(run func() *problem) {
 	defer c.end()
-	if p := run(); p != nil {
+	if p := run(); p != nil && c.withdrawn != nil && p.isUnapplied() {
+		c.reject(c.withdrawn)
+	} else if p != nil {
 		c.reject(p)
 	}
 }
@@ -149,7 +158,10 @@ func (c *request) readInput() *problem {
 	if p := c.readQuery(); p != nil {
 		return p
 	}
-	return c.readBody()
+	if p := c.readBody(); p != nil {
+		return p
+	}
+	return c.authorizeAfterBody()
 }
 
 // readSubject validates the names in the path, and checks that the spool can be used.
@@ -189,6 +201,12 @@ func (c *request) end() {
 		c.resume = nil
 		go resume()
 		return
+	}
+	if c.key != nil {
+		c.s.keys.RecordUse(c.key, c.start) // Any earlier, the record would make this request's own permit stale.
+	}
+	if c.stopWatching != nil {
+		c.stopWatching()
 	}
 	c.s.metrics.inFlight.Dec()
 	duration := time.Since(c.start)
@@ -328,11 +346,14 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	if q.Kind == fsm.QueryInspect {
 		timeout += transferSteps(c.s.maxPayloadBytes) * transferStep
 	}
-	ctx, cancel := context.WithTimeout(parent, timeout)
+	ctx, cancel := context.WithTimeout(c.permitted(parent), timeout)
 	defer cancel()
 	q.Spool = c.spool
 	read := c.s.broker.Read
 	if c.query.stale {
+		if p := c.confirmKey(); p != nil {
+			return fsm.Answer{}, p
+		}
 		read = c.s.broker.ReadStale
 	}
 	answer, err := read(ctx, q)

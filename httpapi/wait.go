@@ -77,6 +77,9 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (f
 	if c.bodyMemory.Bytes() > 0 {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
 	}
+	if !c.s.anyKey {
+		c.stopWatching = c.s.keys.Watch(c.digest, c.key, w.wake)
+	}
 	w.await(retryAfterMs)
 	return w.run(w.sleep)
 }
@@ -110,7 +113,7 @@ func (w *waiter) run(sleep func() error) *problem {
 		case err == nil && w.c.waitsAfter(&result):
 			w.await(result.RetryAfterMs)
 			continue
-		case errors.Is(err, fsm.ErrNotApplied):
+		case errors.Is(err, fsm.ErrNotApplied) && w.c.withdrawn == nil:
 			w.nextAt, w.leave = time.Now().Add(retryPause), func() {}
 			continue
 		}

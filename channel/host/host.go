@@ -14,6 +14,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 // laterTimeout limits how long a stopping node keeps retrying the requests that mark its channels'
@@ -109,6 +110,10 @@ func Start(config Config) *Host {
 		Now: time.Now, NewOwner: newOwner, HTTP: stepClient(&h.config), Append: channel.Append(config.Node), DoAll: config.Node.DoAll, Rules: config.Node.Rules,
 		Channel: h.called, Observe: h.observe, Tracer: config.Tracer, Memory: h.memory, Replicated: h.replicated.store,
 		Later: func(run func(context.Context)) { h.later.Go(func() { run(h.laterCtx) }) },
+		Read:  config.Node.Read,
+	}
+	if node, ok := config.Node.(permit.Confirmer); ok {
+		h.env.Confirm = node.ConfirmPermit
 	}
 	h.table.Store(&table{replaced: make(chan struct{})})
 	h.ctx, h.cancel = context.WithCancel(context.Background())

@@ -93,6 +93,7 @@ func (h *Host) newHosted(name string, p plan, config *channel.Config, previous [
 		store = p.conn.store
 	}
 	ch := channel.New(name, config, store, &h.env)
+	ch.LoadedFrom(p.version)
 	if config.Deduplication != nil {
 		ch.Consult(h.otherStores(x))
 	}

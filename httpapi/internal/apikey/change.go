@@ -11,8 +11,8 @@ import (
 // PutCommand returns the command that creates or changes the API key with the given id, and reports
 // whether the key is new. It sets the timestamps in d. The command is safe to repeat: the client chooses
 // the key and thus its id, so a repeat cannot create a second key.
-func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
-	k, err := s.read(id)
+func (s *Store) PutCommand(ctx context.Context, id string, d *Document, now time.Time) (command *fsm.Command, created bool, err error) {
+	k, err := s.read(ctx, id)
 	if err != nil {
 		return nil, false, err
 	}
@@ -24,8 +24,8 @@ func (s *Store) PutCommand(id string, d *Document, now time.Time) (command *fsm.
 }
 
 // RevokeCommand returns the command that revokes a key by removing its scopes.
-func (s *Store) RevokeCommand(id string) (*fsm.Command, error) {
-	k, err := s.read(id)
+func (s *Store) RevokeCommand(ctx context.Context, id string) (*fsm.Command, error) {
+	k, err := s.read(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +41,7 @@ func (s *Store) RevokeCommand(id string) (*fsm.Command, error) {
 // that a node still has in its key file, because deleting the revocation would make that key valid again.
 // It reports whether it found a key to delete, in which case the caller can try again to store the new
 // key.
-func (s *Store) Evict() (found bool, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
+func (s *Store) Evict(ctx context.Context) (found bool, err error) {
 	a, err := s.cluster.Read(ctx, ListQuery)
 	if err != nil {
 		return false, err
@@ -69,10 +67,9 @@ func (s *Store) Evict() (found bool, err error) {
 
 // RemoveSpool removes a spool from every stored API key that lists it, so that those keys give no access
 // to a later spool with the same name. It revokes the keys that list no other spool, and reports whether
-// it found any key to change. After an error, some keys may have been changed.
-func (s *Store) RemoveSpool(spool string) (changed bool, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
+// it found any key to change. After an error, some keys may have been changed. From log version
+// [fsm.WholeSpools] on, the deletion of the spool does this itself.
+func (s *Store) RemoveSpool(ctx context.Context, spool string) (changed bool, err error) {
 	for conflict := true; conflict; {
 		conflict = false
 		a, err := s.cluster.Read(ctx, ListQuery)

@@ -90,12 +90,11 @@ type credentialIndex struct {
 
 type credentialSources struct {
 	masters *[][]byte
-	file    *keySet
-	stored  *cache
+	Sources
 }
 
 func (s *Store) currentIndex(masters *[][]byte) *credentialIndex {
-	sources := credentialSources{masters, s.file.current.Load(), s.stored()}
+	sources := credentialSources{masters, s.Sources()}
 	if index := s.index.Load(); index != nil && index.credentialSources == sources {
 		return index
 	}

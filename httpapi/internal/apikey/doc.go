@@ -10,6 +10,7 @@
 //     file would accept it again. The oldest such documents are deleted to make room for new keys, but
 //     never one whose key a node has reported to be in its file.
 //   - A document that this version cannot fully parse grants nothing.
+//   - Permissions come with a permit, by which the cluster refuses them once they are out of date.
 //   - A key that this node does not know is rejected only after the leader was asked.
 //
 // The section "API keys" of httpapi/DESIGN.md gives the reasons.

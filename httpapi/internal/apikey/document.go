@@ -40,15 +40,16 @@ func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 		return digest, nil
 	}
 	stored := &storedKey{id: d.Name, version: d.Version}
+	permit := fsm.PermitOf(fsm.APIKeyDocument, d.Name, d.Version)
 	decoder := json.NewDecoder(strings.NewReader(d.Document))
 	decoder.DisallowUnknownFields()
 	if decoder.Decode(&stored.document) != nil {
-		return digest, &Key{stored: stored}
+		return digest, &Key{Permit: permit, stored: stored}
 	}
 	stored.revoked = len(stored.document.Scopes) == 0
 	stored.usedAtMs.Store(stored.document.LastUsedAtMs)
 	scopes, _ := scopesOf(stored.document.Scopes)
-	return digest, &Key{Scopes: scopes, Spools: stored.document.Spools, Label: stored.document.Name, stored: stored}
+	return digest, &Key{Scopes: scopes, Spools: stored.document.Spools, Label: stored.document.Name, Permit: permit, stored: stored}
 }
 
 // ListQuery reads the documents of all stored keys.

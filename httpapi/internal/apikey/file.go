@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 )
 
@@ -56,6 +57,7 @@ func (f *File) Reload(text io.Reader, lenient bool) (warning string, err error) 
 			return "", fmt.Errorf("line %d: %w", number, err)
 		}
 		if l.key != nil {
+			l.key.Permit = fsm.PermitOf(fsm.APIKeyDocument, l.digest.id(), 0)
 			keys[l.digest] = l.key
 		}
 		if d := l.warning(); d != "" && warning == "" {

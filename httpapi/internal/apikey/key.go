@@ -63,6 +63,10 @@ type Key struct {
 	Spools  []string // nil if the key may use all spools
 	Label   string   // the key's name in logs, if it has one
 
+	// Permit names the version of the key's document on which these permissions rest. For a key that is only in
+	// a file, it says that there is no such document.
+	Permit fsm.Permit
+
 	stored *storedKey // nil if the key is only in a file
 }
 
@@ -75,6 +79,14 @@ func (k *Key) ID() string {
 	return k.stored.id
 }
 
+// version returns the version of the key's document, or 0 if k is nil or has no document.
+func (k *Key) version() uint64 {
+	if k == nil || k.stored == nil {
+		return 0
+	}
+	return k.stored.version
+}
+
 // usable reports whether k exists and has at least one scope and one spool.
 func (k *Key) usable() bool {
 	return k != nil && k.Scopes != 0 && (k.Spools == nil || len(k.Spools) > 0)
@@ -85,7 +97,7 @@ func (k *Key) usable() bool {
 func (k *Key) within(stored *Key) *Key {
 	both := *k
 	both.Scopes &= stored.Scopes
-	both.stored = stored.stored
+	both.stored, both.Permit = stored.stored, stored.Permit
 	if both.Spools == nil {
 		both.Spools = stored.Spools
 	} else if stored.Spools != nil {
@@ -100,6 +112,9 @@ type Digest [sha256.Size]byte
 
 // DigestOf returns the digest of a key.
 func DigestOf(key string) Digest { return sha256.Sum256([]byte(key)) }
+
+// id returns the name of the key's document.
+func (d Digest) id() string { return hex.EncodeToString(d[:]) }
 
 // ParseDigest parses a digest in hexadecimal.
 func ParseDigest(text string) (d Digest, ok bool) {

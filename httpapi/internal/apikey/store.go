@@ -3,8 +3,8 @@ package apikey
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +61,8 @@ type Store struct {
 	index     atomic.Pointer[credentialIndex]
 	indexMu   sync.Mutex // serializes rebuilding the index
 	readAllMu sync.Mutex // serializes reading all keys from the leader
+
+	watchers watchers
 }
 
 // cache holds this node's copy of the stored keys. It is valid until changed is closed.
@@ -75,20 +77,56 @@ func NewStore(cluster Cluster, file *File, masters *Masters) *Store {
 	return &Store{cluster: cluster, file: cmp.Or(file, new(File)), masters: cmp.Or(masters, new(Masters)), lookups: make(chan struct{}, maxLookups)}
 }
 
-// Find returns the permissions of a key.
-func (s *Store) Find(digest Digest) (*Key, error) {
-	k, stored := s.file.current.Load().find(digest), s.stored().keys[digest]
-	switch {
-	case k == nil && stored.usable():
-		return stored, nil
-	case k == nil:
-		return s.findAtLeader(digest)
-	case stored != nil:
-		if k = k.within(stored); !k.usable() {
-			return nil, ErrUnknown
-		}
+// Sources is what this node knows of the API keys at one moment. Two values are equal if nothing has changed
+// between them.
+type Sources struct {
+	file   *keySet
+	stored *cache
+}
+
+// Sources returns what this node knows of the API keys now.
+func (s *Store) Sources() Sources { return Sources{s.file.current.Load(), s.stored()} }
+
+func (s Sources) find(digest Digest) *Key { return combine(s.file.find(digest), s.stored.keys[digest]) }
+
+// combine returns the permissions of a key, given its line in the key file and its document. Each may be nil.
+func combine(inFile, stored *Key) *Key {
+	if inFile != nil && stored != nil {
+		return inFile.within(stored)
 	}
-	return k, nil
+	return cmp.Or(inFile, stored)
+}
+
+// Find returns the permissions of a key, as far as this node knows them. Whatever the caller does with them
+// must carry the key's [Key.Permit].
+func (s *Store) Find(digest Digest) (*Key, error) {
+	known := s.Sources()
+	switch k := known.find(digest); {
+	case k.usable():
+		return k, nil
+	case known.file.find(digest) == nil:
+		return s.findAtLeader(digest)
+	}
+	return nil, ErrUnknown
+}
+
+// FindCurrent is like [Store.Find], but takes the key's document from the leader. It also remembers that
+// document until this node's own documents change, so that a node that stays behind asks only once.
+func (s *Store) FindCurrent(ctx context.Context, digest Digest) (*Key, error) {
+	known := s.Sources()
+	stored, err := s.read(ctx, digest.id())
+	if err != nil {
+		return nil, err
+	}
+	if was := known.stored.keys[digest]; was.version() != stored.version() {
+		keys := maps.Clone(known.stored.keys)
+		keys[digest] = stored
+		s.cache.CompareAndSwap(known.stored, &cache{keys, known.stored.changed})
+	}
+	if k := combine(known.file.find(digest), stored); k.usable() {
+		return k, nil
+	}
+	return nil, ErrUnknown
 }
 
 // findAtLeader asks the leader for a key that this node lacks, because the key may have been created a
@@ -100,7 +138,7 @@ func (s *Store) findAtLeader(digest Digest) (*Key, error) {
 	default:
 		return nil, ErrBusy
 	}
-	k, err := s.read(hex.EncodeToString(digest[:]))
+	k, err := s.read(context.Background(), digest.id())
 	if err == nil && !k.usable() {
 		return nil, ErrUnknown
 	}
@@ -108,8 +146,8 @@ func (s *Store) findAtLeader(digest Digest) (*Key, error) {
 }
 
 // read asks the leader for a stored key. It returns nil if there is none.
-func (s *Store) read(id string) (*Key, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func (s *Store) read(ctx context.Context, id string) (*Key, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	a, err := s.cluster.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.APIKeyDocument, Name: id})
 	if err != nil || len(a.Documents) == 0 {

@@ -53,7 +53,7 @@ func TestLifeOfStoredKey(t *testing.T) {
 	masters.Replace([][]byte{[]byte("master")})
 	s, digest := NewStore(c, nil, masters), DigestOf("ops")
 	d, _ := ParseRequest(`{"name":"shop","scopes":["read","send"],"spools":["a","b"]}`)
-	command, created, err := s.PutCommand(someDigest, &d, time.UnixMilli(5))
+	command, created, err := s.PutCommand(t.Context(), someDigest, &d, time.UnixMilli(5))
 	if want := `{"name":"shop","scopes":["send","read"],"spools":["a","b"],"createdAtMs":5}` + "\n"; err != nil || !created || command.Payload != want {
 		t.Fatalf("got %+v, %v, %v", command, created, err)
 	}
@@ -62,27 +62,27 @@ func TestLifeOfStoredKey(t *testing.T) {
 	if credential, err := s.FindCredential(id); err != nil || credential.Digest != digest {
 		t.Errorf("the credential of a new key was not found at the leader: %v", err)
 	}
-	if _, created, _ := s.PutCommand(someDigest, &d, time.UnixMilli(9)); created || d.CreatedAtMs != 5 {
+	if _, created, _ := s.PutCommand(t.Context(), someDigest, &d, time.UnixMilli(9)); created || d.CreatedAtMs != 5 {
 		t.Errorf("a second put created the key again: %+v", d)
 	}
-	if found, err := s.Evict(); found || err != nil {
+	if found, err := s.Evict(t.Context()); found || err != nil {
 		t.Errorf("a valid key was evicted: %v", err)
 	}
 
-	if changed, err := s.RemoveSpool("a"); !changed || err != nil {
+	if changed, err := s.RemoveSpool(t.Context(), "a"); !changed || err != nil {
 		t.Errorf("the spool was not removed: %v", err)
 	}
 	if k, err := s.Find(digest); err != nil || k.Scopes != Send|Read || !slices.Equal(k.Spools, []string{"b"}) || k.ID() != someDigest {
 		t.Errorf("got %+v, %v", k, err)
 	}
-	_, _ = s.RemoveSpool("b")
+	_, _ = s.RemoveSpool(t.Context(), "b")
 	if _, err := s.Find(digest); err != ErrUnknown {
 		t.Errorf("a key without spools gets %v", err)
 	}
-	if _, err := s.RevokeCommand(someDigest); err != ErrNotStored {
+	if _, err := s.RevokeCommand(t.Context(), someDigest); err != ErrNotStored {
 		t.Errorf("revoking a revoked key gets %v", err)
 	}
-	if found, err := s.Evict(); !found || err != nil || len(c.machine.Read(1, ListQuery).Documents) > 0 {
+	if found, err := s.Evict(t.Context()); !found || err != nil || len(c.machine.Read(1, ListQuery).Documents) > 0 {
 		t.Errorf("the revoked key was not evicted: %v", err)
 	}
 }

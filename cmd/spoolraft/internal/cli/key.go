@@ -198,6 +198,12 @@ own credentials. The nodes need --sqs-keys.`,
 // such as "db" could match the start of another key's id by chance.
 const minIDPrefix = 6
 
+const warnUninformed = `Warning: these nodes may not have learned of the revocation: %s.
+While such a node runs and cannot reach the leader, the key can still read messages there with
+consistency=stale, and run the http steps of channels. If the key has leaked, stop or reconnect
+these nodes. Run spoolraft cluster status to see their state.
+`
+
 func keyRevokeCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
@@ -205,7 +211,10 @@ func keyRevokeCommand() *cobra.Command {
 		Short: "Revoke an API key",
 		Long: `Revoke an API key, given its name or at least the first six digits of its ID. If several
 keys have the same name, use the ID. To revoke a key in the --keys file, remove its line
-on every node.`,
+on every node.
+
+The command warns if a node is down, cut off or behind, because a node that is cut off
+still accepts the key for stale reads.`,
 		Example: `  spoolraft key revoke web-shop
   spoolraft key revoke 9d76af12c2be`,
 		Args: cobra.ExactArgs(1),
@@ -226,8 +235,12 @@ on every node.`,
 		default:
 			return Failure{fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), args[0])}
 		}
-		if err := api.DeleteKey(c.Context(), found[0].ID); err != nil {
+		uninformed, err := api.RevokeKey(c.Context(), found[0].ID)
+		if err != nil {
 			return err
+		}
+		if len(uninformed) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), warnUninformed, strings.Join(uninformed, ", "))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was revoked.\n", found[0].Name)
 		return outputError(err)

@@ -99,7 +99,7 @@ func spoolDeleteCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:     "delete SPOOL",
-		Short:   "Delete a spool that has no queues",
+		Short:   "Delete a spool that has no queues or topics",
 		Example: `  spoolraft spool delete team-a`,
 		Args:    cobra.ExactArgs(1),
 	}

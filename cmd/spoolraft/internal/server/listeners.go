@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/httpapi"
 )
@@ -15,6 +16,8 @@ type apiListener struct {
 	net.Listener
 	tls *tls.Config // nil for plain HTTP
 	sqs bool        // whether it serves the SQS API instead of the native one
+
+	address, flag string // the configured address and its flag; empty if the listener cannot be opened again
 }
 
 type apiListeners []apiListener
@@ -27,7 +30,7 @@ func (c *Config) listen(secrets *secrets) (apiListeners, error) {
 		if err != nil {
 			return nil, err
 		}
-		open = append(open, apiListener{Listener: l, tls: secrets.api.Server()})
+		open = append(open, apiListener{Listener: l, tls: secrets.api.Server(), address: c.HTTPS, flag: "https"})
 	}
 	if c.HTTP != "" {
 		l, err := listen(c.HTTP, "http")
@@ -35,7 +38,7 @@ func (c *Config) listen(secrets *secrets) (apiListeners, error) {
 			open.close()
 			return nil, err
 		}
-		open = append(open, apiListener{Listener: l})
+		open = append(open, apiListener{Listener: l, address: c.HTTP, flag: "http"})
 	}
 	if c.SQS.Listen != "" {
 		l, err := listen(c.SQS.Listen, "sqs")
@@ -43,7 +46,7 @@ func (c *Config) listen(secrets *secrets) (apiListeners, error) {
 			open.close()
 			return nil, err
 		}
-		d := apiListener{Listener: l, sqs: true}
+		d := apiListener{Listener: l, sqs: true, address: c.SQS.Listen, flag: "sqs"}
 		if secrets.api != nil {
 			d.tls = secrets.api.Server()
 		}
@@ -56,6 +59,37 @@ func (ds apiListeners) close() {
 	for _, d := range ds {
 		d.Close()
 	}
+}
+
+// hasFixedPort reports whether clients can know the listener's port before the node has logged it.
+func (d apiListener) hasFixedPort() bool {
+	_, port, _ := net.SplitHostPort(d.address)
+	return strings.Trim(port, "0") != ""
+}
+
+// suspend closes the listeners that have a fixed port. Loading a large backlog takes a while, and a refused
+// connection sends a client to another node at once, with the knowledge that its request was not applied.
+func (ds apiListeners) suspend() {
+	for _, d := range ds {
+		if d.hasFixedPort() {
+			d.Close()
+		}
+	}
+}
+
+// resume opens the listeners that suspend has closed.
+func (ds apiListeners) resume() error {
+	for i, d := range ds {
+		if !d.hasFixedPort() {
+			continue
+		}
+		l, err := listen(d.address, d.flag)
+		if err != nil {
+			return err
+		}
+		ds[i].Listener = l
+	}
+	return nil
 }
 
 // urls returns the URLs of the SQS API if sqs is set, and otherwise those of the native API.

@@ -78,6 +78,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		traces = startTraces(ctx, config.NodeID, config.Version, config.Logger)
 	}
 	config.Tracer, api.Tracer = tracerOf(traces), tracerOf(traces)
+	apiListeners(at).suspend()
 	member, err := cluster.Start(ctx, config)
 	if err != nil {
 		stopTraces(traces)
@@ -85,19 +86,22 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
+	n.broker = &declaring{Node: member}
 	n.channels = host.Start(host.Config{
-		Node: member, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Start, Name: config.NodeID,
+		Node: n.broker, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Start, Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: config.Logger, Tracer: config.Tracer,
 	})
-	schedules := schedule.NewRunner(member, config.Logger)
+	schedules := schedule.NewRunner(n.broker, config.Logger)
 	var scheduling context.Context
 	scheduling, n.stopSchedules = context.WithCancel(context.Background())
 	go schedules.Run(scheduling)
-	n.broker = &declaring{Node: member}
 	go n.broker.declare(ctx, all.queues, config.Logger)
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))
+	if err == nil {
+		err = apiListeners(at).resume()
+	}
 	if err != nil {
 		apiListeners(at).close()
 		return nil, errors.Join(fmt.Errorf("the API could not start: %w", err), n.leave(ctx))

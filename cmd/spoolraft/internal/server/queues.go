@@ -27,6 +27,7 @@ const (
 type declaring struct {
 	*cluster.Node
 	declared atomic.Bool
+	held     atomic.Pointer[heldTopics]
 }
 
 var errDeclaring = errors.New("the queues declared in files are still being created")
@@ -41,9 +42,10 @@ func (d *declaring) Ready() error {
 
 // declare creates the missing queues and topics, and leaves existing ones unchanged. If a file refers to a
 // queue that does not exist, declare retries that file after the remaining files, because one of those may
-// create the queue.
-func (d *declaring) declare(ctx context.Context, queues []declaration, logger *slog.Logger) {
-	for len(queues) > 0 {
+// create the queue. It also retries a file that the cluster has refused, for example because of a quota.
+func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog.Logger) {
+	logged := map[string]string{} // the last cause that was logged for each file
+	for queues := all; len(queues) > 0; {
 		var waiting []declaration
 		var causes []error
 		for _, q := range queues {
@@ -55,18 +57,16 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 				waiting, causes = append(waiting, q), append(causes, err)
 			}
 		}
+		d.held.Store(topicsToHold(all, waiting, causes))
 		// No file succeeded in this round, so an operator has to act. Report ready anyway. The files may be
 		// waiting for a rolling upgrade, which would stall if this node stayed unready.
-		if len(waiting) == len(queues) && ctx.Err() == nil && !d.declared.Swap(true) {
+		if len(waiting) == len(queues) && ctx.Err() == nil {
+			d.declared.Store(true)
 			for i, q := range waiting {
-				message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
-				if q.topic != nil {
-					message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
+				if cause := causes[i].Error(); logged[q.path] != cause {
+					logged[q.path] = cause
+					logWaiting(logger, q, causes[i], slices.ContainsFunc(causes, awaitsUpgrade))
 				}
-				if q.schedule != nil {
-					message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"
-				}
-				logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", slices.ContainsFunc(causes, awaitsUpgrade), "error", causes[i])
 			}
 		}
 		if len(waiting) == len(queues) && !sleep.For(ctx, declareWait) {
@@ -77,12 +77,29 @@ func (d *declaring) declare(ctx context.Context, queues []declaration, logger *s
 	d.declared.Store(true)
 }
 
+// logWaiting logs why a file cannot be applied yet.
+func logWaiting(logger *slog.Logger, q declaration, cause error, upgradePending bool) {
+	if refused, ok := errors.AsType[*refusal](cause); ok {
+		logger.Warn(refused.action, q.kind(), q.name, "file", q.path, "code", fmt.Sprint(refused.result.Code), "error", cause, "retryEvery", declareWait.String())
+		return
+	}
+	message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
+	if q.topic != nil {
+		message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
+	}
+	if q.schedule != nil {
+		message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"
+	}
+	logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", upgradePending, "error", cause)
+}
+
 var errNoTarget = errors.New("a queue that the file names is missing or draining")
 
 // needsOperator reports whether an immediate retry would fail in the same way.
 func needsOperator(err error) bool {
 	_, rejected := errors.AsType[*schedule.RejectedError](err)
-	return rejected || errors.Is(err, errNoTarget) || awaitsUpgrade(err)
+	_, refused := errors.AsType[*refusal](err)
+	return rejected || refused || errors.Is(err, errNoTarget) || awaitsUpgrade(err)
 }
 
 // awaitsUpgrade reports whether a command failed because some nodes run an older version.
@@ -124,11 +141,10 @@ func (d *declaring) declareOne(ctx context.Context, q declaration, waiting []dec
 		return errors.New("another node created the queue first")
 	case made.Code == fsm.CodeTargetNotFound:
 		return errNoTarget
-	case made.Code == fsm.CodeOK:
-		logger.Info("created a queue from its file", "queue", q.name, "file", q.path)
-	default:
-		logger.Warn("cannot create a queue from its file", "queue", q.name, "file", q.path, "code", fmt.Sprint(made.Code))
+	case made.Code != fsm.CodeOK:
+		return &refusal{"cannot create a queue from its file", made}
 	}
+	logger.Info("created a queue from its file", "queue", q.name, "file", q.path)
 	return nil
 }
 

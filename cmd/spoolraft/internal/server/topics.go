@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ func (d *declaring) declareTopic(ctx context.Context, file declaration, waiting 
 			continue
 		}
 		switch err := d.declareSubscription(ctx, topic, s, logger.With("queue", s.Queue)); {
-		case awaitsUpgrade(err):
+		case needsOperator(err):
 			pending = err
 		case err != nil:
 			return err
@@ -68,7 +67,7 @@ func (d *declaring) createTopic(ctx context.Context, file declaration, logger *s
 	case made.Code == fsm.CodeOK:
 		logger.Info("created a topic from its file")
 	default:
-		logger.Warn("cannot create a topic from its file", "code", fmt.Sprint(made.Code))
+		return &refusal{"cannot create a topic from its file", made}
 	}
 	return err
 }
@@ -104,7 +103,7 @@ func (d *declaring) declareSubscription(ctx context.Context, topic *fsm.TopicSta
 	case made.Code == fsm.CodeVersionConflict, made.Code == fsm.CodeTopicNotFound:
 		return errors.New("another request changed the topic first")
 	case made.Code != fsm.CodeOK:
-		logger.Warn("cannot subscribe a queue to a topic from its file", "code", fmt.Sprint(made.Code))
+		return &refusal{"cannot subscribe a queue to a topic from its file", made}
 	case missing:
 		logger.Warn(warnQueueMissing)
 	default:

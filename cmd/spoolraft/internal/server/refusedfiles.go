@@ -1,0 +1,108 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// refusal is the error of a queue file or topic file that the cluster has refused.
+type refusal struct {
+	action string // the log message
+	result fsm.Result
+}
+
+func (r *refusal) Error() string {
+	if full := r.result.FullNode(); full != nil {
+		return full.String()
+	}
+	switch limit := r.result.Max; r.result.Code {
+	case fsm.CodeQueueLimit:
+		return fmt.Sprintf("the default spool has reached its quota of %d queues", limit)
+	case fsm.CodeRetentionLimit:
+		return fmt.Sprintf("the default spool allows a retention of at most %d seconds", limit)
+	case fsm.CodeTopicLimit:
+		return fmt.Sprintf("the limit of %d topics has been reached", limit)
+	case fsm.CodeSubscriptionLimit:
+		return fmt.Sprintf("the topic has reached its limit of %d subscriptions", limit)
+	case fsm.CodeSpoolSuspended:
+		return "the default spool is suspended"
+	case fsm.CodeSpoolFull:
+		return "the default spool has reached a quota"
+	}
+	return "the cluster does not accept the file's settings"
+}
+
+// heldTopics has an error for each topic of the default spool that must accept no publish, because the file of
+// a subscribed queue was refused. A producer can repeat a publish, but nothing brings back a missed copy.
+type heldTopics map[string]error
+
+// topicsToHold returns the declared topics whose queues are missing because of a refusal, or nil if there are
+// none. causes[i] is the reason why the file waiting[i] could not be applied.
+func topicsToHold(all, waiting []declaration, causes []error) *heldTopics {
+	missing := map[string]*refusal{}
+	for range waiting { // Each pass follows the chains of dead-letter queues one step further.
+		for i, q := range waiting {
+			refused, ok := errors.AsType[*refusal](causes[i])
+			if !ok {
+				refused = missing[q.settings.To.DeadLetterQueue]
+			}
+			if refused != nil && q.kind() == "queue" {
+				missing[q.name] = refused
+			}
+		}
+	}
+	held := heldTopics{}
+	for _, file := range all {
+		if file.topic == nil {
+			continue
+		}
+		if i := slices.IndexFunc(file.topic.subscriptions, func(s fsm.Subscriber) bool { return missing[s.Queue] != nil }); i >= 0 {
+			queue := file.topic.subscriptions[i].Queue
+			held[file.name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v", queue, missing[queue]))
+		}
+	}
+	if len(held) == 0 {
+		return nil
+	}
+	return &held
+}
+
+// errorOf returns the error of a command that publishes to a held topic, and nil for any other command.
+func (h *heldTopics) errorOf(c *fsm.Command) error {
+	if h == nil || c.Spool != fsm.DefaultSpool {
+		return nil
+	}
+	switch c.Op {
+	case fsm.OpSend, fsm.OpSendInOrder, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
+		return (*h)[c.Topic]
+	}
+	return nil
+}
+
+// Do is like [cluster.Node.Do], but refuses a publish to a held topic.
+func (d *declaring) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
+	if err := d.held.Load().errorOf(c); err != nil {
+		return fsm.Result{}, err
+	}
+	return d.Node.Do(ctx, c)
+}
+
+// DoAll is like [cluster.Node.DoAll], but refuses the publishes to held topics.
+func (d *declaring) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
+	held := d.held.Load()
+	if held == nil {
+		return d.Node.DoAll(ctx, cs)
+	}
+	others := d.Node.DoAll(ctx, slices.DeleteFunc(slices.Clone(cs), func(c fsm.Command) bool { return held.errorOf(&c) != nil }))
+	outcomes := make([]fsm.Outcome, len(cs))
+	for i := range cs {
+		if outcomes[i].Err = held.errorOf(&cs[i]); outcomes[i].Err == nil {
+			outcomes[i], others = others[0], others[1:]
+		}
+	}
+	return outcomes
+}

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
+	t.Parallel()
+	files, err := readQueues(queueDirectory(t, map[string]string{
+		"audit.yaml": "", "billing.yaml": "deadLetterQueue: dead\n", "dead.yaml": "",
+		"new.topic.yaml": "subscriptions:\n  audit:\n  dead:\n", "old.topic.yaml": "subscriptions:\n  audit:\n  billing:\n", "unaffected.topic.yaml": "subscriptions:\n  audit:\n",
+	}), false, discardLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &declaring{Node: startMember(t)}
+	do := func(c fsm.Command) (fsm.Code, error) {
+		c.Spool = fsm.DefaultSpool
+		r, err := d.Do(t.Context(), &c)
+		return r.Code, err
+	}
+	setQuota := func(queues uint64) {
+		if code, err := do(fsm.Command{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxQueues: queues}}); code != fsm.CodeOK || err != nil {
+			t.Fatal(code, err)
+		}
+	}
+	setQuota(1)
+	_, _ = do(fsm.Command{Op: fsm.OpCreateTopic, Topic: "old", TopicPatch: &fsm.TopicPatch{}})
+	go d.declare(t.Context(), files, discardLog)
+	await.Until(t, "the node is ready", func() bool { return d.Ready() == nil })
+
+	topics := []string{"new", "unaffected", "old"}
+	var publishes []fsm.Command
+	for _, topic := range topics {
+		publishes = append(publishes, fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Topic: topic})
+	}
+	for i, o := range d.DoAll(t.Context(), publishes) {
+		held := errors.Is(o.Err, fsm.ErrNotApplied) && strings.Contains(o.Err.Error(), "quota of 1 queues")
+		if stored := o.Err == nil && o.Result.Code == fsm.CodeOK; held == stored || stored != (topics[i] == "unaffected") {
+			t.Errorf("a publish to %s got code %d and %v", topics[i], o.Result.Code, o.Err)
+		}
+	}
+
+	setQuota(0)
+	for _, publish := range publishes {
+		await.Until(t, publish.Topic+" accepts a publish", func() bool {
+			code, err := do(publish)
+			return err == nil && code == fsm.CodeOK
+		})
+	}
+	stats, err := d.Read(t.Context(), fsm.Query{Kind: fsm.QueryStats, Spool: fsm.DefaultSpool, Names: []string{"billing", "dead"}, Limit: 2})
+	if err != nil || len(stats.Queues) != 2 || stats.Queues[0].Stats.Total != 1 || stats.Queues[1].Stats.Total != 1 {
+		t.Errorf("each of the late queues must have one copy: %+v, %v", stats.Queues, err)
+	}
+}

@@ -97,7 +97,7 @@ func parse(args []string, errOut io.Writer) (*options, error) {
 		return nil, usageError{fmt.Errorf("--link-delay and --fsync-delay must be between 0 and %v, and require --deploy process", maxDelay)}
 	case o.backlogMiB < minBacklogMiB || o.backlogMiB != defaultBacklogMiB && o.workload != workload.Backlog:
 		return nil, usageError{fmt.Errorf("--backlog-mib must be at least %d and requires --workload backlog", minBacklogMiB)}
-	case workload.UsesSQS(o.workload) && (o.deploy != "process" || o.older != ""):
+	case (workload.UsesSQS(o.workload) || o.workload == workload.Revocation) && (o.deploy != "process" || o.older != ""):
 		return nil, usageError{fmt.Errorf("the workload %s requires --deploy process and cannot be combined with --older", o.workload)}
 	case workload.RetrySafe(o.workload) && o.older != "":
 		return nil, usageError{fmt.Errorf("the workload %s requires the current server on every node; remove --older", o.workload)}
@@ -301,7 +301,7 @@ func (o *options) startProcesses(ctx context.Context) (deploy.Cluster, error) {
 	}
 	return deploy.NewProcess(deploy.ProcessOptions{
 		Binary: o.binary, Older: o.older, Dir: work, Nodes: o.nodes, Seed: o.seed, LogStore: o.logStore, LinkDelay: o.linkDelay, SQS: workload.UsesSQS(o.workload),
-		Env: o.environment(), Args: args,
+		Env: o.environment(), Args: args, Keys: o.workload == workload.Revocation,
 		Disks: disks, Disk: fusefs.Options{Journal: o.journal, CapacityBytes: o.diskBytes(), SyncDelay: o.fsyncDelay, Lying: o.plant == lyingDisk},
 	})
 }

@@ -108,7 +108,7 @@ fuzz) ## Each fuzz target for FUZZTIME (10s)
 crashpoints) ## A power loss after each disk operation of a node
   CRASHPOINTS=all long_test . -run TestCrashPoints ./cluster "$@" ;;
 faults) ## Each of FAULTS for FAULTTIME (20s)
-  harness matrix --workloads mixed,delivery --faults "$faults" -- "${pace[@]}" "$@" ;;
+  harness matrix --workloads mixed,delivery,revocation --faults "$faults" -- "${pace[@]}" "$@" ;;
 faults-delayed) ## FAULTS and more power losses, with LINKDELAY (5ms) between nodes and slow fsyncs
   harness matrix --workloads mixed,delivery --faults "$faults power-majority power-hung power-one,kill-leader lossy,transfer" -- \
     "${pace[@]}" --link-delay "${LINKDELAY:-5ms}" --fsync-delay 20ms "$@" ;;

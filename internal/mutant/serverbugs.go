@@ -318,6 +318,10 @@ var ServerBugs = []Bug{{
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"exclusive"},
 	Edits: []Edit{{"fsm/receivekey.go", "l.key != key", "OLD && !(BUG && l.key[0]>>6 == key[0]>>6)"}},
 }, {
+	Name: "revocation-unchecked", Breaks: "the state machine ignores permits, so a node that is behind accepts a revoked key",
+	Run: "--workload revocation --faults partition --time 20s --every 2s --concurrency 16 --seed 1", Checkers: []string{"revocations"},
+	Edits: []Edit{{"fsm/permit.go", "d.version != listed.Version", disabled}},
+}, {
 	Name: "segment-sealed-before-its-fsync", Breaks: "a leader lists a log file as complete before its last write is fsynced",
 	Rules: []string{"restart", "crash", "progress"},
 	Edits: []Edit{{"cluster/storage/lateflush.go", "wrote && !l.Ended(f)", disabled}},

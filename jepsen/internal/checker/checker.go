@@ -76,6 +76,7 @@ func plainCheckers() []checker {
 		{"order", "messages", checkOrder},
 		{"linearizable", "operations", checkLinearizable},
 		{"channels", "keys", checkChannels},
+		{"revocations", "operations", checkRevocations},
 		{"hashes", "comparisons", checkHashes},
 		{"log", "sends", checkLog},
 	}

@@ -189,8 +189,11 @@ func (x *index) checkQuorum(r *report, p place, o *history.Op) {
 
 // checkPlaces verifies that the response to the send o agrees with the send's result in the Raft log. The
 // parameter places lists the log entries that contain the send. More than one such entry is a violation
-// too.
+// too, apart from those that were refused because the send's API key had changed.
 func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
+	if o.Caller != "" {
+		places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.command.Result == nil || p.command.Result.Kind == "stale_permit" })
+	}
 	if len(places) > 1 {
 		r.add("proposed-twice", fmt.Sprintf("one send is in the log as entry %d and as entry %d", places[0].index, places[1].index), o)
 	}

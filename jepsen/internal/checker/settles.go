@@ -216,7 +216,7 @@ func checkResponses(x *index, r *report) {
 			r.add("bad-token-taken", fmt.Sprintf("an invalid token got the response %d %s", o.Status, o.ErrorKind), o)
 		case o.Status == 500 && o.ErrorKind != "operation_unconfirmed" && o.Outcome == history.Unknown && o.Error != "":
 			r.add("internal-error", fmt.Sprintf("a request got a 500 that does not say that its outcome is unknown: %s", o.Error), o)
-		case o.Status == 401 || o.Status == 402 || o.Status == 403 && o.ErrorKind != "job_limit":
+		case o.Status == 401 && o.Caller == "" || o.Status == 402 || o.Status == 403 && o.ErrorKind != "job_limit":
 			r.add("not-let-in", fmt.Sprintf("a request with a valid API key got status %d", o.Status), o)
 		case o.Status == 400 && o.Expect == "" && !o.StaleRead:
 			r.add("bad-request", fmt.Sprintf("a valid request got 400: %s", o.Error), o)

@@ -36,6 +36,8 @@ type Client struct {
 	Key     string
 	Rec     *history.Recorder
 	Timeout time.Duration // the timeout of one request, in addition to any long-poll wait
+
+	caller string // see [history.Op.Caller]
 }
 
 // New returns a client with its own connection pool.
@@ -99,7 +101,7 @@ type response struct {
 // call sends one request, sets the outcome of the operation o and records o. It passes a successful
 // response to the function parse. If parse fails, the outcome is unknown.
 func (c *Client) call(ctx context.Context, at Target, o *history.Op, r request, parse func(response) error) {
-	o.Node = at.Node
+	o.Node, o.Caller = at.Node, c.caller
 	c.Rec.Begin(o)
 	defer c.Rec.End(o)
 	c.do(ctx, at, o, r, parse)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -96,13 +97,21 @@ func (n *process) arguments() []string {
 		"serve", "--node-id", n.name, "--data", n.dataDir,
 		"--http", a.http, "--peer", a.peer, "--gossip", a.gossip, "--advertise", a.advertise,
 		"--join", strings.Join(join, ","), "--expect", fmt.Sprint(n.cluster.opts.Nodes),
-		"--insecure-any-key", "--access-log=false", "--log-store", n.cluster.opts.LogStore,
+		"--access-log=false", "--log-store", n.cluster.opts.LogStore,
+	}
+	if n.cluster.opts.Keys {
+		args = append(args, "--keys", n.keyFile())
+	} else {
+		args = append(args, "--insecure-any-key")
 	}
 	if n.sqsURL != "" {
 		args = append(args, "--sqs", a.sqs)
 	}
 	return append(args, n.cluster.opts.Args...)
 }
+
+// keyFile returns the path of the file that holds the harness's own API key.
+func (n *process) keyFile() string { return filepath.Join(n.cluster.opts.Dir, n.name, "keys") }
 
 // start starts the process if it is not running.
 func (n *process) start() error {

@@ -28,6 +28,7 @@ type ProcessOptions struct {
 	Args     []string // additional flags for the serve command
 	Env      []string
 
+	Keys      bool          // whether the nodes check API keys; otherwise they accept any
 	SQS       bool          // whether to open the SQS listener
 	LinkDelay time.Duration // one-way latency between nodes
 }
@@ -71,6 +72,9 @@ func (p *Process) newNode(name string) (*process, error) {
 		clockFile: filepath.Join(p.opts.Dir, name, "clock"),
 	}
 	if err := os.MkdirAll(n.dataDir, 0o755); err != nil {
+		return nil, fmt.Errorf("prepare %s: %w", name, err)
+	}
+	if err := os.WriteFile(n.keyFile(), []byte("jepsen\n"), 0o600); err != nil {
 		return nil, fmt.Errorf("prepare %s: %w", name, err)
 	}
 	if err := os.WriteFile(n.clockFile, []byte("0\n"), 0o644); err != nil {

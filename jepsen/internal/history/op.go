@@ -36,6 +36,8 @@ const (
 	QueueGet    Kind = "queue_get"
 	ReadStats   Kind = "stats"
 	ReadItems   Kind = "messages"
+	KeyPut      Kind = "key_put"
+	KeyRevoke   Kind = "key_revoke"
 	ChannelPut  Kind = "channel_put"
 	Deliver     Kind = "deliver" // a delivery to a channel
 	Step        Kind = "step"    // a channel's request to the harness's backend; OK if the backend reported success
@@ -69,6 +71,9 @@ type Op struct {
 	PerGroup     int    `json:"perGroup,omitempty"`
 	Settles      string `json:"settles,omitempty"` // the lease that this request ends, if the request (such as an ack) is marked as safe to repeat
 	Reason       string `json:"reason,omitempty"`
+
+	Caller string `json:"caller,omitempty"` // the API key that the request used, unless that is the harness's own
+	APIKey string `json:"apiKey,omitempty"` // the API key that the request creates or revokes
 
 	Invocation string `json:"invocation,omitempty"` // the id of the SDK call that an SQS request belongs to
 	Attempt    int    `json:"attempt,omitempty"`    // the attempt within that SDK call, starting at 1

@@ -110,6 +110,7 @@ const (
 	Channel    = "channel"
 	Bulk       = "bulk"
 	Backlog    = "backlog"
+	Revocation = "revocation"
 
 	Delivery        = "delivery"
 	OrderedPipeline = "ordered-pipeline"
@@ -129,6 +130,7 @@ var about = []struct{ name, text string }{
 	{Backlog, "a backlog of three times the memory on small disks, which a second queue fills until it is deleted (implies the faults payload-rot and replace)"},
 	{Membership, "keyed sends while nodes join and leave, restart and transfer leadership (implies the faults join, leave, transfer and rolling)"},
 	{Channel, "deliveries to a channel whose step calls a server that fails, hangs and dies, retried at other nodes until they are done"},
+	{Revocation, "API keys that are created, used and revoked, and then tried at every node"},
 	{Delivery, "ordered groups, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
 	{OrderedPipeline, "100 ordered groups that pass through three queues by repeatable ack-and-send; no lease may time out"},
 	{SQSStandard, "a standard queue and its dead-letter queue through the SQS API, with an SDK's retries and with reused invocation ids"},
@@ -166,6 +168,8 @@ func New(name string) (Workload, error) {
 		return newWindow(), nil
 	case Channel:
 		return &channel{}, nil
+	case Revocation:
+		return &revocation{}, nil
 	case Bulk:
 		return newBulk(), nil
 	case Backlog:

@@ -106,8 +106,9 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 }
 
 // Postpone is like [Client.Release], for work that was attempted and refused through no fault of the message.
-// The message keeps the reason, and the delay does not restart its retention. Until every node of the cluster
-// supports that, the request is refused at once and the lease continues.
+// The message keeps the reason, and the delay does not restart its retention. If that ends, the message moves to
+// the dead-letter queue, if there is one. Until every node of the cluster supports postponing,
+// the request is refused at once and the lease continues.
 func (c *Client) Postpone(ctx context.Context, lease string, delay time.Duration, reason string) error {
 	k := c.settleCall(Settle{Lease: lease, Op: OpRelease, Delay: delay, Reason: reason})
 	k.path, k.fallback, k.ownFallback = c.inSpool("/postpone"), nil, true

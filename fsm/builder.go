@@ -73,7 +73,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 		return fmt.Errorf("queue %d (%q) is out of order, or its name is invalid or taken", r.Number, r.Name)
 	case r.State != QueueActive && r.State != QueueDraining, !FullPatch(r.Settings).Valid(), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
 		(r.Settings.DeadLetterExpired || r.Settings.Coalesce != 0) && r.Settings.DeadLetterQueue == "",
-		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, r.UnnamedGrantMs > b.m.nowMs, !r.Schedule.Unnamed.valid(b.m.nowMs),
+		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, r.UnnamedGrantMs > b.m.nowMs, !r.Schedule.Unnamed.valid(b.m.nowMs), !r.Probation.valid(b.m.nowMs),
 		!r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
 		return fmt.Errorf("queue %d has an impossible state or setting", r.Number)
 	case len(r.Jobs) > MaxJobs:
@@ -83,6 +83,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
 	q.unnamedGrantMs, q.schedule, q.lastSuspect, q.unackedSinceMs = r.UnnamedGrantMs, r.Schedule, r.LastSuspect, r.UnackedSinceMs
+	q.probation = r.Probation
 	q.setMetadata(r.Metadata)
 	if !q.trail.restore(&r.Trail, r.NextMessage) {
 		return fmt.Errorf("queue %d has an impossible trail", r.Number)
@@ -124,7 +125,8 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		r.Publication != nil && (!ValidTopicName(r.Publication.Topic) || b.m.rules < SubscriptionOptions && r.Publication.Form() > formSNS),
 		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending,
 		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{}), r.TurnMs > b.m.nowMs,
-		!r.Share.valid(b.m.nowMs), r.Suspicion > suspectedOnLastAttempt, r.Sheltered && r.State == StatePending && r.DueMs == 0:
+		!r.Share.valid(b.m.nowMs), r.Suspicion > suspectedOnLastAttempt, r.Sheltered && r.State == StatePending && r.DueMs == 0,
+		r.Spared && r.Moves == 0:
 		return fmt.Errorf("message %d of queue %d has an impossible state", r.Number, q.number)
 	}
 	b.lastNumber, b.lastCreatedAtMs = r.Number, r.CreatedAtMs
@@ -133,7 +135,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		payload: payload, createdAtMs: r.CreatedAtMs, firstVisibleMs: r.FirstVisibleMs, dueMs: r.DueMs, moves: r.Moves,
 		retries: uint16(r.Retries), leaseMaxRetries: uint16(r.LeaseMaxRetries), state: r.State,
 		change: r.Change, backoffMs: r.BackoffMs, unlimitedRetries: r.UnlimitedRetries, firstReceivedMs: r.FirstReceivedAtMs,
-		sheltered: r.Sheltered, suspicion: r.Suspicion,
+		sheltered: r.Sheltered, spared: r.Spared, suspicion: r.Suspicion,
 	}
 	if r.Group != (Fingerprint{}) {
 		group := r.Group

@@ -52,7 +52,7 @@ func (q *queue) noticeFailures(nowMs int64, work *int) bool {
 	for ; *work > 0; *work-- {
 		if lease, ok := q.leases.Min(); ok && lease.atMs <= nowMs {
 			q.live(lease.number, nowMs)
-		} else if number, x, ok := q.firstToExpire(); ok && q.settings.DeadLetterExpired && q.gone(x, nowMs) {
+		} else if number, x, ok := q.firstToExpire(); ok && q.anyFailsAtExpiry() && q.gone(x, nowMs) {
 			q.expireMessage(number, x, nowMs)
 		} else {
 			return true

@@ -120,3 +120,45 @@ func TestARestartOfRetentionCoversTheGroup(t *testing.T) {
 		}
 	}
 }
+
+func postpone(got fsm.Result, seconds uint32) fsm.Command {
+	c := withLease(fsm.OpRelease, got)
+	c.DelaySeconds, c.KeepRetention, c.Reason = seconds, true, "busy"
+	return c
+}
+
+func TestASparedMessageIsDeadLetteredAtItsExpiry(t *testing.T) {
+	for _, tt := range []struct {
+		rules       fsm.Version
+		deadLetters string
+		want        uint64
+	}{{fsm.Refusals, "dead", 0}, {fsm.SparedMessages, "", 0}, {fsm.SparedMessages, "dead", 2}} {
+		r := newExpiryRig(t, func(s *fsm.Settings) { s.DeadLetterQueue = tt.deadLetters })
+		r.ok(fsm.AdoptRules(tt.rules, false))
+		for _, payload := range []string{"postponed", "nacked later", "released"} {
+			r.ok(send("q", payload))
+		}
+		r.ok(postpone(r.ok(recv("q")), 600))
+		second, third := r.ok(recv("q")), r.ok(recv("q"))
+		r.ok(postpone(second, 0))
+		r.ok(withLease(fsm.OpNack, r.ok(recv("q"))))
+		r.ok(withLease(fsm.OpRelease, third))
+		r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true})
+		r.pass(3_600)
+		r.want(fsm.CodeQueueNotFound, recv("q"))
+		if got := r.stats("dead").Total; got != tt.want {
+			t.Errorf("%+v: there are %d dead letters", tt, got)
+		}
+	}
+}
+
+func TestASparedMessageCanBeAckedAfterItsRetention(t *testing.T) {
+	r := newExpiryRig(t, func(s *fsm.Settings) { s.DeadLetterQueue = "dead" })
+	r.ok(fsm.AdoptRules(fsm.SparedMessages, false))
+	r.ok(send("q", ""))
+	r.ok(postpone(r.ok(recv("q")), 50))
+	r.pass(50)
+	got := r.ok(recv("q"))
+	r.pass(20)
+	r.ok(withLease(fsm.OpAck, got))
+}

@@ -144,7 +144,7 @@ func (s SavedQueue) Summary() QueueRecord {
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
-		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, UnackedSinceMs: q.unackedSinceMs,
+		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, UnackedSinceMs: q.unackedSinceMs,
 	}
 }
 
@@ -197,7 +197,7 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 				Retries: uint32(x.retries), LeaseMaxRetries: uint32(x.leaseMaxRetries), Traced: x.payload.front() > 0, Origin: s.q.origin(number),
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
 				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number), KeptID: s.q.keptID(number),
-				Publication: s.q.recordedPublication(number), Sheltered: x.sheltered, Suspicion: x.suspicion, Saved: x.payload.saved,
+				Publication: s.q.recordedPublication(number), Sheltered: x.sheltered, Spared: x.spared, Suspicion: x.suspicion, Saved: x.payload.saved,
 			}
 			if x.group != nil {
 				r.Group = *x.group

@@ -26,6 +26,7 @@ type auditor struct {
 	author  author
 	view    view
 
+	spared    map[fsm.MessageID]bool        // whether it was released with KeepRetention under [fsm.SparedMessages]
 	notBefore map[fsm.MessageID]int64       // the earliest time of the next delivery
 	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
 	grants    map[queueKey]auditedGrant
@@ -209,9 +210,13 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 		}
 		return x.ExpiresAtMs
 	}
+	if c.Op == fsm.OpRelease && c.KeepRetention && r.Code == fsm.CodeOK && a.machine.m.Rules() >= fsm.SparedMessages {
+		a.spared[idOf(c.Token)] = true
+	}
 	for _, x := range gone {
-		switch {
-		case expiresAtMs(x) <= after.atMs && !before.queues[x.queue].Settings.DeadLetterExpired, settled && x.ID == idOf(c.Token), c.Op == fsm.OpPurge && c.Queue == x.queue:
+		settings := before.queues[x.queue].Settings
+		switch kept := settings.DeadLetterExpired || a.spared[x.ID] && settings.DeadLetterQueue != ""; {
+		case expiresAtMs(x) <= after.atMs && !kept, settled && x.ID == idOf(c.Token), c.Op == fsm.OpPurge && c.Queue == x.queue:
 		case c.Op == fsm.OpDeadLetter, c.Op == fsm.OpReceiveMany && c.NoFailedState:
 			a.require(9, x.State == fsm.StateFailed, "message %v was dead-lettered in state %d", x.ID, x.State)
 			a.require(9, x.Failure != fsm.FailedByExpiry || len(after.predecessors(x)) == 0, "expired message %v overtook its group", x.ID)
@@ -490,7 +495,7 @@ func TestInvariants(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, f
 func audit(t *rapid.T, tenants bool) {
 	a := &auditor{
 		T: t, machine: newSubject("machine", oneOf(t, "sweep", 0, noSweep)), author: author{preview: model.New(), delivery: true, tenants: tenants},
-		notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
+		spared: map[fsm.MessageID]bool{}, notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
 		receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{},
 	}
 	a.author.adapter = oneOf(t, "adapter", false, false, true)

@@ -19,6 +19,7 @@ type message struct {
 	state            MessageState // StateVisible includes delayed messages
 	unlimitedRetries bool         // if pending, an expiry of the lease ignores leaseMaxRetries
 	sheltered        bool         // whether its leases outlast its retention; never reset
+	spared           bool         // whether it was ever released with [Command.KeepRetention]; see [queue.failsAtExpiry]
 	// suspicion is 0 unless the message is a suspect (see suspect.go), which can be postponed suspicion-1 more
 	// times. In a pending message, it is the value that applies if the lease expires.
 	suspicion uint8
@@ -40,6 +41,9 @@ func (x message) digest(number uint64) uint64 {
 	}
 	if x.sheltered || x.suspicion > 0 {
 		d = d.flag(x.sheltered).word(uint64(x.suspicion))
+	}
+	if x.spared {
+		d = d.flag(x.spared)
 	}
 	if x.group != nil {
 		d = d.fingerprint(x.group)

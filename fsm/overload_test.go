@@ -266,8 +266,8 @@ func TestAFatalMessageFailsAlone(t *testing.T) {
 		for _, retries := range []uint32{1, 2, 10} {
 			for fatal := 0; fatal < 16; fatal += 3 {
 				p := newPool(t, uint64(fatal), 1, 16, func(s *fsm.Settings) { s.LeaseTimeoutSeconds, s.MaxRetries = 30, retries })
-				if p.tickMs, p.sqs, p.sequential = 250, strings.HasPrefix(kind, "SQS"), kind == "SQS in sequence"; p.sqs {
-					p.batch = 10
+				if p.tickMs, p.sequential = 250, kind == "SQS in sequence"; strings.HasPrefix(kind, "SQS") {
+					p.kind, p.batch = overSQS, 10
 				}
 				if kind == "four workers" {
 					p.workers = make([]worker, 4)

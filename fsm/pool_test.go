@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -19,13 +20,23 @@ type pool struct {
 	slots    int   // of each worker
 	batch    int   // the most messages in one receive
 	tickMs   int64 // how often the workers act
-	// sequential makes each worker handle a batch one message after the other, and ack at the end.
-	sequential bool
-	sqs        bool
-	tenants    map[string]*customer
-	grants     int
-	lostAcks   int
+	// inRounds makes each worker settle a batch at its end, and only then receive again. If sequential is set, it
+	// also handles one message after the other.
+	inRounds, sequential bool
+	kind                 consumerKind
+	receives             int
+	tenants              map[string]*customer
+	grants               int
+	lostAcks             int
 }
+
+type consumerKind string
+
+const (
+	ownWorker consumerKind = "worker"
+	plainHTTP consumerKind = "HTTP"
+	overSQS   consumerKind = "SQS"
+)
 
 type worker struct {
 	jobs   []runningJob
@@ -34,13 +45,16 @@ type worker struct {
 
 type runningJob struct {
 	fsm.Delivery
-	endMs int64
+	endMs     int64
+	abandoned bool
 }
 
 // customer is a tenant's workload and its results.
 type customer struct {
 	jobMs int64 // the mean; jobs take between half and one and a half times as long
 	busy  bool  // whether each delivered message is replaced
+	// abandons, if set, reports whether the next job fails, and leaves its lease to expire.
+	abandons func() bool
 
 	grants, running, peak int
 	workedMs              int64
@@ -51,11 +65,15 @@ type customer struct {
 }
 
 func newPool(t *testing.T, seed uint64, workers, slots int, change func(*fsm.Settings)) *pool {
+	return newPoolUnder(t, fsm.Version(*poolRules), seed, workers, slots, change)
+}
+
+func newPoolUnder(t *testing.T, rules fsm.Version, seed uint64, workers, slots int, change func(*fsm.Settings)) *pool {
 	p := &pool{
 		rig: newRig(t), dice: rand.New(rand.NewPCG(seed, 0)), workers: make([]worker, workers), slots: slots, batch: slots, tickMs: 5,
-		tenants: map[string]*customer{},
+		tenants: map[string]*customer{}, kind: ownWorker,
 	}
-	p.ok(fsm.AdoptRules(fsm.Version(*poolRules), false))
+	p.ok(fsm.AdoptRules(rules, false))
 	p.create("dead", nil)
 	p.create("q", func(s *fsm.Settings) {
 		if s.LeaseTimeoutSeconds, s.MaxRetries, s.DeadLetterQueue = 300, 10, "dead"; change != nil {
@@ -96,14 +114,14 @@ func (p *pool) finish(w *worker) {
 	if slices.ContainsFunc(w.jobs, func(j runningJob) bool { return j.Payload == "fatal" && j.endMs <= p.nowMs }) {
 		p.crash(w)
 	}
-	if p.sequential && len(w.jobs) > 0 && w.jobs[len(w.jobs)-1].endMs > p.nowMs {
+	if p.awaitsBatch(w) && slices.ContainsFunc(w.jobs, func(j runningJob) bool { return j.endMs > p.nowMs }) {
 		return
 	}
 	w.jobs = slices.DeleteFunc(w.jobs, func(j runningJob) bool {
 		if j.endMs > p.nowMs {
 			return false
 		}
-		if p.do(fsm.Command{Op: fsm.OpAck, Token: leaseOf(j.Delivery)}).Code != fsm.CodeOK {
+		if !j.abandoned && p.do(fsm.Command{Op: fsm.OpAck, Token: leaseOf(j.Delivery)}).Code != fsm.CodeOK {
 			p.lostAcks++
 		}
 		c := p.tenants[j.Envelope.Tenant()]
@@ -113,6 +131,8 @@ func (p *pool) finish(w *worker) {
 	})
 }
 
+func (p *pool) awaitsBatch(w *worker) bool { return (p.inRounds || p.sequential) && len(w.jobs) > 0 }
+
 func (p *pool) crash(w *worker) {
 	for _, j := range w.jobs {
 		p.tenants[j.Envelope.Tenant()].running--
@@ -121,18 +141,22 @@ func (p *pool) crash(w *worker) {
 }
 
 func (p *pool) receive(w *worker) bool {
-	if p.sequential && len(w.jobs) > 0 || p.prospect().Code != fsm.CodeOK {
+	if p.awaitsBatch(w) || p.prospect().Code != fsm.CodeOK {
 		return false
 	}
 	count, startMs := uint32(min(p.batch, p.slots-len(w.jobs))), p.nowMs
-	got := p.do(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: count, MaxBytes: 1 << 20, NoFailedState: p.sqs}).Deliveries
+	receive := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: count, MaxBytes: 1 << 20, NoFailedState: p.kind == overSQS}
+	if p.receives++; p.kind == ownWorker {
+		receive.ReceiveKey = fsm.FingerprintOf(strconv.Itoa(p.receives))
+	}
+	got := p.do(receive).Deliveries
 	for _, d := range got {
 		c := p.tenants[d.Envelope.Tenant()]
 		ms := c.jobMs/2 + p.dice.Int64N(c.jobMs+1)
 		if d.Payload == "fatal" {
 			ms = c.jobMs / 3
 		}
-		w.jobs = append(w.jobs, runningJob{d, startMs + ms})
+		w.jobs = append(w.jobs, runningJob{d, startMs + ms, c.abandons != nil && c.abandons()})
 		if p.sequential {
 			startMs += ms
 		}

@@ -25,6 +25,7 @@ type queue struct {
 	leases    timeline // pending messages whose lease can expire, ordered by that expiry
 	late      timeline // waiting messages that may expire late (see [message.expiresLate]), ordered by the start of retention
 	lateCount int      // the number of messages in any state that may expire late
+	spared    int      // the number of messages with [message.spared]
 	// soonest is the message number at which [queue.firstKeptFromCreation] resumes its search. No
 	// lower-numbered message in messages.others has a retention that starts at its creation.
 	soonest     uint64
@@ -60,6 +61,7 @@ type queue struct {
 
 	schedule    Schedule
 	lastSuspect uint64 // the number of the suspect that was leased last; see suspect.go
+	probation   Probation
 
 	metadata       Metadata
 	metadataDigest uint64
@@ -134,7 +136,7 @@ func (q *queue) clearMessages() {
 	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
 	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch, q.rules), newKeyedLeases()
 	q.sheltered = newTimeline(q.epoch)
-	q.dataBytes, q.content, q.lateCount = 0, 0, 0
+	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
 }
 
 func (q *queue) clearKeys() { q.claims, q.invocations = newClaims(), newInvocations() }
@@ -180,6 +182,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.schedule != (Schedule{}) || q.lastSuspect != 0 {
 		h = h.word(q.schedule.digest()).word(q.lastSuspect)
+	}
+	if q.probation != (Probation{}) {
+		h = h.word(uint64(q.probation.SinceMs)).word(uint64(q.probation.Acks))
 	}
 	if q.unackedSinceMs != 0 {
 		h = h.word(uint64(q.unackedSinceMs))
@@ -303,6 +308,9 @@ func (q *queue) removeOutsideGroups(number uint64, x message, d departure) {
 
 func (q *queue) index(number uint64, x message) {
 	q.content += x.digest(number)
+	if x.spared {
+		q.spared++
+	}
 	if x.expiresLate() {
 		if q.lateCount++; x.state == StateVisible {
 			q.late.Set(timed{x.firstVisible(), number})
@@ -322,6 +330,9 @@ func (q *queue) index(number uint64, x message) {
 
 func (q *queue) unindex(number uint64, x message) {
 	q.content -= x.digest(number)
+	if x.spared {
+		q.spared--
+	}
 	if x.expiresLate() {
 		if q.lateCount--; x.state == StateVisible {
 			q.late.Delete(timed{x.firstVisible(), number})

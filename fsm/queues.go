@@ -57,7 +57,8 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	if r := m.checkPatch(sp, c.Patch, q.settings); r.Code != CodeOK {
 		return r
 	}
-	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired {
+	redirectsSpared := q.spared > 0 && next.DeadLetterQueue != q.settings.DeadLetterQueue
+	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired || redirectsSpared {
 		q.sweep(m.nowMs, never) // First apply the expiries that were due under the old setting.
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {

@@ -96,7 +96,7 @@ func TestTenantsAreLikeTheModel(t *testing.T) {
 			r.batch(t)
 		}
 		r.apply(t, fsm.Batch{Commands: tenantSetup(t)})
-		for _, rules := range []fsm.Version{fsm.Tenants, fsm.FairShares, fsm.LastVersion} {
+		for _, rules := range []fsm.Version{fsm.Tenants, fsm.FairShares, fsm.SpareSlots, fsm.LastVersion} {
 			r.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(rules, false)}})
 			for range rapid.IntRange(2, 8).Draw(t, "batches") {
 				r.batch(t)

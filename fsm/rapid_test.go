@@ -156,7 +156,7 @@ func (r *trial) batch(t *rapid.T) {
 	r.apply(t, r.author.batch(t, nowMs))
 }
 
-func (r *trial) apply(t *rapid.T, b fsm.Batch) {
+func (r *trial) apply(t *rapid.T, b fsm.Batch) []fsm.Result {
 	r.index++
 	want := r.model.Apply(b)
 	for i, s := range r.subjects {
@@ -174,6 +174,7 @@ func (r *trial) apply(t *rapid.T, b fsm.Batch) {
 			}
 		}
 	}
+	return want
 }
 
 // learnUIDs passes the uids of new queues to the model, and checks that they are unique. It

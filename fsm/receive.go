@@ -109,6 +109,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	}
 	var number uint64
 	var x message
+	hasSuspect, holds := false, q.holdsLeases(c)
 	for run := uint32(0); len(all) < count; run++ {
 		nextMicros, waitMicros := q.allowance(nowMs)
 		if waitMicros > 0 {
@@ -121,7 +122,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 		}
 		if !ok {
 			if run = 0; takesTurns {
-				number, why, ok = q.nextInTurn(nowMs, len(all)+1 == count)
+				number, why, ok = q.nextInTurn(nowMs, holds, len(all)+1 == count)
 				x, _ = q.messages.get(number)
 			} else {
 				number, x, ok = q.nextVisible(nowMs, work)
@@ -129,25 +130,27 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 		}
 		considered := ok || q.rules < DeliverableSuspects
 		suspect := considered && x.suspicion > 0 && !instant
-		if suspect && q.postponeSuspect(number, x, nowMs) {
+		limit := count
+		if suspect {
+			limit = min(count, q.responseLimit(&x, forever))
+		}
+		followsSuspect := hasSuspect && q.rules >= Probations // It joins this response, or waits for the next.
+		if suspect && !followsSuspect && q.postponeSuspect(number, x, nowMs) {
 			if *work--; *work <= 0 {
 				break
 			}
 			x = message{} // No run of its group follows.
 			continue
 		}
-		alone := suspect && q.isolates(&x, forever)
-		if bytesLeft -= int64(x.payload.size()); !ok || (bytesLeft < 0 || alone) && len(all) > 0 {
+		if bytesLeft -= int64(x.payload.size()); !ok || bytesLeft < 0 && len(all) > 0 || len(all) >= limit {
 			break
 		}
 		if suspect {
-			q.lastSuspect = number
-		}
-		if alone {
-			count = 1
+			q.noteSuspect(number, &x, nowMs)
+			count, hasSuspect = limit, true
 		}
 		if q.sharesService() {
-			q.chargeGrant(x.tenant, number, why, nowMs)
+			q.chargeGrant(x.tenant, number, why, holds, nowMs)
 		}
 		if all == nil {
 			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))
@@ -329,7 +332,7 @@ func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect 
 		wakeAtMs = min(wakeAtMs, first.atMs)
 	}
 	p := q.emptyUntil(wakeAtMs)
-	p.Failures = m.hasFailuresToClear(q) || q.settings.DeadLetterExpired && q.counted.dueMs <= nowMs
+	p.Failures = m.hasFailuresToClear(q) || q.anyFailsAtExpiry() && q.counted.dueMs <= nowMs
 	return p
 }
 

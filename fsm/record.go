@@ -48,6 +48,7 @@ type QueueRecord struct {
 	Schedule       Schedule
 	UnackedSinceMs int64  // see [Stats.UnackedMs]
 	LastSuspect    uint64 // the number of the suspect that was leased last; see [Suspects]
+	Probation      Probation
 
 	Trail TrailRecord
 }
@@ -108,6 +109,7 @@ type MessageRecord struct {
 	Share Share
 
 	Sheltered bool  // see [ShelteredLeases]
+	Spared    bool  // see [SparedMessages]
 	Suspicion uint8 // 0, or one more than the postponements that remain; see [Suspects]
 
 	expanded forms // set if Payload was expanded

@@ -282,6 +282,9 @@ func TestGoldenSession29(t *testing.T) { golden(t, "session29.golden", session(t
 // TestGoldenSession30 adds releases that keep retention.
 func TestGoldenSession30(t *testing.T) { golden(t, "session30.golden", session(t, 30)) }
 
+// TestGoldenSession31 adds spared messages, probations, and tenants' turns for consumers that abandon leases.
+func TestGoldenSession31(t *testing.T) { golden(t, "session31.golden", session(t, 31)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)

@@ -79,7 +79,7 @@ func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, now
 // tenant's limit or a group's order, or turn finished work into a dead letter. Such a lease always has a
 // deadline, because nothing else would free the slot or the group of a dead consumer.
 func (q *queue) shelter(x *message, nowMs int64) {
-	if s := &q.settings; q.rules >= ShelteredLeases && (s.TenantConcurrency > 0 || s.DeadLetterExpired || x.group != nil) {
+	if q.rules >= ShelteredLeases && (q.settings.TenantConcurrency > 0 || q.failsAtExpiry(x) || x.group != nil) {
 		x.sheltered = true
 	}
 	if x.sheltered && x.dueMs == 0 {
@@ -115,12 +115,21 @@ func (q *queue) current(x message, nowMs int64) (message, bool) {
 		x = q.afterLease(x)
 	}
 	if q.gone(x, nowMs) {
-		return q.afterRetention(x, nowMs), q.settings.DeadLetterExpired
+		return q.afterRetention(x, nowMs), q.failsAtExpiry(&x)
 	}
 	return x, true
 }
 
-// afterRetention returns x after its retention has ended in a queue with [Settings.DeadLetterExpired]. The
+// failsAtExpiry reports whether the end of retention makes x a dead letter instead of deleting it. A message
+// that was spared a retry might otherwise have run out of retries in time.
+func (q *queue) failsAtExpiry(x *message) bool {
+	return q.settings.DeadLetterExpired || x.spared && q.settings.DeadLetterQueue != ""
+}
+
+// anyFailsAtExpiry reports whether [queue.failsAtExpiry] can hold for a stored message.
+func (q *queue) anyFailsAtExpiry() bool { return q.failsAtExpiry(&message{spared: q.spared > 0}) }
+
+// afterRetention returns x after its retention has ended, if [queue.failsAtExpiry] holds for it. The
 // returned message is failed. It must stay stored until it can be moved to the dead-letter queue, so its
 // retention is extended by whole periods until the current period contains nowMs.
 func (q *queue) afterRetention(x message, nowMs int64) message {
@@ -193,7 +202,7 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 	if !some {
 		return 0
 	}
-	if q.settings.DeadLetterExpired {
+	if q.anyFailsAtExpiry() {
 		return never
 	}
 	last := newest.createdAtMs
@@ -220,7 +229,7 @@ func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, b
 	if x.leaseOver(q.expiresAtMs(x) - 1) {
 		x = q.expireLease(number, x)
 	}
-	if !q.settings.DeadLetterExpired {
+	if !q.failsAtExpiry(&x) {
 		q.remove(number, x, departure{how: EndedExpired, atMs: q.expiresAtMs(x)})
 		q.totals.Expired++
 		return x, false

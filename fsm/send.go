@@ -175,8 +175,7 @@ func (m *Machine) ackAndSend(sp *spool, c *Command) Result {
 	}
 	from.chargeJob(&x, m.nowMs)
 	from.remove(c.Token.Message, x, m.ends(EndedAcked))
-	from.totals.Acked++
-	from.unackedSinceMs = 0
+	from.countAck(&x)
 	r = m.enqueue(to, c)
 	m.done(sp, from)
 	m.done(sp, to)

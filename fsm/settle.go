@@ -21,15 +21,16 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	switch c.Op {
 	case OpAck:
 		q.remove(number, x, m.ends(EndedAcked))
-		q.totals.Acked++
-		q.unackedSinceMs = 0
+		q.countAck(&x)
 		m.receipts.repay()
 		m.doneLater(sp, q)
 		return Result{}
 	case OpNack:
 		q.nack(number, x, c, m.nowMs)
 	case OpRelease:
-		q.change(number, x, q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0 && !c.KeepRetention))
+		after := q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0 && !c.KeepRetention)
+		after.spared = x.spared || c.KeepRetention && m.rules >= SparedMessages
+		q.change(number, x, after)
 		if c.KeepRetention {
 			q.setReason(number, c.Reason)
 		}
@@ -54,6 +55,13 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	}
 	m.done(sp, q)
 	return result
+}
+
+// countAck records that a consumer has acked x.
+func (q *queue) countAck(x *message) {
+	q.totals.Acked++
+	q.unackedSinceMs = 0
+	q.probation.countAck(x)
 }
 
 func (m *Machine) settleHandle(sp *spool, c *Command) Result {

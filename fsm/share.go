@@ -68,12 +68,18 @@ type Schedule struct {
 	Unnamed    Share // the share of the messages without a tenant
 	// Opener is the message that was last granted to a tenant without leases, from log version [SpareSlots] on.
 	Opener uint64
+	// Overlapping is whether a receive came during the first delivery that a consumer ended last. That shows
+	// several jobs running at once. It is set from log version [AbandonedLeases] on.
+	Overlapping bool
 }
 
 func (s *Schedule) digest() uint64 {
 	d := digest(53).word(uint64(s.VirtualMs)).word(uint64(s.JobMs)).word(s.Turns).word(uint64(s.PaceMicros)).word(s.Unnamed.digest(""))
 	if s.Opener != 0 {
 		d = d.word(s.Opener)
+	}
+	if s.Overlapping {
+		d = d.flag(s.Overlapping)
 	}
 	return uint64(d)
 }
@@ -115,8 +121,9 @@ func (q *queue) join(id tenantID, nowMs int64) {
 	})
 }
 
-// chargeGrant accounts for the lease that a tenant is about to get on a message.
-func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, nowMs int64) {
+// chargeGrant accounts for the lease that a tenant is about to get on a message. The parameter holds is the
+// result of [queue.holdsLeases].
+func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, holds bool, nowMs int64) {
 	all := &q.schedule
 	if q.rules >= SpareSlots && q.load(id) == 0 {
 		all.Opener = number
@@ -137,7 +144,10 @@ func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, nowMs int64
 		case byWait:
 			startMs = min(startMs, all.VirtualMs) // One long job costs its tenant only one long wait.
 		}
-		s.JoinedMs, s.Unanswered = nowMs, min(s.Unanswered+1, load+1, maxUnanswered)
+		if mayHang := holds || all.Overlapping; mayHang { // A lone consumer that receives again has no running job.
+			s.Unanswered++
+		}
+		s.JoinedMs, s.Unanswered = nowMs, min(s.Unanswered, load+1, maxUnanswered)
 		if waiting <= 1 { // The lease is at no other tenant's expense.
 			s.Unanswered = 0
 		}
@@ -155,11 +165,15 @@ func (q *queue) chargeJob(x *message, nowMs int64) {
 	if q.forgetExpiredTenants(nowMs); !q.sharesService() || x.state != StatePending {
 		return
 	}
+	firstDelivery := x.moves == 1
+	if q.rules >= AbandonedLeases && firstDelivery {
+		q.schedule.Overlapping = x.firstReceivedMs < q.lastReceiveMs
+	}
 	q.changeShare(x.tenant, func(s Share, _ uint64) Share {
 		costMs := s.JobMs // A message records only when its first lease began.
 		if q.rateIsScarce(nowMs) {
 			costMs = 0
-		} else if x.moves == 1 {
+		} else if firstDelivery {
 			costMs = min(max(nowMs-x.firstReceivedMs-grantCostMs, 0), maxJobMs)
 		}
 		q.schedule.JobMs = min(costMs, 2*q.schedule.JobMs+grantCostMs)

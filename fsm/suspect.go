@@ -30,10 +30,47 @@ func (x *message) suspicionAtExpiry() uint8 {
 	return 0
 }
 
-// isolates reports whether the suspect x is delivered alone. One that was postponed has left its batch already,
-// and may join another if it has a retry to spare. Otherwise an outage would reduce every receive to one message.
-func (q *queue) isolates(x *message, forever bool) bool {
-	return x.suspicion > 1 || !forever && !q.settings.UnlimitedRetries && uint32(x.retries) >= q.settings.MaxRetries
+// Probation counts the acks that show that suspects had a common cause which has passed, such as an outage.
+// It is zero before log version [Probations].
+type Probation struct {
+	SinceMs int64  // when it began; it covers the suspects whose leases had expired by then
+	Acks    uint32 // the redelivered messages that were acked since, up to [MaxReceiveCount]
+}
+
+func (p Probation) valid(nowMs int64) bool { return p.SinceMs <= nowMs && p.Acks <= MaxReceiveCount }
+
+func (p Probation) covers(x *message) bool { return x.expiredMs() <= p.SinceMs }
+
+func (p *Probation) countAck(x *message) {
+	if p.SinceMs != 0 && x.retries > 0 {
+		p.Acks = min(p.Acks+1, MaxReceiveCount)
+	}
+}
+
+// expiredMs returns when the last lease of the waiting suspect x expired.
+func (x *message) expiredMs() int64 { return x.dueMs - int64(x.backoffMs) }
+
+// responseLimit returns the most messages in a response that has the suspect x. One that was postponed has left
+// its batch already, and may join any other. The rest get one companion for each ack of their probation, so
+// responses double in size after an outage, and a fatal message has fewer companions each time.
+func (q *queue) responseLimit(x *message, forever bool) int {
+	switch {
+	case x.suspicion > suspectedOnRetry, !forever && q.onLastAttempt(x):
+		return 1
+	case x.suspicion < suspectedOnRetry:
+		return MaxReceiveCount
+	case q.rules >= Probations && q.probation.covers(x):
+		return 1 + int(q.probation.Acks)
+	}
+	return 1
+}
+
+// noteSuspect records that the suspect x is about to be leased.
+func (q *queue) noteSuspect(number uint64, x *message, nowMs int64) {
+	q.lastSuspect = number
+	if q.rules >= Probations && !q.probation.covers(x) {
+		q.probation = Probation{SinceMs: nowMs}
+	}
 }
 
 // postponeSuspect delays the suspect x if another one is leased, and reports whether it did.
@@ -42,7 +79,7 @@ func (q *queue) postponeSuspect(number uint64, x message, nowMs int64) bool {
 	if x.suspicion == 1 || !ok || other.state != StatePending || other.leaseOver(nowMs) || q.gone(other, nowMs) {
 		return false
 	}
-	expiredMs := x.dueMs - int64(x.backoffMs)
+	expiredMs := x.expiredMs()
 	attemptMs := min((expiredMs-x.firstReceivedMs)/int64(max(x.retries, 1)), maxPostponementMs)
 	waitMs := q.spread(attemptMs)
 	if q.rules >= BriefSuspicion && q.onLastAttempt(&x) {

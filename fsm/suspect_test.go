@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -24,6 +25,42 @@ func TestASuspectBehindTheLeaseLimitIsNotPostponed(t *testing.T) {
 		r.want(fsm.CodeEmpty, recv("q"))
 		if got := r.states("q"); got != want {
 			t.Errorf("log version %d: the messages are %q, want %q", rules, got, want)
+		}
+	}
+}
+
+func TestResponsesGrowAgainOnceSuspectsAreAcked(t *testing.T) {
+	for _, tt := range []struct {
+		rules      fsm.Version
+		maxRetries uint32
+		want       []int
+	}{
+		{fsm.BriefSuspicion, 10, []int{1, 1, 1, 1, 1, 1}},
+		{fsm.Probations, 10, []int{1, 2, 4, 8, 10, 10}},
+		{fsm.Probations, 2, []int{1, 1, 1, 1, 1, 1}}, // On a last attempt, a crash would fail the whole response.
+	} {
+		r := newRig(t)
+		r.ok(fsm.AdoptRules(tt.rules, false))
+		r.create("q", func(s *fsm.Settings) { s.LeaseTimeoutSeconds, s.MaxRetries = 10, tt.maxRetries })
+		receive := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 10, MaxBytes: 1 << 20}
+		for range 50 {
+			r.ok(send("q", ""))
+		}
+		for range 2 {
+			for r.do(receive).Code == fsm.CodeOK {
+			}
+			r.nowMs += 10_000
+		}
+		var sizes []int
+		for range tt.want {
+			got := r.ok(receive).Deliveries
+			for _, d := range got {
+				r.settle(fsm.OpAck, d)
+			}
+			sizes = append(sizes, len(got))
+		}
+		if !slices.Equal(sizes, tt.want) {
+			t.Errorf("%+v: the responses have the sizes %v", tt, sizes)
 		}
 	}
 }

@@ -35,7 +35,10 @@ func (t *touched) put(number uint64, x *message) {
 	if x.unlimitedRetries {
 		state++
 	}
-	retries := uint64(x.retries)<<5 | uint64(x.suspicion)<<1
+	retries := uint64(x.retries)<<6 | uint64(x.suspicion)<<1
+	if x.spared {
+		retries |= 1 << 5
+	}
 	if x.sheltered {
 		retries++
 	}
@@ -51,9 +54,9 @@ func (r *messageRow) message(group *Fingerprint) message {
 	return message{
 		payload: stored{bits.RotateLeft32(uint32(r[1]), -2), uint32(r[2]), uint32(r[2] >> 32)}, createdAtMs: createdAtMs, group: group,
 		firstVisibleMs: timeSince(createdAtMs, r[4]), dueMs: timeSince(createdAtMs, r[5]), firstReceivedMs: timeSince(createdAtMs, r[6]),
-		change: r[7], backoffMs: uint32(r[8]), moves: uint32(r[9]), retries: uint16(r[10] >> 5), leaseMaxRetries: uint16(r[11]),
+		change: r[7], backoffMs: uint32(r[8]), moves: uint32(r[9]), retries: uint16(r[10] >> 6), leaseMaxRetries: uint16(r[11]),
 		tenant: tenantID(r[12] >> 4), state: MessageState(r[12] >> 1 & 7), unlimitedRetries: r[12]&1 != 0,
-		suspicion: uint8(r[10] >> 1 & 15), sheltered: r[10]&1 != 0,
+		suspicion: uint8(r[10] >> 1 & 15), sheltered: r[10]&1 != 0, spared: r[10]>>5&1 != 0,
 	}
 }
 

@@ -161,6 +161,17 @@ const (
 	// WholeSpools makes [OpDeleteSpool] remove the spool from the API keys, and refuses a new schedule for a
 	// spool that does not exist. It also adds [Answer.Rules].
 	WholeSpools Version = 31
+
+	// SparedMessages dead-letters a message at the end of its retention if it was ever released with
+	// [Command.KeepRetention], and its queue has a dead-letter queue.
+	SparedMessages Version = 31
+
+	// AbandonedLeases limits [SpareSlots] to the receives of workers, because other consumers may fail a message
+	// by leaving its lease to expire.
+	AbandonedLeases Version = 31
+
+	// Probations lets suspects share a response once others have been acked; see [Probation].
+	Probations Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

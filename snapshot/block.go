@@ -14,7 +14,7 @@ import (
 
 // Version is the newest format version. This package reads every version from 1, and writes the
 // lowest one that can hold the state.
-const Version = 7
+const Version = 8
 
 // versionOf returns the lowest format version that can hold the state, so that earlier releases can read
 // the snapshot for as long as possible.
@@ -26,8 +26,11 @@ const Version = 7
 //   - Version 5 added the fields of log version [fsm.PayloadIdentity].
 //   - Version 6 added the fields of log version [fsm.FairShares].
 //   - Version 7 added the fields of log version [fsm.SpareSlots].
+//   - Version 8 added the fields of log version [fsm.SparedMessages].
 func versionOf(img *fsm.Image) uint32 {
 	switch h := img.Header(); {
+	case h.Rules >= fsm.SparedMessages:
+		return 8
 	case h.Rules >= fsm.SpareSlots:
 		return 7
 	case h.Rules >= fsm.FairShares:

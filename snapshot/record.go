@@ -155,6 +155,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendUvarints(fsm.AppendSettings(dst, q.Settings, settingsV7), t.Replaced, t.Ungrouped)
 		dst = appendTrail(dst, &q.Trail)
 	}
+	if version >= 8 {
+		dst = appendUvarints(appendBool(dst, q.Schedule.Overlapping), uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
+	}
 	return dst
 }
 
@@ -394,6 +397,9 @@ func (d *decoder) queue() fsm.QueueRecord {
 		d.settings(&q.Settings, settingsV7)
 		q.Totals.Replaced, q.Totals.Ungrouped = d.Uvarint(), d.Uvarint()
 		q.Trail = d.trail()
+	}
+	if d.version >= 8 {
+		q.Schedule.Overlapping, q.Probation = d.Bool(), fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
 	}
 	return q
 }

@@ -4,11 +4,12 @@ import "github.com/spoolraft/spoolraft/fsm"
 
 // This file encodes what snapshot format 6 added to queue and message records for the order of delivery.
 
-// A message has one byte for these flags and, above them, its suspicion.
+// A message has one byte for these flags and, in the four bits between them, its suspicion.
 const (
 	withShare      = 1
 	sheltered      = 2
 	suspicionShift = 2
+	spared         = 64 // from format 8 on
 )
 
 func appendShare(dst []byte, s fsm.Share) []byte {
@@ -34,6 +35,9 @@ func appendMessageSchedule(dst []byte, m *fsm.MessageRecord) []byte {
 	if m.Sheltered {
 		flags |= sheltered
 	}
+	if m.Spared {
+		flags |= spared
+	}
 	if m.Share == (fsm.Share{}) {
 		return append(dst, flags)
 	}
@@ -42,6 +46,9 @@ func appendMessageSchedule(dst []byte, m *fsm.MessageRecord) []byte {
 
 func (d *decoder) messageSchedule(m *fsm.MessageRecord) {
 	flags := d.Byte()
+	if d.version >= 8 {
+		m.Spared, flags = flags&spared != 0, flags&^spared
+	}
 	m.Sheltered, m.Suspicion = flags&sheltered != 0, flags>>suspicionShift
 	if flags&withShare != 0 {
 		if m.Share = d.share(); m.Share == (fsm.Share{}) {

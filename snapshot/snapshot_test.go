@@ -241,6 +241,7 @@ func TestGolden(t *testing.T) {
 		"v5.snapshot": func(t testing.TB) *fsm.Machine { return withTenants(t, expiryMachine(t)) },
 		"v6.snapshot": func(t testing.TB) *fsm.Machine { return scheduledMachine(t, fsm.FairShares) },
 		"v7.snapshot": func(t testing.TB) *fsm.Machine { return withTrails(t, scheduledMachine(t, fsm.SpareSlots)) },
+		"v8.snapshot": probationMachine,
 	} {
 		t.Run(file, func(t *testing.T) { checkGolden(t, filepath.Join("testdata", file), make(t)) })
 	}

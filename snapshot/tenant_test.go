@@ -39,3 +39,34 @@ func scheduledMachine(t testing.TB, rules fsm.Version) *fsm.Machine {
 	}
 	return f.m
 }
+
+// probationMachine has a spared message, overlapping consumers, and a probation with one ack.
+func probationMachine(t testing.TB) *fsm.Machine {
+	f := newFeeder(t)
+	f.apply(fsm.AdoptRules(fsm.SparedMessages, false))
+	f.do(fsm.Command{Op: fsm.OpCreateQueue, Queue: "q"})
+	envelope, err := fsm.Envelope{}.WithTenant("acme")
+	if err != nil {
+		t.Fatal(err)
+	}
+	send := fsm.Command{Op: fsm.OpSend, Queue: "q", Envelope: envelope}
+	f.do(send)
+	for range 2 {
+		f.receive("q")
+		f.nowMs += 31_000
+	}
+	suspect := f.receive("q")
+	f.do(send)
+	f.do(send)
+	refused := f.receive("q")
+	f.nowMs += 1000
+	f.receive("q")
+	f.settle(fsm.OpAck, suspect)
+	f.do(fsm.Command{Op: fsm.OpRelease, Token: refused, KeepRetention: true})
+	for q := range f.m.Image().Queues() {
+		if r := q.Record(); !r.Schedule.Overlapping || r.Probation.Acks != 1 {
+			t.Fatalf("the queue is %+v", r)
+		}
+	}
+	return f.m
+}

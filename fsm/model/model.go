@@ -56,6 +56,8 @@ type queue struct {
 	schedule    fsm.Schedule
 	shares      map[string]fsm.Share // by tenant, including the unnamed one
 	lastSuspect uint64
+	probationMs int64 // when the latest probation of suspects began, or 0
+	acquitted   int   // the redelivered messages that were acked since then
 
 	diary       []ending // how every former message left the queue, from log version 30 on
 	upgradedAt  uint64   // how many messages the queue had had when log version 30 was adopted
@@ -90,6 +92,7 @@ type message struct {
 	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if the message has changed since
 
 	sheltered     bool // its leases outlast its retention
+	spared        bool // a consumer has postponed it, from log version 31 on
 	suspect       bool // for StateVisible: it is kept apart from other suspects
 	postponements int  // how often it can be postponed as a suspect
 }
@@ -195,8 +198,8 @@ func (m *Model) catchUpQueues() {
 			}
 			switch {
 			case expiresAtMs > m.nowMs:
-			case q.settings.DeadLetterExpired:
-				m.spare(q, msg)
+			case q.keepsExpired(msg):
+				m.keep(q, msg)
 			default:
 				expired = append(expired, msg)
 			}
@@ -212,10 +215,15 @@ func (m *Model) catchUpQueues() {
 	m.queues = slices.DeleteFunc(m.queues, func(q *queue) bool { return q.draining && len(q.messages) == 0 })
 }
 
-// spare handles the end of a message's retention in a queue that dead-letters expired messages. Instead of
+// keepsExpired reports whether a message is dead-lettered at the end of its retention.
+func (q *queue) keepsExpired(msg *message) bool {
+	return q.settings.DeadLetterQueue != "" && (q.settings.DeadLetterExpired || msg.spared)
+}
+
+// keep handles the end of the retention of a message that is to be dead-lettered then. Instead of
 // deleting the message, it marks the message as failed, if it has not failed already. It then extends the
 // retention by whole periods, so that the retention ends after the current log time.
-func (m *Model) spare(q *queue, msg *message) {
+func (m *Model) keep(q *queue, msg *message) {
 	msg.keptFromMs = m.expiresAtMs(q, msg)
 	if msg.state != fsm.StateFailed {
 		m.fail(q, msg, msg.keptFromMs, fsm.FailedByExpiry)

@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -32,18 +33,25 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		gained = m.clearFailed(q)
 	}
 	var granted []*message
+	out := response{room: int(c.Count)}
+	if c.Op == fsm.OpReceive {
+		out.room = 1
+	}
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
-	for msg, waited := range m.deliveryOrder(q, c, &granted) {
+	for msg, waited := range m.deliveryOrder(q, c, &out) {
 		bytes += msg.size()
-		spare := msg.retries < q.settings.MaxRetries || q.settings.UnlimitedRetries || c.NoFailedState && !m.canDeadLetter(q)
-		alone := msg.suspectFor(c) && (msg.postponements > 0 || !spare)
-		if len(granted) > 0 && (alone || bytes > int(c.MaxBytes)) {
+		companions := m.companions(q, c, msg)
+		if len(granted) > companions || len(granted) > 0 && bytes > int(c.MaxBytes) {
 			break
 		}
+		out.room = min(out.room-1, companions-len(granted))
 		if msg.suspectFor(c) {
-			q.lastSuspect = msg.number
+			q.lastSuspect, out.hasSuspect = msg.number, true
+			if m.rules >= 31 && msg.retriedAtMs > q.probationMs {
+				q.probationMs, q.acquitted = m.nowMs, 0
+			}
 		}
-		m.chargeGrant(q, msg, waited)
+		m.chargeGrant(q, c, msg, waited)
 		if limit := q.settings.RecvRateLimit; limit.Burst > 0 {
 			q.fullAtMicros = max(q.fullAtMicros, m.nowMs*1000) + int64(limit.IntervalMicros)
 		}
@@ -55,7 +63,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		m.noteGrant(q, msg)
 		granted = append(granted, msg)
 		g.leases = append(g.leases, fsm.Token{Message: msg.number, Moves: msg.moves})
-		if alone || c.Op == fsm.OpReceive || len(granted) == int(c.Count) || m.rateWaitMs(q) > 0 {
+		if out.room == 0 || m.rateWaitMs(q) > 0 {
 			break
 		}
 	}
@@ -72,6 +80,24 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	r := m.deliver(q, c, granted)
 	r.ID = cmp.Or(gained, r.ID)
 	return r
+}
+
+// response describes a receive that is being filled.
+type response struct {
+	room       int // for how many more messages
+	hasSuspect bool
+}
+
+// companions returns how many other messages may share a response with a message.
+func (m *Model) companions(q *queue, c *fsm.Command, msg *message) int {
+	hasSpareRetry := msg.retries < q.settings.MaxRetries || q.settings.UnlimitedRetries || c.NoFailedState && !m.canDeadLetter(q)
+	switch {
+	case !msg.suspectFor(c), hasSpareRetry && msg.postponements == 0:
+		return math.MaxInt
+	case hasSpareRetry && msg.postponements == 1 && msg.retriedAtMs <= q.probationMs:
+		return q.acquitted
+	}
+	return 0
 }
 
 // clearFailed moves the failed messages to the dead-letter queue. If there is no dead-letter queue that
@@ -138,10 +164,10 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 // deliveryOrder yields the messages that a receive delivers. The caller must lease each message before it
 // asks for the next. After the head of a group, it yields the group's next visible messages, as far as
 // c.PerGroup and the tenant's lease limit allow.
-func (m *Model) deliveryOrder(q *queue, c *fsm.Command, granted *[]*message) iter.Seq2[*message, bool] {
+func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2[*message, bool] {
 	next := func() (*message, bool) {
 		for {
-			head, waited := m.selected(q, c.Op == fsm.OpReceive || len(*granted) == int(c.Count)-1)
+			head, waited := m.selected(q, m.fromWorker(c), out.room == 1)
 			if head != nil || !m.postponeUndeliverable(q, c) {
 				return head, waited
 			}
@@ -149,7 +175,7 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, granted *[]*message) ite
 	}
 	return func(yield func(*message, bool) bool) {
 		for head, waited := next(); head != nil; head, waited = next() {
-			if head.suspectFor(c) && m.postpone(q, head) {
+			if head.suspectFor(c) && (m.rules < 31 || !out.hasSuspect) && m.postpone(q, head) {
 				continue
 			}
 			if !yield(head, waited) {
@@ -293,7 +319,7 @@ func (m *Model) lease(q *queue, msg *message, c *fsm.Command) {
 	if m.rules < 29 {
 		return
 	}
-	msg.sheltered = msg.sheltered || msg.group != "" || q.settings.TenantConcurrency > 0 || q.settings.DeadLetterExpired
+	msg.sheltered = msg.sheltered || msg.group != "" || q.settings.TenantConcurrency > 0 || q.keepsExpired(msg)
 	if msg.sheltered && msg.leaseEndMs == 0 {
 		msg.leaseEndMs = m.nowMs + int64(m.effectiveRetentionSeconds(q))*1000
 	}

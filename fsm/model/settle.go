@@ -28,7 +28,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	}
 	switch c.Op {
 	case fsm.OpAck:
-		q.totals.Acked++
+		q.noteAck(msg)
 		m.remove(q, msg, ending{how: fsm.EndedAcked, atMs: m.nowMs})
 	case fsm.OpNack:
 		q.totals.Nacked++
@@ -42,6 +42,8 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		msg.comeBack(m.nowMs + int64(c.DelaySeconds)*1000)
 		if !c.KeepRetention {
 			m.hide(msg, c.DelaySeconds)
+		} else if m.rules >= 31 {
+			msg.spared = true
 		}
 	case fsm.OpFail:
 		m.fail(q, msg, m.nowMs, fsm.FailedByCall)
@@ -62,6 +64,13 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		return fsm.Result{LeaseExpiresAtMs: msg.leaseEndMs, AtMs: m.since27(m.nowMs)}
 	}
 	return fsm.Result{}
+}
+
+func (q *queue) noteAck(msg *message) {
+	q.totals.Acked++
+	if msg.retries > 0 {
+		q.acquitted++
+	}
 }
 
 // inTime reports whether a late ack or renewal, one whose lease has already ended, still takes effect.
@@ -144,7 +153,7 @@ func (m *Model) ackAndSend(c *fsm.Command) fsm.Result {
 		return full
 	}
 	m.chargeJob(from, msg)
-	from.totals.Acked++
+	from.noteAck(msg)
 	from.unacked = nil
 	m.remove(from, msg, ending{how: fsm.EndedAcked, atMs: m.nowMs})
 	return m.add(to, c)

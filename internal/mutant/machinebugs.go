@@ -14,7 +14,7 @@ const (
 var MachineBugs = []Bug{
 	{Name: "dead-letter-lost", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/job.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, departure{how: EndedAcked, atMs: nowMs}) }"}}},
 	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.ends(EndedAcked))", unless}}},
-	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/retention.go", "!q.settings.DeadLetterExpired {", enabled}}},
+	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/retention.go", "!q.failsAtExpiry(&x) {", enabled}}},
 	{Name: "envelope-lost-on-disk", Test: auditor, Says: "invariant 2:", Edits: []Edit{{"fsm/place.go", "bytes := first.Bytes", "OLD; if BUG { defer func() { for i := range n { all[i].Envelope = Envelope{} } }() }"}}},
 	{Name: "leased-successor-granted", Test: auditor, Says: "invariant 3:", Edits: []Edit{{"fsm/group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
 	{Name: "zero-lease-granted-twice", Test: "TestALeaseOfZeroGrantsOncePerReceive", Says: "received", Edits: []Edit{{"fsm/receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled}}},
@@ -36,7 +36,7 @@ var MachineBugs = []Bug{
 	{Name: "busy-group-starves-others", Test: likeModel, Says: "Deliveries.ID.Message is", Edits: []Edit{{"fsm/group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"}}},
 
 	{Name: "dead-letters-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/deadletter.go", "ok && lease.atMs <= nowMs", disabled}}},
-	{Name: "expiries-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/deadletter.go", "q.settings.DeadLetterExpired &&", disabled}}},
+	{Name: "expiries-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/deadletter.go", "q.anyFailsAtExpiry() &&", disabled}}},
 	{Name: "groups-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/receive.go", "q.groups.len() > 0", disabled}}},
 	{Name: "result-depends-on-placement", Test: likeModel, Says: "payloads elsewhere", Edits: []Edit{{"fsm/payloads.go", "placed := r.placed(i, x)", "if BUG && x.bytes&enveloped != 0 { x.bytes -= enveloped }; OLD"}}},
 	{Name: "quota-lags-within-an-entry", Test: "TestAnEntryIsLikeItsCommands", Says: "code", Edits: []Edit{{"fsm/machine.go", "sp.count(q, q.usage())", unless}}},
@@ -92,6 +92,8 @@ var MachineBugs = []Bug{
 	{Name: "slow-jobs-cost-nothing", Test: "TestSlowJobsLeaveTimeForQuickOnes", Says: "less than", Edits: []Edit{{"fsm/share.go", "x.moves == 1", disabled}}},
 	{Name: "scarce-rate-shared-by-time", Test: "TestAScarceRateIsSharedByCount", Says: "less than", Edits: []Edit{{"fsm/share.go", "q.notePace(nowMs)", unless}}},
 	{Name: "retention-frees-a-running-slot", Test: "TestOverload", Says: "handlers at once", Edits: []Edit{{"fsm/retention.go", "x.sheltered = true", unless}}},
+	{Name: "spared-message-deleted", Test: "TestASparedMessageIsDeadLetteredAtItsExpiry", Says: "dead letters", Edits: []Edit{{"fsm/retention.go", "x.spared &&", disabled}}},
+	{Name: "outage-shrinks-batches", Test: "TestResponsesGrowAgainOnceSuspectsAreAcked", Says: "the sizes", Edits: []Edit{{"fsm/suspect.go", "p.SinceMs != 0 &&", disabled}}},
 	{Name: "suspects-run-together", Test: "TestAFatalMessageFailsAlone", Says: "failed and", Edits: []Edit{{"fsm/suspect.go", "x.suspicion == 1", enabled}}},
 
 	// These bugs break the invariants of topics in fsm/DESIGN.md.

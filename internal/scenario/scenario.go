@@ -1,0 +1,48 @@
+// Package scenario helps a test to compare a rule with those of earlier releases on generated scenarios.
+package scenario
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
+)
+
+// Sample returns n of the scenarios, which are the same in every run. In the nightly tier, it returns all.
+func Sample[S any](all []S, n int) []S {
+	if testtier.Runs(testtier.Nightly) {
+		return all
+	}
+	rand.New(rand.NewPCG(1, 2)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all[:n]
+}
+
+// Results holds one measurement of a scenario under each rule. Lower is better.
+type Results struct{ Older, Latest, New float64 }
+
+func (r Results) String() string {
+	return fmt.Sprintf("f7f9c4d2 %.4g, 5b1cb401 %.4g, now %.4g", r.Older, r.Latest, r.New)
+}
+
+// Better returns the result of the better release.
+func (r Results) Better() float64 { return min(r.Older, r.Latest) }
+
+// Worst holds each rule's worst result, by the name of the measurement.
+type Worst map[string]Results
+
+// Add records the results of one scenario.
+func (w Worst) Add(name string, r Results) {
+	was := w[name]
+	w[name] = Results{max(was.Older, r.Older), max(was.Latest, r.Latest), max(was.New, r.New)}
+}
+
+// Log logs one line for each measurement.
+func (w Worst) Log(t *testing.T) {
+	t.Helper()
+	for _, name := range slices.Sorted(maps.Keys(w)) {
+		t.Logf("%s: %v", name, w[name])
+	}
+}

@@ -84,7 +84,7 @@ func outage(t *testing.T, k kind, on target) {
 	s.touch("down")
 	worker := s.start("--concurrency", "8")
 	attempts := 100
-	if k.name == urlKind { // This worker recognizes the outage, and then sends only probes, which use no retry.
+	if k.name == urlKind { // This worker recognizes the outage, and then uses retries only slowly.
 		attempts = 10
 	}
 	s.awaitLines("start ", attempts)

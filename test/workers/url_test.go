@@ -152,7 +152,7 @@ func refusedTenant(t *testing.T, k kind, on target) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}
 	}, "--concurrency", "4")
-	s.await("the worker sends only probes", func(c client.Counts) bool { return c.Delayed >= 10 })
+	s.await("the worker slows down", func(c client.Counts) bool { return c.Delayed >= 10 })
 	s.sendAs("small", numbered(0, messages)...)
 	stats := s.await("the other tenant is served", func(c client.Counts) bool { return c.AckedTotal == messages })
 	worker.stop()

@@ -84,8 +84,8 @@ With --url, each message is posted to a service instead, and the status settles 
   2xx    ack
   422    fail
   other  nack, with the delay in Retry-After if there is one
-A refusal, such as 429, 503 or no connection, uses no retry. After ten messages have failed
-in a row, no failure does, and the service gets one request a second until it answers again.
+A refusal, such as 429, 503 or no connection, uses no retry, and many in a row slow the worker
+to ten requests a second. While every request fails, other failures use retries only slowly.
 Redirects are not followed. If SPOOLER_WEBHOOK_SECRET is set, requests are signed as Standard
 Webhooks.
 

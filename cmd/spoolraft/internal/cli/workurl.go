@@ -47,20 +47,11 @@ func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.S
 func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Service, api *client.Client) func(context.Context, *client.Delivery) error {
 	settler := &postSettler{api: api.WithRetries(client.DefaultRetryFor, settleFailover, w.onRetry)}
 	return func(ctx context.Context, d *client.Delivery) error {
-		if !service.Admit(signaled, d) {
-			if signaled.Err() != nil {
-				return releaseDelivery(ctx, api, d)
-			}
-			if failure := settler.api.Release(ctx, d.Lease, 0); failure != nil {
-				w.noteOutage(failure) // The lease expires instead.
-			}
-			return client.ErrSettled
-		}
 		posting, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(aborted, cancel)()
 		w.started.Add(1)
-		settle, err := service.Post(posting, d)
+		settle, err := service.Post(posting, signaled, d)
 		switch {
 		case settle.Op == client.OpFail:
 			return client.Permanent(err)

@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,132 +18,116 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-func numbered(n int, tenant string) *client.Delivery {
-	return &client.Delivery{ID: strconv.Itoa(n), CreatedAt: time.Now(), Metadata: client.Metadata{Tenant: tenant}}
+func numbered(n int) *client.Delivery {
+	return &client.Delivery{ID: strconv.Itoa(n), CreatedAt: time.Now()}
 }
 
-func TestAnOutageGetsOnlyProbesAndCostsFewRetries(t *testing.T) {
-	for status, want := range map[int]int{
-		unreachable: 0, 301: 0, 401: 0, 405: 0, 407: 0, 429: 0, 503: 0,
-		403: 1, 404: 1, 502: 1,
-		noResponse: outageAfter, 400: outageAfter, 500: outageAfter,
+// retriesUsed fails each of some messages once a second, and returns how many retries the last one uses.
+func retriesUsed(p *policy, messages, status int, during time.Duration) int {
+	all := make([]*client.Delivery, messages)
+	for i := range all {
+		all[i] = numbered(i)
+	}
+	for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(time.Second) {
+		for _, d := range all {
+			if op, _ := p.decide(d, status, 0); op == client.OpNack {
+				d.Retries++
+			}
+		}
+	}
+	return all[messages-1].Retries
+}
+
+func TestARunOfFailuresUsesRetriesSlowly(t *testing.T) {
+	for _, tt := range []struct {
+		statuses []int
+		messages int
+		during   time.Duration
+		want     int
+	}{
+		{[]int{unreachable, 429, 503}, 20, 2 * time.Hour, 0},
+		{[]int{301, 401, 405, 407}, 20, time.Hour, 0},
+		{[]int{301, 401, 405, 407}, 20, 61 * time.Minute, 11},
+		{[]int{noResponse, 400, 403, 404, 500, 502}, 20, 30 * time.Second, 0},
+		{[]int{noResponse, 400, 403, 404, 500, 502}, 20, 20 * time.Minute, 6},
+		{[]int{403, 404, 502}, 1, time.Minute, 1},
+		{[]int{403, 404, 502}, 1, 20 * time.Minute, 8},
+		{[]int{noResponse, 400, 500}, longRun, 10 * time.Second, 10},
+		{[]int{noResponse, 400, 500}, 1, 30 * time.Minute, 10},
+		{[]int{noResponse, 400, 500}, 1, 31 * time.Minute, 11},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			var p policy
-			var ids, requests, counted atomic.Int64
-			p.decide(numbered(0, ""), 200, 0)
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-			defer cancel()
-			const slots = 8
-			var all sync.WaitGroup
-			for range slots {
-				all.Go(func() {
-					for ctx.Err() == nil {
-						id := int(ids.Add(1))
-						if d := numbered(id, strconv.Itoa(id%50)); p.admit(ctx, d.Tenant) {
-							requests.Add(1)
-							if op, _ := p.decide(d, status, 0); op != client.OpRelease {
-								counted.Add(1)
-							}
-						}
-					}
-				})
-			}
-			all.Wait()
-			if n := requests.Load(); n < 600 || n > 600+2*(outageAfter+slots) || counted.Load() != int64(want) {
-				t.Errorf("status %d got %d requests and counted %d retries, want %d", status, n, counted.Load(), want)
-			}
-		})
+		for _, status := range tt.statuses {
+			synctest.Test(t, func(t *testing.T) {
+				if got := retriesUsed(new(policy), tt.messages, status, tt.during); got != tt.want {
+					t.Errorf("%d messages that get %d for %v use %d retries, want %d", tt.messages, status, tt.during, got, tt.want)
+				}
+			})
+		}
 	}
 }
 
-func TestAnAnswerEndsAnOutage(t *testing.T) {
+func TestAnOldRunOfFailuresDoesNotShortenThePatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p policy
+		retriesUsed(&p, 20, 500, time.Second)
+		time.Sleep(24 * time.Hour)
+		if got := retriesUsed(&p, 20, 500, 20*time.Minute); got != 6 {
+			t.Errorf("the next day's outage uses %d retries", got)
+		}
+	})
+}
+
+func TestAnAnswerEndsARunOfFailures(t *testing.T) {
 	for status, want := range map[int]client.Op{204: client.OpAck, 422: client.OpFail} {
 		synctest.Test(t, func(t *testing.T) {
 			var p policy
-			for i := range 100 {
-				p.decide(numbered(i, ""), 500, 0)
+			retriesUsed(&p, 100, 500, time.Second)
+			if op, _ := p.decide(numbered(0), status, 0); op != want {
+				t.Errorf("status %d gives operation %v", status, op)
 			}
-			var admitted atomic.Int64
-			for range 5 {
+			if op, _ := p.decide(numbered(0), 404, 0); op != client.OpNack {
+				t.Errorf("the next failure gives operation %v", op)
+			}
+			for retries, want := range []client.Op{client.OpRelease, client.OpNack} {
+				d := numbered(1 + retries)
+				d.Retries = retries
+				if op, _ := p.decide(d, 404, 0); op != want {
+					t.Errorf("a later failure of a message with %d retries gives operation %v", retries, op)
+				}
+			}
+			if got := retriesUsed(&p, longRun, 500, 5*time.Second); got != 5 {
+				t.Errorf("five failures of a few bad messages use %d retries", got)
+			}
+		})
+	}
+}
+
+func TestARestEndsWithAnAnswerOrAShutdown(t *testing.T) {
+	for _, shutdown := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var p pace
+			var continued atomic.Int64
+			running, stop := context.WithCancel(t.Context())
+			defer stop()
+			for range 100 {
 				go func() {
-					if p.admit(t.Context(), "") {
-						admitted.Add(1)
-					}
+					p.rest(running, 503)
+					continued.Add(1)
 				}()
 			}
-			synctest.Wait()
-			for i := range 100 {
-				if op, _ := p.decide(numbered(i, ""), status, 0); op != want {
-					t.Fatalf("status %d gives operation %v", status, op)
-				}
+			time.Sleep(time.Second)
+			if synctest.Wait(); continued.Load() != longRun+10 {
+				t.Errorf("%d slots have continued after a second", continued.Load())
 			}
-			if synctest.Wait(); admitted.Load() != 5 {
-				t.Errorf("%d of 5 waiting messages continue", admitted.Load())
+			if shutdown {
+				stop()
+			} else {
+				p.rest(running, 204)
 			}
-			for i := range 100 {
-				if op, _ := p.decide(numbered(i%(outageAfter-1), ""), 500, 0); op != client.OpNack {
-					t.Fatalf("failure %d of a few bad messages gives operation %v", i, op)
-				}
+			if synctest.Wait(); continued.Load() != 100 {
+				t.Errorf("%d of 100 slots continue", continued.Load())
 			}
 		})
-	}
-}
-
-func TestARunOfBadMessagesIsPassedOverAtASteadyPace(t *testing.T) {
-	const bad = 1000
-	for _, slots := range []int{1, 8} {
-		synctest.Test(t, func(t *testing.T) {
-			var p policy
-			var ids atomic.Int64
-			var all sync.WaitGroup
-			start := time.Now()
-			for range slots {
-				all.Go(func() {
-					for id := ids.Add(1); id <= bad; id = ids.Add(1) {
-						if p.admit(t.Context(), "") {
-							p.decide(numbered(int(id), ""), 500, 0)
-						}
-					}
-				})
-			}
-			all.Wait()
-			if took := time.Since(start); took < 15*time.Second || took > 25*time.Second {
-				t.Errorf("with %d slots, the messages behind them wait for %v", slots, took)
-			}
-		})
-	}
-}
-
-func TestOnlyADenialAmongSuccessesUsesRetries(t *testing.T) {
-	for status, want := range map[int]int{302: 7, 401: 7, 405: 7, 407: 7, unreachable: 0, 429: 0, 503: 0} {
-		var p policy
-		counted := 0
-		for i := range 20 { // Every other refusal follows a success.
-			if i%2 == 0 {
-				p.decide(numbered(1+i, ""), 200, 0)
-			}
-			if op, _ := p.decide(numbered(0, ""), status, 0); op == client.OpNack {
-				counted++
-			}
-		}
-		if counted != want {
-			t.Errorf("status %d used %d retries, want %d", status, counted, want)
-		}
-	}
-}
-
-func TestARefusedTenantHoldsUpNoOther(t *testing.T) {
-	var p policy
-	for i := range 100 {
-		if op, delay := p.decide(numbered(i, "large"), 429, time.Hour); op != client.OpRelease || delay != time.Hour {
-			t.Fatalf("a refusal gives operation %v with the delay %v", op, delay)
-		}
-	}
-	for range 100 {
-		if outage, _ := p.claimRequest("small"); outage != nil {
-			t.Fatal("another tenant must wait")
-		}
 	}
 }
 
@@ -176,7 +159,7 @@ func post(t *testing.T, server *httptest.Server, d *client.Delivery, headers ...
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s.Post(t.Context(), d)
+	return s.Post(t.Context(), t.Context(), d)
 }
 
 func TestARedirectIsNotFollowed(t *testing.T) {

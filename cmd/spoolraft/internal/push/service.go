@@ -41,6 +41,7 @@ type Service struct {
 	header http.Header
 	client *http.Client
 	policy policy
+	pace   pace
 }
 
 // New checks the configuration. It makes no request.
@@ -57,24 +58,26 @@ func New(config Config) (*Service, error) {
 	}}, nil
 }
 
-// Admit reports whether a message may be posted. During an outage, it takes up to a second. If it returns
-// false, the message should be released without a delay.
-func (s *Service) Admit(ctx context.Context, d *client.Delivery) bool {
-	return s.policy.admit(ctx, d.Tenant)
-}
-
 // Post delivers a message and returns its settlement. Unless that is an ack, the error says what went wrong.
-func (s *Service) Post(ctx context.Context, d *client.Delivery) (client.Settle, error) {
+// While the service turns all requests away, Post returns late, unless running has ended.
+func (s *Service) Post(ctx, running context.Context, d *client.Delivery) (client.Settle, error) {
 	status, retryAfter, err := s.exchange(ctx, d)
 	settle := client.Settle{Lease: d.Lease, Op: client.OpRelease}
 	if status <= noResponse && ctx.Err() != nil { // The worker gave up, which says nothing about the service.
 		return settle, err
 	}
-	settle.Op, settle.Delay = s.policy.decide(d, status, retryAfter)
+	settle.Op, settle.Delay = s.conclude(running, d, status, retryAfter)
 	if err != nil {
 		settle.Reason = err.Error()
 	}
 	return settle, err
+}
+
+// conclude returns what a result means for its message, once the slot may take another. The slot rests under the
+// message's lease, so that the queue charges the time to the tenant that was turned away.
+func (s *Service) conclude(running context.Context, d *client.Delivery, status int, retryAfter time.Duration) (client.Op, time.Duration) {
+	defer s.pace.rest(running, status)
+	return s.policy.decide(d, status, retryAfter)
 }
 
 // exchange makes one request. The error is nil only if the status is a success.

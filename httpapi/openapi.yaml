@@ -966,7 +966,7 @@ paths:
       operationId: postpone
       tags: [messages]
       summary: Return a refused message without counting a retry.
-      description: Requires the scope `receive`. The request has no body. Unlike a release, it stores a reason, and its delay does not restart retention.
+      description: Requires the scope `receive`. The request has no body. Unlike a release, it stores a reason, and its delay does not restart retention. When retention ends, the message moves to the dead-letter queue, if there is one.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"

@@ -178,10 +178,7 @@ func (n *Node) warnings() (texts []string) {
 				"check its disk and the permissions of its files, or replace the node")
 		}
 	}
-	if text := n.splitBrain(); text != "" {
-		texts = append(texts, text)
-	}
-	if text := n.waitingNodes(); text != "" {
+	if text := n.meetingView().SplitBrain(); text != "" {
 		texts = append(texts, text)
 	}
 	if full := n.capacity.Full(); full != nil {

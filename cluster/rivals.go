@@ -3,85 +3,67 @@ package cluster
 import (
 	"time"
 
-	"github.com/spoolraft/spoolraft/cluster/discovery"
-	"github.com/spoolraft/spoolraft/cluster/internal/membership"
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
+	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
-const (
-	// discoveryTime is how long a starting node allows gossip for finding the other nodes. It is also how long
-	// a cluster may be without a leader and still count as serving.
-	discoveryTime = 10 * time.Second
-	// gossipLookTime is how long a restored node looks for another cluster. It covers two attempts to reach
-	// each join address.
-	gossipLookTime = 3 * time.Second
-)
+// gossipLookTime is how long a restored node looks for another cluster. It covers two attempts to reach
+// each join address, and one attempt of every node that remembers this node's address.
+const gossipLookTime = 3 * time.Second
 
-// lookTime returns how long a restored node looks before it serves. Without join addresses it has nobody to ask.
+// lookTime returns how long a restored node looks before it serves. Only gossip needs time to find nodes.
 func (n *Node) lookTime() time.Duration {
-	if n.cfg.Discovery != nil || len(n.cfg.Gossip.Join) == 0 {
+	if n.cfg.Discovery != nil {
 		return 0
 	}
 	return gossipLookTime
 }
 
-// watchRivals announces whether this node's cluster serves, and which other cluster it has found. It stops the
-// node if its cluster must give way, and otherwise logs a split brain.
-func (n *Node) watchRivals(stop <-chan struct{}) {
+// watchRivals announces and logs a split brain, and retires the node if a rebuild has left it over.
+func (n *Node) watchRivals() {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
-	started, announced, warning := time.Now(), n.announcement(), ""
-	var led time.Time
+	announced, logged := n.announcement(), ""
 	for {
 		select {
 		case <-tick.C:
-		case <-stop:
+		case <-n.life.Tasks().Stopping():
 			return
 		}
-		if n.raft.LeaderID() != "" {
-			led = time.Now()
-		}
-		self, members, peers := announced, n.raft.Members(), n.discovery.Peers()
-		self.Phase, self.Rival = n.phase(started, led), membership.Rival(self.ClusterID, members, peers)
-		if by := membership.Successor(self, members, peers); by != "" {
+		view := n.meetingView()
+		if by := view.Successor(); by != "" {
 			n.identity.Retire(storage.RetiredReplaced, by)
 			return
 		}
-		if to := membership.YieldsTo(self, peers); len(to) > 0 {
-			n.joiner.Yield(to)
-			return
+		self, strangers := n.announcement(), view.Strangers()
+		if len(strangers) > 0 {
+			n.store.FindLastWrite()
+			self.Rival, self.LastWriteMs = view.Rival(), n.store.LastWriteMs()
 		}
 		if self != announced {
 			announced = self
 			n.discovery.Update(self)
 		}
-		if text := n.splitBrain(); text != warning {
-			if warning = text; text != "" {
-				n.log.Error(text)
+		if names := meeting.Describe(strangers); names != logged {
+			if logged = names; names != "" {
+				n.log.Error("split brain: this node has met " + names + ". Run spoolraft cluster status for each side's last write. " + storage.SaveFirst + storage.SeeRecovery)
 			}
 		}
 	}
 }
 
-// phase returns the phase of a node whose Raft has run since started, and last had a leader at led.
-func (n *Node) phase(started, led time.Time) discovery.Phase {
-	switch {
-	case n.identity.Current().Restored && len(n.raft.Members()) == 1:
-		return discovery.Alone
-	case time.Since(led) > discoveryTime:
-		return 0
-	case time.Since(started) < discoveryTime:
-		return discovery.Elected
+// meetingView returns what this node knows about its own cluster and others.
+func (n *Node) meetingView() meeting.View {
+	v := meeting.View{Self: n.announcement(), Peers: n.discovery.Peers(), HasLeader: n.raft.LeaderID() != ""}
+	v.Self.Replaces, v.Self.LastWriteMs = n.identity.Current().Replaces, n.store.LastWriteMs()
+	for _, s := range n.raft.Servers() {
+		v.Members = append(v.Members, member.ID(s.ID))
+		if s.Suffrage == raft.Voter {
+			v.Voters = append(v.Voters, member.ID(s.ID))
+		}
 	}
-	return discovery.Serving
-}
-
-// splitBrain returns a warning about nodes of another cluster, or "" if there are none.
-func (n *Node) splitBrain() string {
-	return membership.SplitBrain(n.acceptedCluster(), n.raft.Members(), n.discovery.Peers())
-}
-
-// waitingNodes returns a warning about restored nodes that wait because of this cluster, or "".
-func (n *Node) waitingNodes() string {
-	return membership.WaitingNodes(n.acceptedCluster(), n.raft.Members(), n.discovery.Peers())
+	return v
 }

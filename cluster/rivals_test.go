@@ -67,8 +67,8 @@ func recoverInPlace(t *testing.T, c *testCluster, name string) {
 // keepsWaiting checks that the node does not serve, and says why.
 func keepsWaiting(t *testing.T, n *Node, why string) {
 	t.Helper()
-	time.Sleep(2 * discoveryTime)
-	if n.raft.Instance() != nil || !warnsOf(n, why) || !warnsOf(n, "cluster reset") {
+	time.Sleep(time.Minute)
+	if n.raft.Instance() != nil || !warnsOf(n, why) || !warnsOf(n, storage.SaveFirst+"To keep the other cluster") {
 		t.Fatalf("%s does not wait: %v", name(n), n.Ready())
 	}
 }
@@ -81,7 +81,6 @@ func recoveredBeside(t *testing.T) *testCluster {
 	c.stop("a")
 	recoverInPlace(t, c, "a")
 	retryUntilKnown(t, c.leader(), keyed("q", "later", ""))
-	time.Sleep(2 * discoveryTime)
 	return c
 }
 
@@ -95,7 +94,7 @@ func TestARecoveredNodeLeavesAWorkingClusterAlone(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := recoveredBeside(t)
 		keepsWaiting(t, c.start("a"), "b, c of the cluster")
-		if b := c.nodes["b"]; !warnsOf(b, "waits on a") || warnsOf(b, "split brain") {
+		if b := c.nodes["b"]; !warnsOf(b, "split brain") || !warnsOf(b, "data that waits, last write 20") {
 			t.Errorf("the cluster warns: %q", b.ownView().Warnings)
 		}
 		c.stopAll() // After a power failure, the recovered node starts first.
@@ -139,26 +138,63 @@ func TestAWaitingNodeServesAfterAnExplicitAct(t *testing.T) {
 	}
 }
 
-func TestARecoveredNodeYieldsToAClusterThatItCouldNotSee(t *testing.T) {
+// bothServe checks that the nodes keep running, accept writes, and report the split.
+func bothServe(t *testing.T, nodes ...*Node) {
+	t.Helper()
+	time.Sleep(time.Minute)
+	for _, n := range nodes {
+		if n.life.HasFailed() || n.Ready() != nil || !warnsOf(n, "split brain") {
+			t.Fatalf("%s is ready (%v), and warns: %q", name(n), n.Ready(), n.ownView().Warnings)
+		}
+		mustDo(t, n, keyed("q", "through "+name(n), ""))
+	}
+}
+
+// writeNow sends a message, and returns how a warning gives the time of that write.
+func writeNow(t *testing.T, n *Node, key string) string {
+	time.Sleep(time.Until(time.Now().Add(10 * time.Second).Truncate(time.Second)))
+	mustDo(t, n, keyed("q", key, ""))
+	return n.ClusterID() + " (last write " + time.Now().UTC().Format(time.RFC3339) + ")"
+}
+
+func TestARecoveredNodeKeepsServingWhenAPartitionHeals(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := recoveredBeside(t)
 		view := &blindfolded{Service: c.hub.Service()}
 		c.change = func(_ string, cfg *Config) { cfg.Discovery = view }
 		a := c.start("a")
 		ready(t, a)
-		c.change = nil
-		c.stop("b")
-		c.start("b")
-		retryUntilKnown(t, c.leader("a"), keyed("q", "after a restart", ""))
+		lastWrites := []string{writeNow(t, c.nodes["b"], "old"), writeNow(t, a, "new")}
 		view.sees.Store(true)
-		await.Until(t, "the recovered node stops", a.life.HasFailed)
-		c.stop("a")
-		keepsWaiting(t, c.start("a"), "b, c of the cluster")
+		c.change = nil
+		c.stop("b") // An election adds entries, but no write.
+		c.start("b")
+		for _, n := range c.nodes {
+			for _, text := range lastWrites {
+				await.Until(t, name(n)+" says "+text, func() bool { return warnsOf(n, text) })
+			}
+		}
+		bothServe(t, a, c.nodes["b"], c.nodes["c"])
+	})
+}
+
+// A node without a leader applies no entries, so only its files tell its last write.
+func TestANodeWithoutALeaderKnowsItsLastWrite(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		lastWrite := writeNow(t, c.nodes["b"], "k")
+		c.settled()
+		c.stopAll()
+		recoverInPlace(t, c, "a")
+		a := c.start("a")
+		c.start("b")
+		await.Until(t, "a says "+lastWrite, func() bool { return warnsOf(a, lastWrite) })
 	})
 }
 
 // The look takes as long as a command waits for a leader, so Start must not leave it to the background.
-func TestARecoveredNodeWithJoinAddressesServesOnceStarted(t *testing.T) {
+func TestARecoveredNodeWithGossipServesOnceStarted(t *testing.T) {
 	testtier.Need(t, testtier.All, "waits in real time")
 	t.Parallel()
 	c := newCluster(t, 1, nil)
@@ -166,8 +202,7 @@ func TestARecoveredNodeWithJoinAddressesServesOnceStarted(t *testing.T) {
 	c.stop("a")
 	recoverInPlace(t, c, "a")
 	c.change = func(_ string, cfg *Config) {
-		own := parts.FreeAddress(t)
-		cfg.Discovery, cfg.Gossip.Listen, cfg.Gossip.Join = nil, own, []string{own}
+		cfg.Discovery, cfg.Gossip.Listen = nil, parts.FreeAddress(t)
 	}
 	if n := c.start("a"); n.raft.Instance() == nil {
 		t.Errorf("the node has not started Raft: %v", n.Ready())
@@ -187,7 +222,8 @@ func (b *blindfolded) Peers() []discovery.Peer {
 	return b.Service.Peers()
 }
 
-func TestAReplacedClusterDoesNotReturn(t *testing.T) {
+// The old nodes serve for as long as they are a quorum. Replacing one of them leaves the other over.
+func TestAReplacedClusterEndsWithItsQuorum(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		makeQueue(t, c.nodes["a"], "q")
@@ -197,15 +233,14 @@ func TestAReplacedClusterDoesNotReturn(t *testing.T) {
 		for range 2 { // The second cluster must know that it replaces the first one too.
 			recoverInPlace(t, c, "a")
 		}
-		c.start("a")
-		for _, n := range []*Node{c.start("b"), c.start("c")} {
-			ends(t, n, storage.RetiredReplaced)
-		}
-		for _, name := range []string{"b", "c"} {
-			c.stop(name)
-			c.reset(name)
-			c.start(name)
-		}
+		bothServe(t, c.start("a"), c.start("b"), c.start("c"))
+		c.stop("b")
+		c.reset("b")
+		c.start("b")
+		ends(t, c.nodes["c"], storage.RetiredReplaced)
+		c.stop("c")
+		c.reset("c")
+		c.start("c")
 		if !remembers(t, c, "k") || warnsOf(c.nodes["a"], "split brain") {
 			t.Errorf("after the reset: %q", c.nodes["a"].ownView().Warnings)
 		}

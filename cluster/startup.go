@@ -42,6 +42,7 @@ func (n *Node) open() error {
 		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
 	})
 	n.life.Tasks().Go(n.transport.Run)
+	n.life.Tasks().Go(n.watchRivals)
 	if n.identity.Current().Unstarted {
 		return n.joiner.Look(n.lookTime())
 	}
@@ -118,7 +119,6 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.mesh.Run,        // dials and pings the peers
 		n.membership.Run,  // adds, promotes and replaces members
 		n.watchMembers,    // logs members that are unreachable or outdated
-		n.watchRivals,     // reports a split brain, and stops this node if its cluster must give way to another
 		n.releaseOldData,  // lets the operator delete the old data of a reset, once this node has replaced it
 		n.trackProgress,   // samples the leader's applied index, to tell which members lag behind
 		n.watchWrites,     // detects that the leader completes no writes

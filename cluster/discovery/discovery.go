@@ -27,23 +27,20 @@ type Peer struct {
 
 	Manual   bool   `json:",omitempty"` // the node has no cluster, and only an operator may bootstrap one with it
 	Replaces string `json:",omitempty"` // the ids of the clusters that the node's cluster has replaced, separated by spaces
-	Rival    string `json:",omitempty"` // another cluster that the node finds at its join addresses or under its members' names
+	Rival    string `json:",omitempty"` // another cluster that the node has met
 	Phase    Phase  `json:",omitempty"`
+
+	LastWriteMs int64 `json:",omitempty"` // the log time of the last write that the node holds; set only during a split brain
 
 	Seed   bool   `json:"-"` // whether the node is at one of this node's join addresses
 	gossip string // the node's gossip address, if it has one
 }
 
-// Phase says whether a node's cluster serves. It decides which cluster gives way when two meet.
+// Phase says what keeps a node that has a cluster from serving. It is 0 for most nodes.
 type Phase uint8
 
-// A node announces no phase if it has had no leader lately, or runs a release that knows none.
-const (
-	Waiting Phase = 1 // The node has restored or recovered data, and does not serve it.
-	Alone   Phase = 2 // The node serves restored or recovered data, and no other node has joined it.
-	Elected Phase = 3 // The node has a leader, but has only just started.
-	Serving Phase = 4 // The node has a leader.
-)
+// Waiting means that the node has restored or recovered data, and does not serve it.
+const Waiting Phase = 1
 
 func (p *Peer) ID() member.ID { return member.IDOf(p.NodeID, p.InstanceID) }
 

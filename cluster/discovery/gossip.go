@@ -361,9 +361,13 @@ func (g *Gossip) remember() {
 func (g *Gossip) NodeMeta(limit int) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	data, err := json.Marshal(g.self)
+	short := g.self
+	data, err := json.Marshal(short)
 	if len(data) > limit {
-		short := g.self
+		short.LastWriteMs = 0
+		data, err = json.Marshal(short)
+	}
+	if len(data) > limit {
 		short.Replaces, short.Rival, short.Phase = "", "", 0
 		data, err = json.Marshal(short)
 	}

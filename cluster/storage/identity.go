@@ -49,11 +49,13 @@ type Identity struct {
 	Replaces     string      `json:"replaces,omitempty"`  // the ids of the clusters that this one has replaced in place, separated by spaces
 	JoinOnly     bool        `json:"joinOnly,omitempty"`  // the node has had other data, so it bootstraps a cluster only on request
 	NeedsOld     bool        `json:"needsOld,omitempty"`  // the node was reset and has not caught up since, so [Prune] keeps its old data
-	Restored     bool        `json:"restored,omitempty"`  // a restore or a recovery created the cluster on this node
 	Awaits       string      `json:"awaits,omitempty"`    // the nodes of another cluster that this restored node waits for, separated by spaces
 	Isolated     bool        `json:"isolated,omitempty"`  // the data is a copy for a drill, whose node contacts nothing outside itself
 	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
 	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
+
+	// Deprecated: Only an earlier release sets and uses it.
+	Restored bool `json:"restored,omitempty"`
 }
 
 // fenced reports whether a node of an earlier release could do harm on the directory.
@@ -68,6 +70,9 @@ func (i *Identity) wasReset() bool { return i.JoinOnly && i.ClusterID == "" }
 
 // SeeRecovery ends a message about a lost node or cluster.
 const SeeRecovery = "See docs/operations/recovery.md"
+
+// SaveFirst precedes any advice to reset a node because there are two clusters.
+const SaveFirst = "Either side may hold the only copy of messages, so drain it, back it up or copy its data directory before you reset it. "
 
 // ErrRemoved says that the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from the cluster and cannot rejoin with this data directory. To add it again, " +
@@ -95,8 +100,8 @@ func (r Retirement) Error() string {
 	switch r {
 	case RetiredReplaced:
 		return "this data has been replaced by a restore, a recovery or a reset, so a node on it would serve an abandoned cluster. " +
-			"If the node's current data is in a directory above or below this one, start it with that as --data (SPOOLRAFT_DATA). " +
-			"Otherwise run spoolraft cluster reset --data DIR, which keeps this data, and start the node to let it join the new cluster. " +
+			"If the node's current data is in a directory above or below this one, start it with that as --data (SPOOLRAFT_DATA). " + SaveFirst +
+			"To let the node join the new cluster, run spoolraft cluster reset --data DIR, which keeps this data, and start it. " +
 			"If the new cluster is a mistake, stop its nodes instead. " + undo
 	case RetiredClone:
 		return "this node retired because another process is running as the same member: one of the two data directories is a clone. Keep this directory. " +

@@ -59,6 +59,8 @@ type Directory struct {
 	Snapshots *snapshotStore
 
 	Newest *raft.SnapshotMeta // the newest snapshot when the directory was opened, or nil
+
+	written lastWrite
 }
 
 // Config says how a data directory is opened.

@@ -117,7 +117,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The nodes of {{ $labels.job }} belong to different clusters (split brain)"
-          description: "Each cluster accepts writes and deduplicates separately. Run `spoolraft cluster status` against each node to tell them apart. Keep one cluster. Stop all nodes of the other, run `spoolraft cluster reset` on each, and start them. See docs/operations/recovery.md#two-clusters-serve."
+          description: "Each cluster that serves accepts writes and deduplicates separately, and neither stops by itself. `spoolraft cluster status` gives each side's nodes and last write. Either side may hold the only copy of messages, so drain it, back it up or copy its data before you reset it. See docs/operations/recovery.md#two-clusters-serve."
 
       - alert: SpoolraftNodeFull
         expr: spoolraft_node_full == 1

@@ -137,7 +137,7 @@ func TestImportDirections(t *testing.T) {
 // the packages before it in the list, so that it can be read and tested without the later ones.
 var nodeParts = []string{
 	"seam", "simnet", "health", "peer", "stalecopy", "publish", "lifecycle", "raftview", "replica", "mesh", "parttest", "propose", "logtime", "versions",
-	"capacity", "admission", "permissions", "snapshotter", "repair", "leadership", "membership",
+	"capacity", "admission", "permissions", "snapshotter", "repair", "leadership", "meeting", "membership",
 }
 
 // maxClusterFiles limits the size of package cluster, which should only connect the packages in

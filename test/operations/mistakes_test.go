@@ -8,19 +8,19 @@ import (
 // This file has the steps of TestSequences in which the operator makes a mistake, and then follows the manual.
 
 const (
-	allMistakes = 5
+	allMistakes = 6
 
 	restoreAndStart = "'systemctl stop spoolraft && spoolraft restore - --force && systemctl start spoolraft' < cluster.backup > /dev/null"
 	waitsForOthers  = "/readyz 'does not serve its restored'"
 )
 
-// mistakes returns n of the steps. The first is always the most likely one.
+// mistakes returns n of the steps. The first two are always the most likely ones.
 func (s *sequence) mistakes(n int) []func() {
 	if !s.hasRecoveryPage() {
 		return nil
 	}
 	rarer := shuffled(s, []func(){s.resetAMajority, s.skipTheReset, s.restoreEveryNode, s.repeatAStep})
-	return append([]func(){s.restoreOneNode}, rarer...)[:n]
+	return append([]func(){s.restoreOneNode, s.restoreATruncatedBackup}, rarer...)[:n]
 }
 
 // restoreOneNode restores a node of a working cluster. The others then restart, one by one or all at once.
@@ -36,6 +36,20 @@ func (s *sequence) restoreOneNode() {
 		s.run("for n in %s; do on $n systemctl start spoolraft; done; for n in %[1]s; do eventually is_ready $n; done", s.except(node))
 	}
 	s.repair(shuffled(s, []string{replaceNode, undo})[0], node)
+}
+
+// restoreATruncatedBackup pastes the runbook with half a backup, which must leave every process alone.
+func (s *sequence) restoreATruncatedBackup() {
+	if s.manual != root { // The runbook of a release goes on after a failure.
+		return
+	}
+	node := s.anyNode()
+	s.t.Log(s.sent+1, "Restore half a backup on", node)
+	s.run("mv cluster.backup whole.backup; head -c $(($(wc -c < whole.backup) / 2)) whole.backup > cluster.backup")
+	s.run("NODE=%s OTHERS='%s' before=$(processes)", node, s.except(node))
+	commands, _, _ := strings.Cut(s.example(root, "recovery.md", fromBackup), "cluster.backup is whole")
+	s.script += commands
+	s.run(`mv whole.backup cluster.backup; [ "$(processes)" = "$before" ] || echo a node was stopped`)
 }
 
 // resetAMajority resets the wrong nodes, which costs the quorum.

@@ -101,7 +101,7 @@ func (s *sequence) draw(fromRelease bool) {
 			s.take(s.upgrade)
 		}
 		s.take(s.renew, s.rollBack, s.recover, s.restore)
-		s.take(s.mistakes(1)...)
+		s.take(s.mistakes(2)...)
 		s.take(s.grow) // This comes last, because the other steps take longer with more nodes.
 	}
 	for range *rounds {
@@ -310,14 +310,16 @@ func (s *sequence) recover() {
 		s.repair(fromSurvivor, nodes[0])
 		return
 	}
-	// A majority is unreachable during the recovery, and then returns with its old data.
+	// A majority is unreachable during the recovery, and then returns and serves its old data.
 	away := strings.Join(majority, " ")
 	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
 	s.repair(fromSurvivor, nodes[0], majority...)
 	s.run("eventually is_ready %s", nodes[0])
 	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
-	s.run("for n in %s; do eventually on $n '! systemctl is-active spoolraft'; refuses $n 'cluster reset'; done", away)
-	for _, node := range majority {
+	s.run("for n in %s %s; do eventually is_ready $n; eventually responds $n /v1/cluster 'split brain'; done", nodes[0], away)
+	s.repair(replaceNode, majority[0]) // That costs the old cluster its quorum.
+	for _, node := range majority[1:] {
+		s.run("eventually on %s '! systemctl is-active spoolraft'; refuses %[1]s 'cluster reset'", node)
 		s.repair(replaceNode, node)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -33,7 +34,7 @@ type verdict struct {
 // The other nodes may already have bootstrapped a cluster that includes this node. This node recognizes
 // such a cluster by its id, which is derived from the ids of the initial members.
 func judge(self discovery.Peer, others []discovery.Peer) verdict {
-	others, why := relevantPeers(self, others)
+	others, why := meeting.View{Self: self, Peers: others}.Joinable()
 	if why != "" {
 		return verdict{why: why, warn: true}
 	}

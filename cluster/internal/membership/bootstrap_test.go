@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
@@ -71,7 +72,7 @@ func TestRelevantPeers(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		others []discovery.Peer
-		want   string // the ids of the peers that relevantPeers keeps, or its reason for waiting
+		want   string // the ids of the peers that are joinable, or the reason for waiting
 	}{
 		{"one cluster, not at the addresses", []discovery.Peer{announced("b", in("1", false)), announced("c", nil)}, "bc"},
 		{"one of two is meant", []discovery.Peer{announced("b", in("1", true)), announced("c", in("1", false)), announced("x", in("2", false))}, "bc"},
@@ -80,13 +81,24 @@ func TestRelevantPeers(t *testing.T) {
 		{"a node waits to bootstrap another", []discovery.Peer{announced("b", in("1", false)), waits}, "b"},
 		{"no cluster yet", []discovery.Peer{announced("b", nil), waits}, "bw"},
 	} {
-		left, got := relevantPeers(announced("a", nil), tt.others)
+		left, got := meeting.View{Self: announced("a", nil), Peers: tt.others}.Joinable()
 		for _, p := range left {
 			got += p.NodeID
 		}
 		if !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestAnEmptyNodeIgnoresWaitingData(t *testing.T) {
+	self := discovery.Peer{NodeID: "a", InstanceID: "1", Expect: 2}
+	waiting := discovery.Peer{NodeID: "b", ClusterID: "new", HasState: true, Seed: true, Phase: discovery.Waiting}
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", Expect: 2}}); v.why == "" || v.join != "" {
+		t.Errorf("beside another empty node: %+v", v)
+	}
+	if v := judge(self, []discovery.Peer{waiting, {NodeID: "c", ClusterID: "old", HasState: true, Seed: true}}); v.join != "old" {
+		t.Errorf("beside a running cluster: %+v", v)
 	}
 }
 

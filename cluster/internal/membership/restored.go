@@ -1,13 +1,12 @@
 package membership
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
+	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
@@ -48,10 +47,11 @@ func (j *Joiner) keepLooking() error {
 
 // noteOthers returns the nodes that are in this node's way now, and updates [storage.Identity.Awaits].
 func (j *Joiner) noteOthers() ([]discovery.Peer, error) {
-	self, peers, saved := j.cfg.Announcement(), j.cfg.Discovery.Peers(), j.cfg.Identity.Current().Awaits
-	self.Replaces = j.cfg.Identity.Current().Replaces // The announcement leaves it out.
-	others := inTheWay(self, peers)
-	if awaits := awaited(self, saved, others, peers); awaits != saved {
+	id := j.cfg.Identity.Current()
+	view := meeting.View{Self: j.cfg.Announcement(), Peers: j.cfg.Discovery.Peers()}
+	view.Self.Replaces = id.Replaces
+	others := view.InTheWay()
+	if awaits := view.Awaited(id.Awaits); awaits != id.Awaits {
 		return others, j.cfg.Identity.Update(func(id *storage.Identity) { id.Awaits = awaits })
 	}
 	return others, nil
@@ -77,46 +77,10 @@ func (j *Joiner) tryToServe() (started bool, err error) {
 	return true, j.cfg.StartRaft(true)
 }
 
-// Yield stops a restored node that has been serving, because of these nodes of another cluster. The node waits
-// from its next start.
-func (j *Joiner) Yield(to []discovery.Peer) {
-	awaits := awaited(j.cfg.Announcement(), "", to, nil)
-	if err := j.cfg.Identity.Update(func(id *storage.Identity) { id.Unstarted, id.Awaits = true, awaits }); err != nil {
-		j.cfg.Log.Warn("cannot record that this node must wait", "error", err)
-	}
-	j.cfg.Life.Fail(fmt.Errorf("it has met another cluster that serves, and keeps all that it has stored. From now on, %s", notServed(to)))
-}
-
-// inTheWay returns the nodes of the clusters that this one replaces, and the nodes of others that share a join
-// address or a name with this node.
-func inTheWay(self discovery.Peer, peers []discovery.Peer) []discovery.Peer {
-	return slices.DeleteFunc(slices.Clone(peers), func(p discovery.Peer) bool {
-		sharesPlace := p.Seed || p.NodeID == self.NodeID || p.Rival == self.ClusterID
-		related := sharesPlace || replaces(self, p.ClusterID)
-		return !related || !p.Foreign(self.ClusterID)
-	})
-}
-
-// awaited returns the next [storage.Identity.Awaits]. A node that was in the way stays there until it appears
-// without a cluster, because otherwise its restart would let the restored data take over.
-func awaited(self discovery.Peer, before string, inTheWay, peers []discovery.Peer) string {
-	names := slices.DeleteFunc(strings.Fields(before), func(name string) bool {
-		return slices.ContainsFunc(peers, func(p discovery.Peer) bool { return p.NodeID == name && p.ClusterID == "" })
-	})
-	for _, p := range inTheWay {
-		if p.NodeID != self.NodeID {
-			names = append(names, p.NodeID)
-		}
-	}
-	slices.Sort(names)
-	return strings.Join(slices.Compact(names), " ")
-}
-
-const keepTheOther = "To keep the other cluster, stop this node, run spoolraft cluster reset on it, and start it again. "
+const keepTheOther = storage.SaveFirst + "To keep the other cluster, stop this node, run spoolraft cluster reset on it, and start it again. "
 
 func notServed(others []discovery.Peer) string {
-	return "this node does not serve its restored or recovered data, because it has found " +
-		describeClusters(namesByCluster(others, func(discovery.Peer) bool { return true })) + ". " + keepTheOther +
+	return "this node does not serve its restored or recovered data, because it has found " + meeting.Describe(others) + ". " + keepTheOther +
 		"To use this node's data instead, stop all those nodes, run spoolraft cluster reset on each, and start them again. " + storage.SeeRecovery
 }
 

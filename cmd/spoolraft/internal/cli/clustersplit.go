@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
 const (
@@ -57,6 +58,6 @@ func (r *remote) compareClusters(ctx context.Context) (warnings []string) {
 	for _, id := range slices.Sorted(maps.Keys(at)) {
 		texts = append(texts, "the cluster "+id+" answers at "+strings.Join(at[id], ", "))
 	}
-	return []string{splitPrefix + strings.Join(texts, ", but ") + ". A retried send can be stored in each. " +
+	return []string{splitPrefix + strings.Join(texts, ", but ") + ". A retried send can be stored in each. " + storage.SaveFirst +
 		"Correct the addresses, or stop and reset the nodes of all clusters but one"}
 }

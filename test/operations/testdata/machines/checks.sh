@@ -46,10 +46,12 @@ use_subdirectory() {
   ssh "root@$NETWORK${1#n}" 'mkdir -p /etc/spoolraft && printf "SPOOLRAFT_DATA=%s\n" /var/lib/spoolraft/recovered > /etc/spoolraft/environment'
 }
 
+processes() { cat machines/*/etc/systemd/system/*.running/pid; }
+
 # waits_for_health NODE... checks that an upgrade or a rollback restarts no node of an unhealthy cluster.
 waits_for_health() (
-  before=$(cat machines/*/etc/systemd/system/*.running/pid)
+  before=$(processes)
   eval 'healthy() { false; }'
   upgrade "$@"
-  [ "$(cat machines/*/etc/systemd/system/*.running/pid)" = "$before" ] || echo "a node was restarted"
+  [ "$(processes)" = "$before" ] || echo "a node was restarted"
 )

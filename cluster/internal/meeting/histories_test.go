@@ -1,0 +1,178 @@
+package meeting
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
+)
+
+// The outcomes that a history can break.
+const (
+	stopsWithWrites = "a node that serves writes of its own stops without an operator"
+	retiresAQuorum  = "a node of an intact quorum retires"
+	hidesASplit     = "a node serves beside another cluster, and reports no split"
+	endsApart       = "a rebuild does not end in one serving cluster"
+	neverReady      = "a lone restored node does not become ready"
+	staysLeftOver   = "a left-over node does not retire"
+)
+
+var (
+	twoWay   = []partition{nothingCrosses}
+	anyLinks = []partition{nothingCrosses, nearHearsFar, farHearsNear}
+)
+
+// TestEveryHistory tries all histories up to a number of events. In a mixed cluster, today's nodes must keep their
+// promises whatever the release's node does, and every rebuild must work.
+func TestEveryHistory(t *testing.T) {
+	for name, s := range map[string]search{
+		"three nodes":              {nodes: 3, partitions: anyLinks, events: 6, rebuildWithin: 6},
+		"four nodes":               {nodes: 4, partitions: twoWay, events: 5, rebuildWithin: 3},
+		"five nodes":               {nodes: 5, partitions: anyLinks, events: 5, rebuildWithin: 2},
+		"one of three is 5b1cb401": {nodes: 3, released: 0b001, partitions: twoWay, events: 5, rebuildWithin: 5},
+		"two of three are":         {nodes: 3, released: 0b011, partitions: twoWay, events: 4, rebuildWithin: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if testtier.Runs(testtier.Nightly) {
+				s.events, s.rebuildWithin = s.events+2, s.rebuildWithin+2
+			}
+			for outcome, history := range s.run(t) {
+				t.Errorf("%s: %s", outcome, history)
+			}
+		})
+	}
+}
+
+func TestTheSearchFindsTheFaultsOfTheRelease(t *testing.T) {
+	t.Parallel()
+	s := search{nodes: 3, released: 0b111, judgesRelease: true, partitions: twoWay, events: 5, rebuildWithin: 5}
+	broken := s.run(t)
+	for _, outcome := range []string{stopsWithWrites, retiresAQuorum, hidesASplit} {
+		if history, found := broken[outcome]; found {
+			t.Logf("%s: %s", outcome, history)
+		} else {
+			t.Errorf("no history shows that %s", outcome)
+		}
+	}
+}
+
+// search explores the worlds that a cluster can reach.
+type search struct {
+	nodes         uint8
+	released      set  // the machines that run the release
+	judgesRelease bool // whether the decisions of those machines are checked too
+	partitions    []partition
+	events        int // the length of the longest history
+	rebuildWithin int // A rebuild follows every history up to this length.
+
+	broken  map[string]*history // a shortest history for each broken outcome
+	rebuilt map[world]bool
+	rests   map[starting][]world
+}
+
+// history is a list of steps, from the last to the first.
+type history struct {
+	machine int
+	what    string
+	before  *history
+}
+
+func (h *history) String() string {
+	var texts []string
+	for ; h != nil; h = h.before {
+		if h.machine == everyone {
+			texts = append(texts, h.what)
+		} else {
+			texts = append(texts, fmt.Sprintf("n%d %s", h.machine, h.what))
+		}
+	}
+	slices.Reverse(texts)
+	return strings.Join(texts, ", ")
+}
+
+// run allows any number of reactions between two events.
+func (s *search) run(t *testing.T) map[string]*history {
+	s.broken, s.rebuilt, s.rests = map[string]*history{}, map[world]bool{}, map[starting][]world{}
+	first := world{size: s.nodes}
+	for i := range s.released.all() {
+		first.nodes[i].released = true
+	}
+	type arrival struct {
+		world
+		by *history
+	}
+	seen := map[world]bool{}
+	var reached []arrival
+	arrive := func(st step, before *history) {
+		if key := st.next.canonical(); !seen[key] {
+			seen[key] = true
+			reached = append(reached, arrival{st.next, &history{st.machine, st.what, before}})
+		}
+	}
+	arrive(step{everyone, "a cluster serves", first.bootstrapped(1).replicated()}, nil)
+	for events := 0; ; events++ {
+		for i := 0; i < len(reached); i++ {
+			a := reached[i]
+			s.checkWarnings(&a.world, a.by)
+			if events <= s.rebuildWithin {
+				s.checkRebuilds(&a.world, a.by)
+			}
+			for _, st := range a.reactions() {
+				s.checkReaction(&a.world, st, a.by)
+				arrive(st, a.by)
+			}
+		}
+		if events == s.events {
+			t.Logf("%d states within %d events, and %d in rebuilds; broken: %q", len(seen), events, len(s.rests), slices.Sorted(maps.Keys(s.broken)))
+			return s.broken
+		}
+		last := reached
+		reached = nil
+		for _, a := range last {
+			for _, st := range a.events(s.partitions) {
+				st.next = st.next.replicated()
+				arrive(st, a.by)
+			}
+		}
+	}
+}
+
+func (s *search) judges(n node) bool { return s.judgesRelease || !n.released }
+
+func (s *search) breaks(outcome string, h *history) {
+	if s.broken[outcome] == nil {
+		s.broken[outcome] = h
+	}
+}
+
+func (s *search) checkReaction(w *world, st step, before *history) {
+	if st.what != retires && st.what != yields || !s.judges(w.nodes[st.machine]) {
+		return
+	}
+	n, h := w.nodes[st.machine], &history{st.machine, st.what, before}
+	ownWrites := n.writes
+	for j, other := range w.nodes {
+		if w.serves(j) && other.cluster != n.cluster {
+			ownWrites &^= other.writes
+		}
+	}
+	if w.serves(st.machine) && ownWrites != 0 {
+		s.breaks(stopsWithWrites, h)
+	}
+	intact := w.where(func(other node) bool { return other.cluster == n.cluster && !other.retired })
+	if st.what == retires && intact.isQuorumOf(n.voters) {
+		s.breaks(retiresAQuorum, h)
+	}
+}
+
+func (s *search) checkWarnings(w *world, h *history) {
+	for i := range w.where(s.judges).all() {
+		if w.serves(i) && w.foreignTo(i) != 0 && !w.reportsASplit(i) {
+			s.breaks(hidesASplit, h)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package meeting
+
+import "slices"
+
+// This file follows the manual's rebuild from every world that the search reaches.
+
+const rebuiltCluster = 15
+
+// checkRebuilds stops all nodes, and rebuilds on each machine by each command. It resets any subset of the others,
+// and leaves the rest out.
+func (s *search) checkRebuilds(w *world, h *history) {
+	stopped := w.stopped(w.machines()).cutOff(0, nothingCrosses).essentials()
+	if !s.isNew(stopped) {
+		return
+	}
+	for first := range w.machines().all() {
+		for _, rebuild := range stopped.rebuilds(first, rebuiltCluster) {
+			for emptied := range w.machines() + 1 {
+				if emptied.has(first) {
+					continue
+				}
+				next := rebuild.next
+				for i := range emptied.all() {
+					next = next.reset(i)
+				}
+				if next = next.essentials(); s.isNew(next) {
+					s.checkRebuild(next, &history{first, rebuild.what + " in a rebuild that resets [" + words(emptied) + "]", h})
+				}
+			}
+		}
+	}
+}
+
+func (s *search) isNew(w world) bool {
+	known := s.rebuilt[w]
+	s.rebuilt[w] = true
+	return !known
+}
+
+// essentials drops what cannot affect a rebuild, so that fewer need to be tried.
+func (w world) essentials() world {
+	var present set
+	for _, n := range w.nodes {
+		present |= only(int(n.cluster))
+	}
+	for i := range w.nodes {
+		n := &w.nodes[i]
+		n.writes, n.aside = 0, disk{}
+		if n.replaces &= present | only(1); n.retired {
+			n.replaces, n.voters = 0, 0
+		}
+	}
+	return w.canonical()
+}
+
+func (s *search) checkRebuild(w world, h *history) {
+	rebuilt := w.where(func(n node) bool { return n.cluster == rebuiltCluster })
+	first := slices.Collect(rebuilt.all())[0]
+	for _, end := range s.rest(w, rebuilt, h) {
+		if !end.serves(first) {
+			s.breaks(neverReady, h)
+		}
+	}
+	leftOver := w.leftOver(first)
+	for _, end := range s.rest(w, w.machines(), h) {
+		if retired := end.where(func(n node) bool { return n.retired }); end.serves(first) && leftOver&^retired != 0 {
+			s.breaks(staysLeftOver, h)
+		}
+		if len(w.leftOut()) > 0 { // The manual says to stop and reset all nodes of other clusters, and then to start them.
+			for _, i := range end.leftOut() {
+				end = end.with(i, disk{}, disk{})
+			}
+		}
+		for _, final := range s.rest(end, end.where(func(n node) bool { return !n.up }), h) {
+			if final.comrades(first) != w.machines() || !final.serves(first) {
+				s.breaks(endsApart, h)
+			}
+		}
+	}
+}
+
+// leftOut returns the machines that have data of another cluster than the rebuilt one.
+func (w *world) leftOut() []int {
+	return slices.Collect(w.where(func(n node) bool { return n.cluster != 0 && n.cluster != rebuiltCluster }).all())
+}
+
+// leftOver returns the machines that must retire: all that were left out, if they are of one cluster that the
+// rebuild replaces, and no quorum of it.
+func (w *world) leftOver(first int) (machines set) {
+	leftOut := w.leftOut()
+	for _, i := range leftOut {
+		machines |= only(i)
+	}
+	for _, i := range leftOut {
+		n := w.nodes[i]
+		isReplaced := n.cluster == w.nodes[leftOut[0]].cluster && w.nodes[first].replaces.has(int(n.cluster))
+		if !isReplaced || !n.voters.has(first) || machines.isQuorumOf(n.voters) {
+			return 0
+		}
+	}
+	return machines
+}
+
+// starting is a world in which some machines have yet to start.
+type starting struct {
+	world
+	pending set
+}
+
+// rest returns every world in which the nodes come to rest, if the pending ones start in any order and at any time.
+func (s *search) rest(w world, pending set, h *history) []world {
+	key := starting{w, pending}
+	if ends, known := s.rests[key]; known {
+		return ends
+	}
+	var ends []world
+	collect := func(next world, pending set) {
+		for _, end := range s.rest(next, pending, h) {
+			if !slices.Contains(ends, end) {
+				ends = append(ends, end)
+			}
+		}
+	}
+	for _, st := range w.reactions() {
+		s.checkReaction(&w, st, h)
+		collect(st.next, pending)
+	}
+	for i := range pending.all() {
+		collect(w.started(i).replicated(), pending&^only(i))
+	}
+	if ends == nil {
+		ends = []world{w}
+	}
+	s.rests[key] = ends
+	return ends
+}

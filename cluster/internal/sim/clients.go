@@ -57,7 +57,9 @@ func startClients(r *run) *clients {
 		roles = append(roles, (*client).resubscribe)
 	}
 	for _, e := range r.explorers {
-		roles = append(roles, func(*client) { e.explore() })
+		if r.reference.stepMs.Load() == 0 {
+			roles = append(roles, func(*client) { e.explore() })
+		}
 	}
 	for i, work := range roles {
 		c := &client{run: r, dice: newDice(r.Seed, uint64(100*r.checks+i))}

@@ -70,6 +70,20 @@ func (c *consensus) wiped(node string) {
 	c.nodes[node] = new(promises)
 }
 
+// restart forgets the cluster, because a new one takes its place.
+func (c *consensus) restart() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for node := range c.nodes {
+		c.nodes[node] = new(promises)
+	}
+	clear(c.ballots)
+	clear(c.leaders)
+	clear(c.entries)
+	clear(c.committed)
+	c.lastTerm, c.last = 0, position{}
+}
+
 func (c *consensus) storedTerm(node string, term uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,3 +28,13 @@ func (d *dice) upTo(limit time.Duration) time.Duration {
 func (d *dice) oneIn(n int) bool { return d.below(n) == 0 }
 
 func oneOf[T any](d *dice, choices ...T) T { return choices[d.below(len(choices))] }
+
+// shuffled returns the choices in a random order.
+func shuffled[T any](d *dice, choices []T) []T {
+	order := slices.Clone(choices)
+	for i := range order {
+		j := d.below(i + 1)
+		order[i], order[j] = order[j], order[i]
+	}
+	return order
+}

@@ -7,6 +7,8 @@
 //	steps.go, events.go       the meaning of each step, and the events that a step can wait for
 //	disk.go                   what the nodes use instead of fsync; package simnet replaces their sockets
 //	damage.go, smalldisk.go   damaged payload files, and a disk that really fills up
+//	clocks.go                 wrong clocks, and log time after their correction
+//	rebuild.go                restores, recoveries and resets, by mistake and by the manual
 //	machine.go                starting, stopping and crashing a node
 //	clients.go, ledger.go     the workload, and the safety rules that its results must obey
 //	copies.go                 which machines have a good copy of each message
@@ -24,6 +26,6 @@
 //   - A crashed process cannot reach the network, a client, or the disk that the machine's next
 //     process uses.
 //   - The schedule respects the product's assumptions: a quorum of nodes retains its data, each payload
-//     has an intact copy, and at most one clock is wrong. A step that would break an assumption does
-//     nothing.
+//     has an intact copy, and a quorum of the clocks agrees. A step that would break an assumption
+//     does nothing.
 package sim

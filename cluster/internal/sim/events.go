@@ -287,7 +287,9 @@ func (f *observedFSM) Apply(entry *raft.Log) any {
 		return result
 	}
 	m.run.consensus.applying(m.name, f.applied, entry)
-	f.applied = entry.Index
+	if f.applied = entry.Index; m.run.reference.ended.Load() {
+		return result
+	}
 	if hash := m.run.replay(entry); m.running() == p {
 		if s := p.Status(); s.AppliedIndex == entry.Index && s.Hash != hash {
 			m.run.violate(ruleStates, "the state of %s at index %d does not follow from the log", m.name, entry.Index)

@@ -36,7 +36,8 @@ func Generate(seed uint64) Schedule {
 	// damage. The steps that damage files leave one intact copy of each message that g.Producers send. They do
 	// not track the messages of publishers and tenant workers, so they could destroy every copy of such a
 	// message.
-	if g.Spill == 0 {
+	damagesPayloads := g.Spill > 0
+	if !damagesPayloads {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
 		g.explore()
@@ -50,6 +51,11 @@ func Generate(seed uint64) Schedule {
 	}
 	if g.dice = newDice(seed, 5); g.Voters >= 3 && g.oneIn(2) {
 		g.badLink()
+	}
+	g.dice = newDice(seed, 6)
+	if g.Rebuild = g.pick("", byRecovery, byRestore); !damagesPayloads {
+		g.write("check")
+		oneOf(g.dice, lastRounds...)(g)
 	}
 	return g.Schedule
 }
@@ -236,6 +242,36 @@ func (g *generator) badLink() {
 			"refuse it leader; refuse leader it", "refuse it leader; refuse leader it", "delay it 700ms"))
 		g.write("wait %v; heal; wait %v", g.span(50*time.Millisecond, time.Second, 3*time.Second), g.span(50*time.Millisecond, time.Second))
 	}
+}
+
+// lastRounds lists functions that each add a round in which two kinds of trouble meet.
+var lastRounds = []func(*generator){
+	func(g *generator) { // A voter is restored or recovered by mistake. It waits, or serves if it starts before all others.
+		g.write("keep-backup; wait %v; await %s any 2s", g.span(2*time.Second), g.pick("ack", "write", "fsync"))
+		g.write("%s", g.pick("wait 1ms", "power all; wait 3s"))
+		g.write("%s it; start it; wait %v; start all; wait 3s", g.pick(byRestore, byRecovery), g.span(time.Second))
+		g.write("%s; wait 3s; serve; check", g.pick("power all; start it; start all", "kill leader; start it", "isolate leader; wait 3s; reconnect"))
+	},
+	func(g *generator) { // Most clocks jump ahead and are corrected, and the leader changes meanwhile.
+		g.write("step-clocks %v; wait %v; slew 6s", g.between(15*time.Second, 25*time.Second), g.span(3*time.Second))
+		g.write("%s; slew 6s; check", g.pick("kill leader; start it", "transfer follower", "power all; start all"))
+	},
+	func(g *generator) { // An overloaded leader is deposed, and must cope with the next overload when it leads again.
+		g.write("swamp 4s; wait %v; await write leader 1s; %s; wait 3s", g.span(3*time.Second), g.deposition())
+		g.write("check; transfer it; wait 1s; check")
+		if g.Voters >= 3 {
+			g.write("overload; check")
+		}
+	},
+	func(g *generator) { // A leader is deposed before it has applied some receives, and must deliver when it leads again.
+		g.write("slow-apply leader %v; crowd; wait %v; %s; wait 3s", g.between(50*time.Millisecond, 500*time.Millisecond), g.span(time.Second/2), g.deposition())
+		g.write("check; transfer it; wait 1s; drain; check")
+	},
+}
+
+// deposition returns steps that depose the leader "it" without ending its process.
+func (g *generator) deposition() string {
+	return g.pick("isolate it", "cut it others", "cut others it", "transfer others")
 }
 
 // eventSteps lists functions that each add steps to cause an event and wait for it.

@@ -31,6 +31,8 @@ type ledger struct {
 	voters   int    // the minimum number of voters that the cluster can have now
 	acks     uint64 // the number of acks that clients know to have succeeded
 
+	step time.Duration // how far most clocks were set ahead
+
 	hasMirrors bool
 }
 
@@ -95,6 +97,12 @@ func (l *ledger) expectVoters(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.voters = n
+}
+
+func (l *ledger) allowStep(step time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.step = step
 }
 
 // acknowledge records that a client was told that a message is stored.
@@ -193,7 +201,7 @@ func (l *ledger) read(node string, before, got counts) {
 func (l *ledger) granted(r fsm.Result, begun, ended time.Time) (leases []*lease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if at := time.UnixMilli(r.AtMs); at.Before(begun.Add(-maxTimeError)) || at.After(ended.Add(maxTimeError)) {
+	if at := time.UnixMilli(r.AtMs); at.Before(begun.Add(-maxTimeError)) || at.After(ended.Add(maxTimeError+l.step)) {
 		l.violate(ruleTime, "a receive at %v has the log time %v", ended.UTC(), at.UTC())
 	}
 	for _, d := range r.Deliveries {
@@ -240,6 +248,13 @@ func (l *ledger) releasing(leases []*lease) {
 	defer l.mu.Unlock()
 	for _, released := range leases {
 		released.released = true
+	}
+}
+
+// endLeases records that a rebuild has ended all leases.
+func (l *ledger) endLeases() {
+	for _, m := range l.all() {
+		l.releasing(m.leases)
 	}
 }
 

@@ -69,6 +69,9 @@ type machine struct {
 	payloads payloadCache // likewise for the payload files
 	last     *process     // the most recent process, which may have ended
 
+	astray bool     // The data belongs to another cluster than the one that the rules follow.
+	stray  *process // the process that runs on such data, or nil
+
 	current    atomic.Pointer[process] // the process that clients can reach
 	faults     atomic.Pointer[conditions]
 	lastLogged atomic.Uint64 // the index of the last log entry that the machine wrote
@@ -170,6 +173,10 @@ func (p *process) Write(line []byte) (int, error) {
 // held down.
 func (m *machine) start() {
 	if m.role == spare || m.heldDown || m.running() != nil {
+		return
+	}
+	if m.astray {
+		m.startAstray()
 		return
 	}
 	m.crash(false) // Clean up the last process, which may have exited by itself.
@@ -277,6 +284,7 @@ func (p *process) shutdown() error {
 // fsynced. Goroutines cannot be killed, so crash cuts the old node off and lets it shut down in the
 // background. The machine continues with a copy of its data directory.
 func (m *machine) crash(powerLoss bool) {
+	m.stopAstray()
 	if p := m.current.Load(); p != nil {
 		synctest.Wait()
 		p.replayApplied()
@@ -302,7 +310,13 @@ func (m *machine) crash(powerLoss bool) {
 // wipe gives the machine an empty data directory and a new role.
 func (m *machine) wipe(r role) {
 	m.crash(false)
-	m.dir, m.unsynced, m.payloads, m.damaged = m.run.newDir(m.name), nil, payloadCache{}, false
+	m.dir = m.run.newDir(m.name)
+	m.forget(r)
+}
+
+// forget records that the machine has no data, and gives it a new role.
+func (m *machine) forget(r role) {
+	m.unsynced, m.payloads, m.damaged, m.astray = nil, payloadCache{}, false, false
 	m.become(r)
 	m.run.ledger.wiped(m.name)
 	m.run.consensus.wiped(m.name)

@@ -31,8 +31,10 @@ func (r *run) check() {
 }
 
 func (r *run) settle() bool {
+	r.undoMistakes()
 	r.heal()
 	ok := r.pauseClients() &&
+		r.endStep() &&
 		r.eventually(r.finishRemovals) &&
 		r.eventually(r.ensureQueues) &&
 		r.eventually(r.ensureMirrors) &&
@@ -72,9 +74,12 @@ func checkWithout(m *machine, _ Step) {
 
 // finish ends a simulation with a final audit. Every message that was stored or whose send was
 // acknowledged must be delivered, and repeating a send with the same deduplication key must return the
-// original message id.
+// original message id. That holds also after the rebuild that the setup asks for.
 func (r *run) finish() {
 	if !r.settle() {
+		return
+	}
+	if r.Rebuild != "" && r.isUndamaged() && !r.rebuild() {
 		return
 	}
 	auditor := &client{run: r}

@@ -20,8 +20,10 @@ import (
 type reference struct {
 	violate func(broken rule, format string, args ...any)
 
-	skewed atomic.Bool // A clock has been wrong in this run.
-	scarce atomic.Bool // A node may have been short of disk or memory, so the leader may refuse or reduce commands.
+	skewed atomic.Bool  // A clock has been wrong in this run.
+	scarce atomic.Bool  // A node may have been short of disk or memory, so the leader may refuse or reduce commands.
+	ended  atomic.Bool  // The cluster was rebuilt, and the reference does not follow the new one.
+	stepMs atomic.Int64 // how far most clocks were set ahead, until log time is right again
 
 	mu        sync.Mutex
 	machine   *fsm.Machine
@@ -45,9 +47,16 @@ func newReference(violate func(rule, string, ...any)) *reference {
 // slackMs returns how far log time may be from the true time.
 func (f *reference) slackMs() int64 {
 	if f.skewed.Load() {
-		return maxTimeError.Milliseconds()
+		return maxTimeError.Milliseconds() + f.stepMs.Load()
 	}
 	return 0
+}
+
+// lead returns how far the log time of the last entry is ahead of the true time.
+func (f *reference) lead() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return time.Until(time.UnixMilli(f.machine.NowMs()))
 }
 
 // modeled reports whether the model needs a command. It is too slow for the backlogs of the other clients, but
@@ -188,7 +197,7 @@ func (r *run) during(request func()) *window {
 // replayApplied replays an entry that is in the node's state, and so visible to clients, although the node's
 // Apply has not returned.
 func (p *process) replayApplied() {
-	if e := p.applying.Load(); e != nil && p.alive() && p.Status().AppliedIndex == e.Index {
+	if e := p.applying.Load(); e != nil && p.alive() && !p.machine.run.reference.ended.Load() && p.Status().AppliedIndex == e.Index {
 		p.machine.run.replay(e)
 	}
 }

@@ -40,6 +40,7 @@ const (
 	ruleElection rule = "election" // The faults of a single follower cause no election.
 	ruleFailover rule = "failover" // Sends succeed again soon after the leader has failed.
 	ruleRestart  rule = "restart"  // A node stops when asked, starts again, and never fails permanently.
+	ruleRebuild  rule = "rebuild"  // The commands on data directories succeed, and a mistaken one stops no node.
 	ruleCrash    rule = "crash"    // No node panics.
 	ruleHang     rule = "hang"     // Simulated time keeps advancing, and every step of the schedule ends.
 	ruleSchedule rule = "schedule" // Every step of the schedule can be carried out.
@@ -86,6 +87,7 @@ type run struct {
 	// Only the step that is being executed from the simulation's script (the [Schedule]) uses these fields.
 	clients *clients
 	blocked *blockedPoll
+	backup  []byte   // the backup that a restore uses
 	it      *machine // the most recently selected machine, which a schedule can refer to as "it"
 	small   *machine // the machine that has a small disk, or nil
 	calm    bool     // No fault has been injected since the schedule last checked the cluster.

@@ -45,6 +45,7 @@ type Setup struct {
 	Payload       int           // the largest payload size, in bytes
 	Spill         int64         // how many bytes of payloads a node keeps in memory; 0 means all
 	Bolt          bool          // The log is in Bolt instead of the WAL.
+	Rebuild       string        // how the cluster is rebuilt before the final audit: "recover", "restore" or "" for not at all
 	FreeMiB       uint64        // the free space of each disk; below 2,048, a leader is too short of space to keep old log entries for a node that is down
 }
 
@@ -70,6 +71,7 @@ func (s *Setup) flags() *flag.FlagSet {
 	f.Int64Var(&s.Spill, "spill", 0, "")
 	f.Uint64Var(&s.FreeMiB, "free-mib", 1<<20, "")
 	f.BoolVar(&s.Bolt, "bolt", false, "")
+	f.StringVar(&s.Rebuild, "rebuild", "", "")
 	return f
 }
 
@@ -98,7 +100,7 @@ func (s Schedule) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster -seed %d -voters %d -link %v -fsync %v -producers %d -consumers %d -publishers %d -tenant-workers %d -think %v -payload %d -spill %d -free-mib %d -bolt=%v",
 		s.Seed, s.Voters, s.Link, s.Fsync, s.Producers, s.Consumers, s.Publishers, s.TenantWorkers, s.Think, s.Payload, s.Spill, s.FreeMiB, s.Bolt)
-	fmt.Fprintf(&b, " -mirrors %d -explorers %d -burst %d -mbit %d -tls=%v\n", s.Mirrors, s.Explorers, s.Burst, s.Mbit, s.TLS)
+	fmt.Fprintf(&b, " -mirrors %d -explorers %d -burst %d -mbit %d -tls=%v -rebuild=%s\n", s.Mirrors, s.Explorers, s.Burst, s.Mbit, s.TLS, s.Rebuild)
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)
 	}
@@ -142,6 +144,8 @@ func parseSetup(words []string) (s Setup, err error) {
 		return s, fmt.Errorf("-voters must be 1 to %d", maxMachines)
 	case s.Link <= 0 || s.Fsync <= 0 || s.Think <= 0 || s.Payload <= 0:
 		return s, errors.New("-link, -fsync, -think and -payload must be positive")
+	case s.Rebuild != "" && s.Rebuild != byRecovery && s.Rebuild != byRestore:
+		return s, errors.New("-rebuild must be recover or restore")
 	}
 	return s, nil
 }

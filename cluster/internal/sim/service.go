@@ -42,23 +42,25 @@ func (r *run) recoverSpeed(Step) {
 	}
 }
 
-// overload offers three times what the slowest supported links carry, in batches of small writes.
+// An overload is three times what the slowest supported links carry, in batches of small writes.
+const (
+	linkCapacity                 = minMbit * 1_000_000 / 8
+	overloadItems, overloadBytes = 20, 6000
+	overloadPause                = overloadItems * overloadBytes * time.Second / (3 * linkCapacity)
+)
+
+// overload offers an overload, and checks how the cluster copes.
 func (r *run) overload(Step) {
-	const (
-		capacity     = minMbit * 1_000_000 / 8
-		items, bytes = 20, 6000
-		requests     = 400
-		pause        = items * bytes * time.Second / (3 * capacity)
-	)
+	const requests = 400
 	r.limitLinks(minMbit)
 	defer r.limitLinks(r.Mbit)
 	r.calm = false
 	var stored, unknown, failedAcks atomic.Int64
 	var clients sync.WaitGroup
-	write, begun := staleWrite(bytes), time.Now()
+	write, begun := staleWrite(overloadBytes), time.Now()
 	for range requests {
 		clients.Go(func() {
-			for _, out := range (&client{run: r}).do(slices.Repeat([]fsm.Command{write}, items)...) {
+			for _, out := range (&client{run: r}).do(slices.Repeat([]fsm.Command{write}, overloadItems)...) {
 				if out.Err == nil {
 					stored.Add(1)
 				} else if errors.Is(out.Err, fsm.ErrUnknown) {
@@ -71,12 +73,50 @@ func (r *run) overload(Step) {
 				failedAcks.Add(1)
 			}
 		})
-		time.Sleep(pause)
+		time.Sleep(overloadPause)
 	}
 	clients.Wait()
-	used := float64(stored.Load()*bytes) / time.Since(begun).Seconds() / capacity
-	if used < 0.8 || 100*unknown.Load() >= requests*items || failedAcks.Load() > 0 {
+	used := float64(stored.Load()*overloadBytes) / time.Since(begun).Seconds() / linkCapacity
+	if used < 0.8 || 100*unknown.Load() >= requests*overloadItems || failedAcks.Load() > 0 {
 		r.violate(ruleService, "under overload, writes used %.0f%% of the links, %d of %d had an unknown outcome, and %d acks failed",
-			100*used, unknown.Load(), requests*items, failedAcks.Load())
+			100*used, unknown.Load(), requests*overloadItems, failedAcks.Load())
+	}
+}
+
+// swamp limits the links, and offers an overload for the step's duration while the schedule goes on.
+func (r *run) swamp(s Step) {
+	r.limitLinks(minMbit)
+	r.calm, r.slowed, r.tenure = false, true, nil
+	write := staleWrite(overloadBytes)
+	r.operators.Go(func() {
+		for end := time.Now().Add(s.Duration); time.Now().Before(end); time.Sleep(overloadPause) {
+			r.operators.Go(func() { (&client{run: r}).do(slices.Repeat([]fsm.Command{write}, overloadItems)...) })
+		}
+	})
+}
+
+// crowd stores a few messages, and has more consumers than that ask for one each while the schedule goes on.
+func (r *run) crowd(Step) {
+	const messages, consumers = 10, 30
+	sent := make([]*message, messages)
+	for i := range sent {
+		sent[i] = r.ledger.newMessage(0, false)
+	}
+	(&client{run: r}).send(sent)
+	for range consumers {
+		r.operators.Go(func() {
+			c := &client{run: r}
+			time.Sleep(r.dice.upTo(time.Second / 2))
+			for leases := c.receive(queues[0], 1); len(leases) > 0; time.Sleep(retryPause) {
+				leases = c.ackOnce(leases)
+			}
+		})
+	}
+}
+
+// drain pauses the clients, and requires that the current leader delivers every message.
+func (r *run) drain(Step) {
+	if r.pauseClients() && r.eventually((&client{run: r}).drain) {
+		r.clients = startClients(r)
 	}
 }

@@ -32,6 +32,9 @@ var verbs = map[string]verb{
 	"overload":      {"", (*run).overload},
 	"reconnect":     {"", func(r *run, _ Step) { r.healLinks() }},
 	"steady":        {"DURATION", (*run).steady},
+	"swamp":         {"DURATION", (*run).swamp},
+	"crowd":         {"", (*run).crowd},
+	"drain":         {"", (*run).drain},
 	"burst":         {"", (*run).burst},
 	"backup":        {"NODES", each(backUp)},
 	"move":          {"", (*run).move},
@@ -55,6 +58,9 @@ var verbs = map[string]verb{
 	"fill-quota": {"NODES", condition(func(c *conditions, _ Step) { c.noSpace = true })},
 	"clock":      {"NODES DURATION", fault(skewClock)},
 
+	"step-clocks": {"DURATION", (*run).stepClocks},
+	"slew":        {"DURATION", (*run).slew},
+
 	"small-disk":  {"NODES", fault(shrinkDisk)},
 	"flip":        {"NODES", (*run).flip},
 	"delete-file": {"NODES", (*run).deleteFile},
@@ -63,6 +69,10 @@ var verbs = map[string]verb{
 	"add":      {"", (*run).add},
 	"remove":   {"NODES", fault(remove)},
 	"replace":  {"NODES", fault(replace)},
+
+	"keep-backup": {"", func(r *run, _ Step) { r.eventually(r.keepBackup) }},
+	byRestore:     {"NODES", byMistake(byRestore)},
+	byRecovery:    {"NODES", byMistake(byRecovery)},
 }
 
 // each returns a function that executes a step of a simulation by calling f for each simulated machine
@@ -205,18 +215,6 @@ func (r *run) count(roles ...role) int {
 	return len(r.where(func(m *machine) bool { return slices.Contains(roles, m.role) }))
 }
 
-func (r *run) hasWrongClock() bool {
-	return slices.ContainsFunc(r.machines, func(m *machine) bool { return m.conditions().clock != 0 })
-}
-
-// skewClock sets the machine's clock off by the step's duration. It does nothing if some clock is already
-// wrong, or if there is only one voter.
-func skewClock(m *machine, s Step) {
-	if m.run.count(voter) >= 2 && !m.run.hasWrongClock() {
-		m.injectFault(func(c *conditions) { c.clock = s.Duration })
-	}
-}
-
 func (r *run) add(Step) {
 	if i := slices.IndexFunc(r.machines, func(m *machine) bool { return m.role == spare }); i >= 0 {
 		r.it = r.machines[i]
@@ -250,11 +248,11 @@ func remove(m *machine, _ Step) {
 	}
 }
 
-// replace wipes the data directory of the voter m and restarts it. It does nothing unless the voters that
+// replace wipes or resets the data directory of the voter m and restarts it. It does nothing unless the voters that
 // still have their data would form a quorum, and every message would survive.
 func replace(m *machine, _ Step) {
 	if m.role == voter && m.run.count(voter)-1 > m.run.count(replacing)+1 && m.run.mayLoseAll(m) {
-		m.wipe(replacing)
+		oneOf(m.run.dice, m.wipe, m.resetData)(replacing)
 		m.start()
 	}
 }

@@ -176,7 +176,7 @@ func (m *Machine) addsKey(nowMs int64, c *Command) bool {
 	if !ok || q.settings.DedupWindowSeconds == 0 {
 		return false
 	}
-	_, known := q.remembered(c.Key, nowMs)
+	_, known := q.original(c, nowMs)
 	return !known
 }
 

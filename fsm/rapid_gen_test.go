@@ -54,6 +54,9 @@ func (a *author) batch(t *rapid.T, nowMs int64) fsm.Batch {
 		if adopted >= fsm.Permits && seldom(t, "permit", 12) {
 			c.Permit = a.permit(t)
 		}
+		if adopted >= fsm.OtherKeys && c.Op == fsm.OpSend && c.Keyed && c.Attempt == 0 && seldom(t, "second key", 3) {
+			c.OtherKey = oneOf(t, "other key", keys...)
+		}
 		a.remember(c, a.preview.Apply(fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}})[0])
 		b.Commands = append(b.Commands, c)
 	}

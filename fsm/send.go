@@ -57,7 +57,7 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 		if q.settings.DedupWindowSeconds == 0 {
 			return nil, Result{Code: CodeDedupDisabled}
 		}
-		if was, ok := q.remembered(c.Key, m.nowMs); ok {
+		if was, ok := q.original(c, m.nowMs); ok {
 			return nil, Result{Code: CodeDuplicate, ID: MessageID{q.number, was.message}}
 		}
 	}
@@ -76,6 +76,19 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 		r = sp.checkQuotas(c, copies, less)
 	}
 	return q, r
+}
+
+func (c *Command) hasOtherKey() bool {
+	return c.Op == OpSend && c.Keyed && c.Attempt == 0 && c.OtherKey != Fingerprint{}
+}
+
+// original returns the record of the earlier send that a keyed command repeats, if there is one.
+func (q *queue) original(c *Command, nowMs int64) (claim, bool) {
+	was, known := q.remembered(c.Key, nowMs)
+	if !known && c.hasOtherKey() {
+		return q.remembered(c.OtherKey, nowMs)
+	}
+	return was, known
 }
 
 // findDestination returns the queue or topic that a command sends to, ready to be changed.

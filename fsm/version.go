@@ -172,6 +172,9 @@ const (
 
 	// Probations lets suspects share a response once others have been acked; see [Probation].
 	Probations Version = 31
+
+	// OtherKeys adds [Command.OtherKey].
+	OtherKeys Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -239,6 +242,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optStoresVersion != 0 {
 		v = max(v, FencedClaims)
+	}
+	if options&optOtherKey != 0 {
+		v = max(v, OtherKeys)
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)

@@ -36,6 +36,7 @@ const (
 	optCompressed
 	optKeepRetention
 	optStoresVersion
+	optOtherKey
 
 	allOptions = 1<<iota - 1
 )
@@ -52,7 +53,7 @@ func (o optionSet) when(used bool) optionSet {
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
-		return c.messageOptions() | optAttempt.when(c.isAttempt())
+		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optOtherKey.when(c.hasOtherKey())
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
 	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:
@@ -148,6 +149,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optStoresVersion != 0 {
 		dst = binary.AppendUvarint(dst, c.StoresVersion)
 	}
+	if set&optOtherKey != 0 {
+		dst = append(dst, c.OtherKey[:]...)
+	}
 	return dst
 }
 
@@ -210,6 +214,9 @@ func (d *decoder) options(c *Command) {
 	}
 	if set&optStoresVersion != 0 {
 		c.StoresVersion = d.Uvarint()
+	}
+	if set&optOtherKey != 0 {
+		copy(c.OtherKey[:], d.Fixed(len(c.OtherKey)))
 	}
 	d.expect(set != 0 && set == c.options())
 }

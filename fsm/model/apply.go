@@ -423,8 +423,10 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	case c.Keyed && q.settings.DedupWindowSeconds == 0:
 		return nil, refuse(fsm.CodeDedupDisabled)
 	}
-	if holder, ok := q.holderOf(c.Key); c.Keyed && ok {
-		return nil, fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: holder}}
+	for _, key := range keysOf(c) {
+		if holder, ok := q.holderOf(key); ok {
+			return nil, fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: holder}}
+		}
 	}
 	if q.draining {
 		return nil, refuse(fsm.CodeQueueDeleting)
@@ -433,6 +435,17 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 		return nil, r
 	}
 	return q, fsm.Result{}
+}
+
+// keysOf returns the deduplication keys that make a send a duplicate.
+func keysOf(c *fsm.Command) []fsm.Fingerprint {
+	switch {
+	case !c.Keyed:
+		return nil
+	case c.Op == fsm.OpSend && c.Attempt == 0 && c.OtherKey != fsm.Fingerprint{}:
+		return []fsm.Fingerprint{c.Key, c.OtherKey}
+	}
+	return []fsm.Fingerprint{c.Key}
 }
 
 // full checks whether a send would exceed the spool's quotas. If the same command also removes a message,

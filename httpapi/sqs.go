@@ -45,9 +45,9 @@ var (
 	// the "all" field, or at least one scope in the "orAny" field.
 	sqsScopes = [...]struct{ all, orAny Scope }{
 		sqs.Send: {all: ScopeSend}, sqs.Receive: {all: ScopeReceive}, sqs.Move: {all: ScopeSend | ScopeReceive}, sqs.Admin: {all: ScopeAdmin},
-		sqs.Look:               {ScopeRead, ScopeSend | ScopeReceive}, // The send or receive scope is enough, because producers and workers look up their queues before they start.
-		sqs.EnsureTopic:        {ScopeAdmin, ScopeSend | ScopeReceive},
-		sqs.EnsureSubscription: {ScopeAdmin, ScopeReceive},
+		sqs.Look:          {ScopeRead, ScopeSend | ScopeReceive}, // The send or receive scope is enough, because producers and workers look up their queues before they start.
+		sqs.Setup:         {ScopeAdmin, ScopeSend | ScopeReceive},
+		sqs.ConsumerSetup: {ScopeAdmin, ScopeReceive},
 	}
 	capital = regexp.MustCompile("[A-Z]")
 )

@@ -17,12 +17,11 @@ const (
 	Move                  // requires both the send scope and the receive scope
 	Look                  // requires the read, send or receive scope
 	Admin                 // requires the admin scope
-	// EnsureTopic and EnsureSubscription require the admin scope only if the action has to create something,
-	// because messaging frameworks repeat these actions whenever an application starts. If the topic already
-	// exists, the send or receive scope is enough. If the subscription already exists, the receive scope is
-	// enough.
-	EnsureTopic
-	EnsureSubscription
+	// Setup and ConsumerSetup require the admin scope only if the action has to create or change something,
+	// because messaging frameworks repeat these actions whenever an application starts. Otherwise the send or
+	// receive scope is enough for Setup, and the receive scope for ConsumerSetup.
+	Setup
+	ConsumerSetup
 )
 
 // Action is one operation of the API.
@@ -62,16 +61,16 @@ var Actions = []Action{
 	{Name: "ChangeMessageVisibility", Native: "renew", Access: Receive, run: visibilityChange.single},
 	{Name: "ChangeMessageVisibilityBatch", Native: "settle_batch", Access: Receive, result: true, run: visibilityChange.batch},
 
-	{Name: "CreateQueue", Native: "queue_create", Access: Admin, subject: byName, result: true, run: createQueue},
+	{Name: "CreateQueue", Native: "queue_create", Access: Setup, subject: byName, result: true, run: createQueue},
 	{Name: "GetQueueUrl", Native: "queue_get", Access: Look, subject: byName, result: true, run: getQueueURL},
 	{Name: "DeleteQueue", Native: "queue_delete", Access: Admin, run: deleteQueue},
 	{Name: "PurgeQueue", Native: "job_put", Access: Receive, run: purgeQueue},
 	{Name: "GetQueueAttributes", Native: "queue_get", Access: Look, result: true, run: getQueueAttributes},
-	{Name: "SetQueueAttributes", Native: "queue_update", Access: Admin, run: setQueueAttributes},
+	{Name: "SetQueueAttributes", Native: "queue_update", Access: Setup, run: setQueueAttributes},
 	{Name: "ListQueues", Native: "queues_list", Access: Look, subject: noQueue, result: true, run: listQueues},
 	{Name: "ListDeadLetterSourceQueues", Native: "queues_list", Access: Look, result: true, run: listDeadLetterSourceQueues},
 
-	{Name: "TagQueue", Native: "queue_update", Access: Admin, run: tagQueue},
+	{Name: "TagQueue", Native: "queue_update", Access: Setup, run: tagQueue},
 	{Name: "UntagQueue", Native: "queue_update", Access: Admin, run: untagQueue},
 	{Name: "ListQueueTags", Native: "queue_get", Access: Look, result: true, run: listQueueTags},
 
@@ -88,20 +87,20 @@ var OtherActions = []Action{
 	{Service: wire.SNS, Name: "Publish", Native: "publish", Access: Send, subject: byTopicARN, result: true, run: publishMessage},
 	{Service: wire.SNS, Name: "PublishBatch", Native: "publish_batch", Access: Send, subject: byTopicARN, result: true, run: publishBatch},
 
-	{Service: wire.SNS, Name: "CreateTopic", Native: "topic_create", Access: EnsureTopic, subject: byTopicName, result: true, run: createTopic},
+	{Service: wire.SNS, Name: "CreateTopic", Native: "topic_create", Access: Setup, subject: byTopicName, result: true, run: createTopic},
 	{Service: wire.SNS, Name: "DeleteTopic", Native: "topic_delete", Access: Admin, subject: byTopicARN, run: deleteTopic},
 	{Service: wire.SNS, Name: "GetTopicAttributes", Native: "topic_get", Access: Look, subject: byTopicARN, result: true, run: getTopicAttributes},
-	{Service: wire.SNS, Name: "SetTopicAttributes", Native: "topic_update", Access: Admin, subject: byTopicARN, run: setTopicAttributes},
+	{Service: wire.SNS, Name: "SetTopicAttributes", Native: "topic_update", Access: Setup, subject: byTopicARN, run: setTopicAttributes},
 	{Service: wire.SNS, Name: "ListTopics", Native: "topics_list", Access: Look, subject: noTopic, result: true, run: listTopics},
 
-	{Service: wire.SNS, Name: "Subscribe", Native: "subscribe", Access: EnsureSubscription, subject: byTopicARN, result: true, run: subscribe},
+	{Service: wire.SNS, Name: "Subscribe", Native: "subscribe", Access: ConsumerSetup, subject: byTopicARN, result: true, run: subscribe},
 	{Service: wire.SNS, Name: "Unsubscribe", Native: "unsubscribe", Access: Admin, subject: bySubscriptionARN, run: unsubscribe},
 	{Service: wire.SNS, Name: "GetSubscriptionAttributes", Native: "topic_get", Access: Look, subject: bySubscriptionARN, result: true, run: getSubscriptionAttributes},
-	{Service: wire.SNS, Name: "SetSubscriptionAttributes", Native: "subscribe", Access: Admin, subject: bySubscriptionARN, run: setSubscriptionAttributes},
+	{Service: wire.SNS, Name: "SetSubscriptionAttributes", Native: "subscribe", Access: ConsumerSetup, subject: bySubscriptionARN, run: setSubscriptionAttributes},
 	{Service: wire.SNS, Name: "ListSubscriptions", Native: "topics_list", Access: Look, subject: noTopic, result: true, run: listSubscriptions},
 	{Service: wire.SNS, Name: "ListSubscriptionsByTopic", Native: "topic_get", Access: Look, subject: byTopicARN, result: true, run: listSubscriptionsByTopic},
 
-	{Service: wire.SNS, Name: "TagResource", Native: "topic_update", Access: Admin, subject: byResourceARN, result: true, run: tagTopic},
+	{Service: wire.SNS, Name: "TagResource", Native: "topic_update", Access: Setup, subject: byResourceARN, result: true, run: tagTopic},
 	{Service: wire.SNS, Name: "UntagResource", Native: "topic_update", Access: Admin, subject: byResourceARN, result: true, run: untagTopic},
 	{Service: wire.SNS, Name: "ListTagsForResource", Native: "topic_get", Access: Look, subject: byResourceARN, result: true, run: listTopicTags},
 

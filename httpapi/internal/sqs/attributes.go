@@ -269,6 +269,13 @@ func setQueueAttributes(c *Call) *wire.Error {
 	if err != nil {
 		return err
 	}
+	if !c.Caller.Admin {
+		q, err := c.readQueue(c.Queue)
+		if err != nil {
+			return err
+		}
+		return unlessDifferent(c.differentAttribute(q, given))
+	}
 	err = c.update(func(next *metadata, patch *fsm.Patch) *wire.Error {
 		next.ModifiedAtMs = time.Now().UnixMilli()
 		return c.applyAttributes(given, next, patch)

@@ -78,11 +78,11 @@ type Report struct {
 	proposed   bool // whether [Call.do] has proposed a command
 }
 
-// FoundExisting reports whether a successful call asked for a queue, topic or subscription that existed
+// FoundExisting reports whether a successful call asked for a queue, topic or subscription as it was
 // already. Frameworks make such calls to look up a URL or an ARN, some of them before each message.
 func (c *Call) FoundExisting() bool {
 	a := c.Action
-	return a != nil && !c.proposed && (a.Access == EnsureTopic || a.Access == EnsureSubscription || a.Name == "CreateQueue")
+	return a != nil && !c.proposed && (a.Access == Setup || a.Access == ConsumerSetup)
 }
 
 // These are the values in Report.Items for the batch entries that succeeded.

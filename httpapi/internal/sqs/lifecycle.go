@@ -1,7 +1,6 @@
 package sqs
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -33,7 +32,7 @@ func createQueue(c *Call) *wire.Error {
 	if command.Metadata, err = meta.encode(0); err != nil {
 		return err
 	}
-	if err := c.create(&command, given, meta.Tags); err != nil {
+	if err := c.create(&command, given, sortedPairs(meta.Tags)); err != nil {
 		return err
 	}
 	c.catchUp()
@@ -44,13 +43,15 @@ func createQueue(c *Call) *wire.Error {
 // create proposes the command that creates a queue. It also succeeds if the queue already exists with the
 // given attributes and tags. It tries to read the queue first, because a cluster that is out of capacity
 // would reject the command even if the queue exists.
-func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) *wire.Error {
+func (c *Call) create(command *fsm.Command, attributes map[string]string, tags []wire.Pair) *wire.Error {
 	for c.hasTime() {
 		switch q, err := c.readQueue(c.Queue); {
 		case err == nil:
 			return c.compare(q, attributes, tags)
 		case err != errNoQueue:
 			return err
+		case !c.Caller.Admin:
+			return errNeedsAdmin("queue")
 		}
 		switch result, err := c.do(command); {
 		case result.Code == fsm.CodeRetentionLimit && attributes[attrRetention] == "":
@@ -62,20 +63,15 @@ func (c *Call) create(command *fsm.Command, attributes, tags map[string]string) 
 	return errConflict
 }
 
-func (c *Call) compare(q queue, attributes, tags map[string]string) *wire.Error {
+func (c *Call) compare(q queue, attributes map[string]string, tags []wire.Pair) *wire.Error {
 	if q.State != fsm.QueueActive {
 		return wire.QueueDeletedRecently.Errorf("A queue with this name is draining, and will be deleted with its last message. Nothing was changed. Retry after that.")
 	}
-	current := c.attributesOf(q)
-	for _, name := range slices.Sorted(maps.Keys(attributes)) {
-		if !sameAttribute(name, attributes[name], current[name]) {
-			return wire.QueueNameExists.Errorf("A queue already exists with the same name and a different value for attribute %s. Nothing was changed. Use SetQueueAttributes to change it.", name)
-		}
+	if name := c.differentAttribute(q, attributes); name != "" {
+		return wire.QueueNameExists.Errorf("A queue already exists with the same name and a different value for attribute %s. Nothing was changed. Use SetQueueAttributes to change it.", name)
 	}
-	for key, value := range tags {
-		if was, ok := q.meta.Tags[key]; !ok || was != value {
-			return wire.QueueNameExists.Errorf("A queue already exists with the same name and different tags. Nothing was changed. Use TagQueue to change them.")
-		}
+	if q.meta.differentTag(tags) != "" {
+		return wire.QueueNameExists.Errorf("A queue already exists with the same name and different tags. Nothing was changed. Use TagQueue to change them.")
 	}
 	return nil
 }

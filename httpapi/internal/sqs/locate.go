@@ -69,11 +69,14 @@ func (c *Call) enter(address string) (name string, err *wire.Error) {
 	default:
 		err = c.enterAccount(spool)
 	}
+	if err != nil && isAccount(spool) && (err == errNoQueue || err == errForeignSpool) {
+		err = err.Kind.Errorf("%s %s", err.Message, hintAccount)
+	}
 	return name, err
 }
 
 func (c *Call) locateName() (err *wire.Error) {
-	creates := c.Action.Access == Admin
+	creates := c.Action.Access == Setup
 	if path := c.queuePath(); path != "" {
 		if creates || c.Action.subject == noQueue {
 			return wire.InvalidAction.Errorf("The action %s is not valid at a queue's path. Nothing was changed. Send it to the path /.", c.Action.Name)
@@ -146,13 +149,20 @@ func (c *Call) queueOfARN(arn string) (string, *wire.Error) {
 	return native, nil
 }
 
+const hintAccount = "If the URL has your account number at AWS, start every node with --sqs-account and that number."
+
+// isAccount reports whether a part of a URL or an ARN is an account id, rather than the name of a spool.
+func isAccount(text string) bool {
+	return len(text) == len(defaultAccount) && strings.Trim(text, "0123456789") == ""
+}
+
 // enterAccount sets c.Spool to the spool that a queue URL identifies. The parameter account comes from
 // that URL, and may be either the spool's AWS account id or the spool's name.
 func (c *Call) enterAccount(account string) (err *wire.Error) {
 	switch {
 	case !fsm.ValidName(account):
 		return errNoQueue
-	case len(account) != len(defaultAccount) || strings.Trim(account, "0123456789") != "":
+	case !isAccount(account):
 		c.Spool = account
 		return nil
 	case c.Caller.Spools == nil:

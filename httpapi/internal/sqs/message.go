@@ -47,7 +47,7 @@ func checkContent(e *wire.Entry, maxBytes int) *wire.Error {
 		return wire.InvalidMessageContents.Errorf("The message body has invalid characters, so it was not stored. " +
 			"It must be UTF-8 text of #x9, #xA, #xD, #x20 to #xD7FF, #xE000 to #xFFFD and #x10000 to #x10FFFF. Encode other data in base64.")
 	}
-	if err := checkAttributes(e.MessageAttributes, maxAttributes); err != nil {
+	if err := checkAttributes(e.MessageAttributes, maxAttributes, validAttributeName); err != nil {
 		return err
 	}
 	for i := range e.MessageSystemAttributes {
@@ -63,13 +63,13 @@ func checkContent(e *wire.Entry, maxBytes int) *wire.Error {
 }
 
 // checkAttributes checks the sorted attributes of a message.
-func checkAttributes(attributes []wire.Attribute, limit int) *wire.Error {
+func checkAttributes(attributes []wire.Attribute, limit int, validName func(string) bool) *wire.Error {
 	if len(attributes) > limit {
 		return invalid("The message has %d attributes, but at most %d are allowed", len(attributes), limit)
 	}
 	for i := range attributes {
 		a := &attributes[i]
-		if !validAttributeName(a.Name) {
+		if !validName(a.Name) {
 			return invalid("The message attribute name %s is invalid: it must be 1 to %d letters, digits, underscores, hyphens and single inner periods, and must not start with the reserved AWS. or Amazon. prefix",
 				wire.Quote(a.Name), maxAttributeNameLength)
 		}

@@ -160,7 +160,7 @@ func (c *Call) planPublish(t topic, e *wire.Entry, command *fsm.Command) (err *w
 		if dedupID == "" {
 			dedupID = contentDedupID(e)
 		}
-		command.Keyed, command.Key = true, fifoKey(t.meta.Attributes[attrThroughputScope] == "MessageGroup", e.MessageGroupID.Value, dedupID)
+		c.setTopicKeys(command, t, e.MessageGroupID.Value, dedupID)
 	}
 	command.Envelope, err = c.envelopeOf(e, dedupID)
 	if c.givenARN != "" && slices.ContainsFunc(t.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.SNSEnvelope }) {
@@ -184,7 +184,7 @@ func checkPublished(e *wire.Entry, maxBytes int) *wire.Error {
 	case e.Subject.Set && (subject == "" || utf8.RuneCountInString(subject) > maxSubjectLength || !wire.ValidText(subject) || strings.ContainsFunc(subject, unicode.IsControl)):
 		return invalid("The Subject must be 1 to %d characters, without line breaks or control characters", maxSubjectLength)
 	}
-	err := checkAttributes(e.MessageAttributes, fsm.MaxAttributes)
+	err := checkAttributes(e.MessageAttributes, fsm.MaxAttributes, validPublishedName)
 	for i := 0; err == nil && i < len(e.MessageAttributes); i++ {
 		if a := &e.MessageAttributes[i]; a.DataType == typeString+".Array" && !isScalarArray(a.StringValue) {
 			err = invalid("The message attribute %s must be a JSON array of strings, numbers, true, false or null", wire.Quote(a.Name))
@@ -194,6 +194,17 @@ func checkPublished(e *wire.Entry, maxBytes int) *wire.Error {
 		return &wire.Error{Kind: wire.ParameterValueInvalid, Message: err.Message}
 	}
 	return nil
+}
+
+// validPublishedName also accepts the reserved attributes with which a publisher instructs the SMS and mobile
+// subscribers of a topic at AWS. They have no effect here.
+func validPublishedName(name string) bool {
+	for _, prefix := range [...]string{"AWS.SNS.SMS.", "AWS.MM.SMS.", "AWS.SNS.MOBILE."} {
+		if rest, reserved := strings.CutPrefix(name, prefix); reserved {
+			return len(name) <= maxAttributeNameLength && validAttributeName(rest)
+		}
+	}
+	return validAttributeName(name)
 }
 
 func isScalarArray(text string) bool {

@@ -30,6 +30,7 @@ type metadata struct {
 	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The queue's VisibilityTimeout is 0. The native lease timeout is then set to 1 second, because 0 would mean that leases never expire.
 	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
 	ChecksTags     bool              `json:"checksTags,omitempty"`     // A repeated CreateTopic fails if the topic lacks its tags.
+	ScopeChanged   bool              `json:"scopeChanged,omitempty"`   // The topic has had another FifoThroughputScope.
 }
 
 // clone returns a copy that may be changed.

@@ -194,7 +194,7 @@ func (c *Call) planSend(q queue, e *wire.Entry, command *fsm.Command) *wire.Erro
 		if dedupID, err = fifoDedupID(q, e); err != nil {
 			return err
 		}
-		command.Keyed, command.Key = true, fifoKey(q.meta.DedupByGroup, e.MessageGroupID.Value, dedupID)
+		c.setQueueKeys(command, q, e.MessageGroupID.Value, dedupID)
 	case e.MessageDeduplicationID.Set:
 		return invalid("The parameter MessageDeduplicationId is valid for FIFO queues only")
 	default:
@@ -247,12 +247,3 @@ func contentDedupID(e *wire.Entry) string {
 }
 
 var errNoDedupID = invalid("Each message needs a MessageDeduplicationId, because the queue does not have ContentBasedDeduplication enabled")
-
-// fifoKey converts a deduplication id to a deduplication key. If byGroup is set, the key also covers the
-// group. Otherwise it equals the key that the native API derives from the same string.
-func fifoKey(byGroup bool, group, dedupID string) fsm.Fingerprint {
-	if byGroup {
-		return fsm.FingerprintOf(string(appendField(nil, group)) + dedupID)
-	}
-	return fsm.FingerprintOf(dedupID)
-}

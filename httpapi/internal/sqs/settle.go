@@ -16,6 +16,12 @@ const (
 var (
 	errHandleExpired = invalid("The receipt handle has expired, because the message's visibility timeout ended; the message will be delivered again")
 	errMessageGone   = invalid("Message does not exist or is not available for visibility timeout change")
+
+	// staleEntry looks like ReceiptHandleIsInvalid to clients. Metrics count it as they count the single action's error.
+	staleEntry = &wire.Kind{
+		Shape: wire.ReceiptHandleIsInvalid.Shape, Code: wire.ReceiptHandleIsInvalid.Code, Status: wire.ReceiptHandleIsInvalid.Status,
+		Outcome: wire.InvalidParameterValue.Outcome,
+	}
 )
 
 func (s settlement) single(c *Call) *wire.Error {
@@ -35,10 +41,17 @@ func (s settlement) batch(c *Call) *wire.Error {
 	if err == nil {
 		err = batchError(items, true)
 	}
-	if err == nil {
-		c.writeBatch(items, func(*item) {})
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range items {
+		// At AWS, the entry of a batch has another code for these than the single action. Clients ignore that code.
+		if it := &items[i]; it.err == errHandleExpired || it.err == errMessageGone {
+			it.err = &wire.Error{Kind: staleEntry, Message: it.err.Message}
+		}
+	}
+	c.writeBatch(items, func(*item) {})
+	return nil
 }
 
 func (s settlement) run(c *Call, items []item) *wire.Error {

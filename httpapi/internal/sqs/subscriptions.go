@@ -113,6 +113,9 @@ func setSubscriptionAttributes(c *Call) *wire.Error {
 		if s == nil {
 			return nil, errNoSubscription
 		}
+		if !c.Caller.Admin {
+			return nil, unlessDifferent(differentSetting(given, c.settingsOf(s), subscriptionDefaults))
+		}
 		if err := c.checkRedrive(given[attrRedrive]); err != nil {
 			return nil, err
 		}

@@ -40,6 +40,13 @@ func tagQueue(c *Call) *wire.Error {
 	if len(c.Request.Tags) == 0 {
 		return missing("Tags")
 	}
+	if !c.Caller.Admin {
+		q, err := c.readQueue(c.Queue)
+		if err != nil {
+			return err
+		}
+		return unlessDifferent(q.meta.differentTag(c.Request.Tags))
+	}
 	return c.update(func(next *metadata, _ *fsm.Patch) *wire.Error { return addTags(next, c.Request.Tags) })
 }
 

@@ -188,8 +188,19 @@ func setTopicAttributes(c *Call) *wire.Error {
 	if err != nil {
 		return err
 	}
+	if !c.Caller.Admin {
+		t, err := c.readTopic(c.Topic)
+		if err != nil {
+			return err
+		}
+		defaults := c.attributesOfTopic(topic{t.TopicStats, new(metadata)})
+		maps.Copy(defaults, topicDefaults)
+		return unlessDifferent(differentSetting(given, c.attributesOfTopic(t), defaults))
+	}
 	return c.updateTopic(func(next *metadata) *wire.Error {
+		wasByGroup := next.topicDedupsByGroup()
 		next.set(given)
+		next.ScopeChanged = next.ScopeChanged || next.topicDedupsByGroup() != wasByGroup
 		return nil
 	})
 }

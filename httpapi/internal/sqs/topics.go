@@ -197,6 +197,13 @@ func asTaggedResource(err *wire.Error) *wire.Error {
 }
 
 func tagTopic(c *Call) *wire.Error {
+	if !c.Caller.Admin {
+		t, err := c.readTopic(c.Topic)
+		if err != nil {
+			return err
+		}
+		return unlessDifferent(t.meta.differentTag(c.Request.Tags))
+	}
 	return c.updateTopic(func(next *metadata) *wire.Error { return addTopicTags(next, c.Request.Tags) })
 }
 

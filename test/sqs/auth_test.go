@@ -193,6 +193,7 @@ func TestEachActionNeedsItsScope(t *testing.T) {
 		parameters[name] = value
 	}
 	readers, receivers := []string{"read", "send", "receive", "send receive"}, []string{"receive", "send receive"}
+	setUp := []string{"admin", "send", "receive", "send receive"} // The queue exists, and has the attribute already.
 	permitted := map[string][]string{
 		"SendMessage": {"send", "send receive"}, "SendMessageBatch": {"send", "send receive"},
 		"ReceiveMessage": receivers, "DeleteMessage": receivers, "DeleteMessageBatch": receivers,
@@ -200,7 +201,7 @@ func TestEachActionNeedsItsScope(t *testing.T) {
 		"PurgeQueue": receivers, "CancelMessageMoveTask": receivers, "StartMessageMoveTask": {"send receive"},
 		"GetQueueUrl": readers, "ListQueues": readers, "GetQueueAttributes": readers, "ListQueueTags": readers, "ListDeadLetterSourceQueues": readers,
 		"ListMessageMoveTasks": readers,
-		"CreateQueue":          {"admin"}, "SetQueueAttributes": {"admin"}, "TagQueue": {"admin"}, "UntagQueue": {"admin"}, "DeleteQueue": {"admin"},
+		"CreateQueue":          setUp, "SetQueueAttributes": setUp, "TagQueue": {"admin"}, "UntagQueue": {"admin"}, "DeleteQueue": {"admin"},
 	}
 	for _, scopes := range []string{"send", "receive", "send receive", "read", "admin"} {
 		key := s.newKey(scopes)

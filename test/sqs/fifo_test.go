@@ -100,7 +100,8 @@ func TestFIFODeduplicationByGroup(t *testing.T) {
 	q.sendKeyed("3", "other", "bc")
 	q.sendKeyed("repeat", "a", "bc")
 	q.set("DeduplicationScope", "queue")
-	q.sendKeyed("4", "after", "bc") // Not a duplicate: despite the change above, the queue still deduplicates per group, as it did when it was created.
+	q.sendKeyed("4", "after", "bc") // The earlier sends with this id hold it only for their groups.
+	q.sendKeyed("repeat", "later", "bc")
 	q.receive(10, "1", "2", "3", "4")
 }
 

@@ -236,6 +236,10 @@ var ServerBugs = []Bug{{
 	Rules: []string{"progress", "backup"},
 	Edits: []Edit{{"cluster/internal/repair/logcopies.go", "replica.BatchesBetween(r.cfg.Store.Log, first, last).NeededPaced(", disabled}},
 }, {
+	Name: "log-time-freezes", Breaks: "log time stands still after the clocks were set back",
+	Rules: []string{"time", "progress"},
+	Edits: []Edit{{"cluster/internal/replica/slewing.go", "return s.slewedAt(time.Now()).UnixMilli()", "if BUG { return s.appliedMs }; OLD"}},
+}, {
 	Name: "missing-file-stops-the-cluster", Breaks: "a voter gets only whole snapshots while another is down, which a leader with a missing file cannot send",
 	Rules: []string{"progress"},
 	Edits: []Edit{{"cluster/internal/repair/outline.go", "return !r.isOldVoter(to) || r.surveyWithout(to).outlinesOldVoter()", "if BUG { return !r.isOldVoter(to) && r.surveyWithout(to).allReachable }; OLD"}},
@@ -313,6 +317,10 @@ var ServerBugs = []Bug{{
 	Name: "removal-leaves-half-of-the-voters", Breaks: "a voter is removed although only half of the others are running",
 	Rules: []string{"service"},
 	Edits: []Edit{{"cluster/internal/membership/change.go", "return healthy > voters/2", "OLD || BUG && voters > 0 && 2*healthy == voters"}},
+}, {
+	Name: "replaced-quorum-retires", Breaks: "a node without a leader retires for a restored node, although its quorum is intact",
+	Rules: []string{"restart"},
+	Edits: []Edit{{"cluster/internal/meeting/retire.go", "remaining > len(v.Voters)/2", disabled}},
 }, {
 	Name: "replay-discloses-other-leases", Breaks: "a repeated receive also returns the leases of other receive keys",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"exclusive"},

@@ -248,7 +248,7 @@ func (g *generator) badLink() {
 var lastRounds = []func(*generator){
 	func(g *generator) { // A voter is restored or recovered by mistake. It waits, or serves if it starts before all others.
 		g.write("keep-backup; wait %v; await %s any 2s", g.span(2*time.Second), g.pick("ack", "write", "fsync"))
-		g.write("%s", g.pick("wait 1ms", "power all; wait 3s"))
+		g.write("%s", g.pick("power all; wait 3s", "power all; wait 3s", "wait 1ms"))
 		g.write("%s it; start it; wait %v; start all; wait 3s", g.pick(byRestore, byRecovery), g.span(time.Second))
 		g.write("%s; wait 3s; serve; check", g.pick("power all; start it; start all", "kill leader; start it", "isolate leader; wait 3s; reconnect"))
 	},

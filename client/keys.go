@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"net/http"
-	"strings"
 	"time"
 )
 
@@ -70,21 +69,8 @@ func (c *Client) Keys(ctx context.Context) ([]Key, error) {
 	return page.Items, err
 }
 
-// DeleteKey revokes a key. It is like [Client.RevokeKey], without the list of nodes.
+// DeleteKey revokes a key.
 func (c *Client) DeleteKey(ctx context.Context, id string) error {
-	_, err := c.RevokeKey(ctx, id)
+	_, err := c.do(ctx, call{effect: once, method: http.MethodDelete, path: keysPath + "/" + id, read: noBody(http.StatusNoContent)})
 	return err
-}
-
-// RevokeKey revokes a key, and returns the nodes that may not have learned of that yet. While such a node
-// cannot reach the leader, it still accepts the key for stale reads and for the http steps of channels.
-func (c *Client) RevokeKey(ctx context.Context, id string) (uninformed []string, err error) {
-	a, err := c.do(ctx, call{effect: once, method: http.MethodDelete, path: keysPath + "/" + id, read: noBody(http.StatusNoContent)})
-	if err != nil {
-		return nil, err
-	}
-	if nodes := a.header.Get("Spooler-Uninformed-Nodes"); nodes != "" {
-		uninformed = strings.Split(nodes, ", ")
-	}
-	return uninformed, nil
 }

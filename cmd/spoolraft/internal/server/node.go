@@ -86,7 +86,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
-	n.broker = &declaring{Node: member}
+	n.broker = startDeclaring(ctx, member, all.queues, config.Logger)
 	n.channels = host.Start(host.Config{
 		Node: n.broker, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Start, Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: config.Logger, Tracer: config.Tracer,
@@ -95,7 +95,6 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	var scheduling context.Context
 	scheduling, n.stopSchedules = context.WithCancel(context.Background())
 	go schedules.Run(scheduling)
-	go n.broker.declare(ctx, all.queues, config.Logger)
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))

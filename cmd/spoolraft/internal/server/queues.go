@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,8 +27,18 @@ const (
 // topics.
 type declaring struct {
 	*cluster.Node
-	declared atomic.Bool
-	held     atomic.Pointer[heldTopics]
+	declared   atomic.Bool
+	held       atomic.Pointer[heldTopics]
+	firstRound chan struct{} // closed once every file has been tried
+}
+
+// startDeclaring applies the files in the background. Until each has been tried, any of them may be refused, so
+// all declared topics are held.
+func startDeclaring(ctx context.Context, node *cluster.Node, files []declaration, logger *slog.Logger) *declaring {
+	d := &declaring{Node: node, firstRound: make(chan struct{})}
+	d.held.Store(allTopics(files))
+	go d.declare(ctx, files, logger)
+	return d
 }
 
 var errDeclaring = errors.New("the queues declared in files are still being created")
@@ -45,6 +56,8 @@ func (d *declaring) Ready() error {
 // create the queue. It also retries a file that the cluster has refused, for example because of a quota.
 func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog.Logger) {
 	logged := map[string]string{} // the last cause that was logged for each file
+	endRound := sync.OnceFunc(func() { close(d.firstRound) })
+	defer endRound()
 	for queues := all; len(queues) > 0; {
 		var waiting []declaration
 		var causes []error
@@ -58,6 +71,7 @@ func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog
 			}
 		}
 		d.held.Store(topicsToHold(all, waiting, causes))
+		endRound()
 		// No file succeeded in this round, so an operator has to act. Report ready anyway. The files may be
 		// waiting for a rolling upgrade, which would stall if this node stayed unready.
 		if len(waiting) == len(queues) && ctx.Err() == nil {

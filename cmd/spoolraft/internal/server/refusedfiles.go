@@ -40,6 +40,24 @@ func (r *refusal) Error() string {
 // a subscribed queue was refused. A producer can repeat a publish, but nothing brings back a missed copy.
 type heldTopics map[string]error
 
+// allTopics holds every declared topic, or returns nil if there are none.
+func allTopics(files []declaration) *heldTopics {
+	held := heldTopics{}
+	for _, file := range files {
+		if file.topic != nil {
+			held[file.name] = fsm.NotAppliedError(errDeclaring.Error())
+		}
+	}
+	return held.orNil()
+}
+
+func (h heldTopics) orNil() *heldTopics {
+	if len(h) == 0 {
+		return nil
+	}
+	return &h
+}
+
 // topicsToHold returns the declared topics whose queues are missing because of a refusal, or nil if there are
 // none. causes[i] is the reason why the file waiting[i] could not be applied.
 func topicsToHold(all, waiting []declaration, causes []error) *heldTopics {
@@ -62,13 +80,11 @@ func topicsToHold(all, waiting []declaration, causes []error) *heldTopics {
 		}
 		if i := slices.IndexFunc(file.topic.subscriptions, func(s fsm.Subscriber) bool { return missing[s.Queue] != nil }); i >= 0 {
 			queue := file.topic.subscriptions[i].Queue
-			held[file.name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v", queue, missing[queue]))
+			held[file.name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v; "+
+				"remove that cause, or remove the file and restart this node", queue, missing[queue]))
 		}
 	}
-	if len(held) == 0 {
-		return nil
-	}
-	return &held
+	return held.orNil()
 }
 
 // errorOf returns the error of a command that publishes to a held topic, and nil for any other command.
@@ -83,9 +99,27 @@ func (h *heldTopics) errorOf(c *fsm.Command) error {
 	return nil
 }
 
+// refusalOf returns the error of a publish to a held topic. At a node that has just started, it first waits for
+// the first round of files, which usually releases the topic.
+func (d *declaring) refusalOf(ctx context.Context, c *fsm.Command) error {
+	if d.held.Load().errorOf(c) == nil {
+		return nil
+	}
+	select {
+	case <-d.firstRound:
+	case <-ctx.Done():
+	}
+	return d.held.Load().errorOf(c)
+}
+
 // Do is like [cluster.Node.Do], but refuses a publish to a held topic.
 func (d *declaring) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
-	if err := d.held.Load().errorOf(c); err != nil {
+	if d.held.Load() == nil {
+		return d.Node.Do(ctx, c)
+	}
+	waiting, cancel := context.WithTimeout(ctx, declareWait)
+	defer cancel()
+	if err := d.refusalOf(waiting, c); err != nil {
 		return fsm.Result{}, err
 	}
 	return d.Node.Do(ctx, c)
@@ -93,14 +127,21 @@ func (d *declaring) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) 
 
 // DoAll is like [cluster.Node.DoAll], but refuses the publishes to held topics.
 func (d *declaring) DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome {
-	held := d.held.Load()
-	if held == nil {
+	if d.held.Load() == nil {
 		return d.Node.DoAll(ctx, cs)
 	}
-	others := d.Node.DoAll(ctx, slices.DeleteFunc(slices.Clone(cs), func(c fsm.Command) bool { return held.errorOf(&c) != nil }))
+	waiting, cancel := context.WithTimeout(ctx, declareWait)
+	defer cancel()
 	outcomes := make([]fsm.Outcome, len(cs))
+	var allowed []fsm.Command
 	for i := range cs {
-		if outcomes[i].Err = held.errorOf(&cs[i]); outcomes[i].Err == nil {
+		if outcomes[i].Err = d.refusalOf(waiting, &cs[i]); outcomes[i].Err == nil {
+			allowed = append(allowed, cs[i])
+		}
+	}
+	others := d.Node.DoAll(ctx, allowed)
+	for i := range outcomes {
+		if outcomes[i].Err == nil {
 			outcomes[i], others = others[0], others[1:]
 		}
 	}

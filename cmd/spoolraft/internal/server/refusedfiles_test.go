@@ -18,10 +18,11 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &declaring{Node: startMember(t)}
+	node := startMember(t)
+	broker := node.Do
 	do := func(c fsm.Command) (fsm.Code, error) {
 		c.Spool = fsm.DefaultSpool
-		r, err := d.Do(t.Context(), &c)
+		r, err := broker(t.Context(), &c)
 		return r.Code, err
 	}
 	setQuota := func(queues uint64) {
@@ -31,7 +32,11 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 	}
 	setQuota(1)
 	_, _ = do(fsm.Command{Op: fsm.OpCreateTopic, Topic: "old", TopicPatch: &fsm.TopicPatch{}})
-	go d.declare(t.Context(), files, discardLog)
+	d := startDeclaring(t.Context(), node, files, discardLog)
+	broker = d.Do
+	if code, err := do(fsm.Command{Op: fsm.OpSend, Topic: "old"}); !errors.Is(err, fsm.ErrNotApplied) {
+		t.Errorf("a publish before the files were tried got code %d and %v", code, err)
+	}
 	await.Until(t, "the node is ready", func() bool { return d.Ready() == nil })
 
 	topics := []string{"new", "unaffected", "old"}

@@ -140,6 +140,7 @@ func putDocument(c *request) *problem {
 	}
 	if c.op.documentKind == fsm.ChannelDocument {
 		c.s.channels.Await(c.document, result.Version)
+		c.awaitSpread()
 	}
 	if getDocument(c) != nil {
 		// The change was applied, but reading it back failed. Do not send the read's own error response, because
@@ -152,6 +153,9 @@ func putDocument(c *request) *problem {
 func deleteDocument(c *request) *problem {
 	if _, p := c.do(&fsm.Command{Op: fsm.OpDeleteDocument, Kind: c.op.documentKind, Name: c.document}); p != nil {
 		return p
+	}
+	if c.op.documentKind == fsm.ChannelDocument {
+		c.awaitSpread()
 	}
 	c.respond(http.StatusNoContent)
 	return nil

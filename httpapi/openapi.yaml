@@ -178,7 +178,7 @@ paths:
       responses:
         "204":
           description: The spool was deleted.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Uninformed-Nodes: { $ref: "#/components/headers/UninformedNodes" } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -2128,7 +2128,7 @@ paths:
       responses:
         "200":
           description: The saved channel.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Uninformed-Nodes: { $ref: "#/components/headers/UninformedNodes" } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Channel" }
@@ -2173,7 +2173,7 @@ paths:
       responses:
         "204":
           description: It was deleted.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Uninformed-Nodes: { $ref: "#/components/headers/UninformedNodes" } }
         "400": { $ref: "#/components/responses/BadConfig" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/ChannelForbidden" }
@@ -2799,8 +2799,8 @@ components:
       schema: { type: string, enum: ["true", "false"] }
     UninformedNodes:
       description: |
-        The nodes that may not have learned of the change, separated by commas. While such a node cannot reach the leader, it still
-        accepts the key's earlier permissions for stale reads and for the http steps of channels.
+        The nodes that may not have learned of the change, separated by commas. Until such a node reaches the leader again, it
+        uses the earlier API keys and channels for stale reads and for the http steps of channels.
       schema: { type: string, example: "n2, n3" }
     MessageId:
       description: The id of the message.

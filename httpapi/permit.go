@@ -68,7 +68,7 @@ func (c *request) confirmKey() *problem {
 	return c.withdrawn
 }
 
-// headerUninformed lists the nodes that may not know yet that an API key was changed or revoked.
+// headerUninformed lists the nodes that may not know yet that an API key or a channel has changed.
 const headerUninformed = "Spooler-Uninformed-Nodes"
 
 // spreader is an optional extension of [Broker]. Package cluster documents its method.
@@ -76,7 +76,7 @@ type spreader interface {
 	Uninformed(ctx context.Context) []string
 }
 
-// awaitSpread waits until all nodes know of a change to the API keys, and names those that do not.
+// awaitSpread waits until all nodes know of a change of permissions, and names those that do not.
 func (c *request) awaitSpread() {
 	if node, ok := c.s.broker.(spreader); ok {
 		if nodes := node.Uninformed(context.Background()); len(nodes) > 0 {

@@ -30,6 +30,7 @@ func deleteSpool(c *request) *problem {
 	if p != nil {
 		return p
 	}
+	c.awaitSpread()
 	c.respond(http.StatusNoContent)
 	return nil
 }

@@ -55,6 +55,11 @@ func (c *Checker) Confirm(ctx context.Context) error {
 	if permit.Of(ctx) == nil {
 		return nil
 	}
+	if deadline, ok := ctx.Deadline(); ok { // A leader that hangs must leave the work most of its time.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4)
+		defer cancel()
+	}
 	for again := raftview.NewBackoff(); time.Since(c.startedAt) < c.cfg.LeaderWait; {
 		if changed := c.cfg.Raft.Changed(); c.reachesLeader() || !again.Wait(ctx, changed) {
 			break

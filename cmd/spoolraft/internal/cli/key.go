@@ -198,12 +198,6 @@ own credentials. The nodes need --sqs-keys.`,
 // such as "db" could match the start of another key's id by chance.
 const minIDPrefix = 6
 
-const warnUninformed = `Warning: these nodes may not have learned of the revocation: %s.
-While such a node runs and cannot reach the leader, the key can still read messages there with
-consistency=stale, and run the http steps of channels. If the key has leaked, stop or reconnect
-these nodes. Run spoolraft cluster status to see their state.
-`
-
 func keyRevokeCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
@@ -235,12 +229,8 @@ still accepts the key for stale reads.`,
 		default:
 			return Failure{fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), args[0])}
 		}
-		uninformed, err := api.RevokeKey(c.Context(), found[0].ID)
-		if err != nil {
+		if err := api.DeleteKey(c.Context(), found[0].ID); err != nil {
 			return err
-		}
-		if len(uninformed) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), warnUninformed, strings.Join(uninformed, ", "))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was revoked.\n", found[0].Name)
 		return outputError(err)

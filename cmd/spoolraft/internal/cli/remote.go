@@ -54,6 +54,12 @@ func (r *remote) command(c *cobra.Command, run func(*cobra.Command, *client.Clie
 	return r.spoolless(c, run)
 }
 
+const warnUninformed = `Warning: these nodes may not have learned of the change: %s.
+Until such a node reaches the leader again, it uses the earlier API keys and channels to serve
+reads with consistency=stale, and to run the http steps of channels. If a key or a secret has
+leaked, stop or reconnect these nodes. Run spoolraft cluster status to see their state.
+`
+
 // spoolless sets up a command that needs no --spool flag. It adds the connection flags to c, and makes c
 // create a client and pass it to the function run. If c gets the wrong number of arguments, the error
 // shows its usage line.
@@ -80,6 +86,9 @@ func (r *remote) spoolless(c *cobra.Command, run func(*cobra.Command, *client.Cl
 			return err
 		}
 		err = run(c, api, given)
+		if nodes := r.answer.uninformed.Load(); nodes != nil {
+			fmt.Fprintf(c.ErrOrStderr(), warnUninformed, *nodes)
+		}
 		if errors.Is(err, connectionRefused) {
 			return fmt.Errorf("%w Start the server, or specify another node with --api or SPOOLER_API", err)
 		}
@@ -156,6 +165,8 @@ type responseRecorder struct {
 	// keyed is set if the last receive had a receive key, an idempotency key that makes a receive safe to
 	// repeat. The client omits the key for older clusters.
 	keyed atomic.Bool
+	// uninformed names the nodes that may have missed a change of permissions, if a response has listed any.
+	uninformed atomic.Pointer[string]
 
 	trusting *http.Transport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
 }
@@ -185,7 +196,13 @@ func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 		a.keyed.Store(r.URL.Query().Has("receiveKey"))
 	}
 	res, err := next.RoundTrip(r)
-	if err == nil && res.Header.Get("Content-Type") != "application/octet-stream" {
+	if err != nil {
+		return nil, err
+	}
+	if nodes := res.Header.Get("Spooler-Uninformed-Nodes"); nodes != "" {
+		a.uninformed.Store(&nodes)
+	}
+	if res.Header.Get("Content-Type") != "application/octet-stream" {
 		body := new(bytes.Buffer) // Each response gets its own buffer, because a command may have concurrent requests.
 		a.body.Store(body)
 		res.Body = struct {
@@ -193,7 +210,7 @@ func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 			io.Closer
 		}{io.TeeReader(res.Body, body), res.Body}
 	}
-	return res, err
+	return res, nil
 }
 
 // printResponse prints the last response as JSON. If err is not nil, it returns err instead.

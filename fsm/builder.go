@@ -209,10 +209,11 @@ func (b *Builder) AddClaim(r ClaimRecord) error {
 	}
 	list.places = nil // Skip indexing for now. endQueue builds the index once the number of keys is known.
 	if q.windowMs() == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
+		r.Group != 0 && (r.Attempts != 0 || b.m.rules < KeyScopes) ||
 		r.ClaimedAtMs < list.newestMs || r.ClaimedAtMs > b.m.nowMs {
 		return errBadKey(q)
 	}
-	if x := (claim{key: r.Key, message: r.Message, atMs: r.ClaimedAtMs}); r.Attempts != 0 {
+	if x := (claim{key: r.Key, message: r.Message, atMs: r.ClaimedAtMs, group: r.Group}); r.Attempts != 0 {
 		q.invocations.add(x, attemptSet(r.Attempts))
 	} else {
 		q.claims.add(x)

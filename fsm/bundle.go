@@ -38,7 +38,7 @@ const bundledOverheadBytes = 22
 //
 //   - There are 2 to [MaxBundled] commands.
 //   - The commands are all acks in one queue, or all sends to one queue.
-//   - No send has a group, a tenant, an attempt number or a second key.
+//   - No send has a group, a tenant, an attempt number or a [KeyScope].
 //   - The commands hold at most maxBytes of data in total.
 func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if len(commands) < 2 || len(commands) > MaxBundled {
@@ -68,7 +68,7 @@ func (c *Command) bundlesWith(first *Command) bool {
 	case c.Op != first.Op || c.Spool != first.Spool:
 		return false
 	case c.Op == OpSend:
-		plainKey := !c.isAttempt() && !c.hasOtherKey()
+		plainKey := !c.isAttempt() && !c.hasScope()
 		return c.Queue == first.Queue && c.Topic == "" && c.saved == 0 && plainKey && c.Envelope.Group() == "" && c.Envelope.Tenant() == ""
 	}
 	return c.Op == OpAck && c.Token.Queue == first.Token.Queue

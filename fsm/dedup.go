@@ -7,10 +7,15 @@ type claim struct {
 	key     Fingerprint
 	message uint64
 	atMs    int64
+	group   uint32 // see [Command.groupMark]
 }
 
 func (c claim) digest() uint64 {
-	return uint64(digest(2).fingerprint(&c.key).word(c.message).word(uint64(c.atMs)))
+	d := digest(2).fingerprint(&c.key).word(c.message).word(uint64(c.atMs))
+	if c.group != 0 {
+		d = d.word(uint64(c.group))
+	}
+	return uint64(d)
 }
 
 // claims holds the deduplication keys of a queue. All keys of a queue have the same window, so they expire
@@ -161,6 +166,7 @@ type claimChunk struct {
 	place    uint64
 	message  uint64
 	atMs     int64
+	groups   *[chunkClaims]uint32 // nil in a chunk that takes only claims without a group
 	keys     [chunkClaims]Fingerprint
 	messages [chunkClaims]uint32
 	millis   [chunkClaims]uint32
@@ -170,10 +176,15 @@ const chunkClaims = 169 // With this many deduplication keys, a claimChunk fills
 
 // put stores x, which records one use of a deduplication key, at the position "place" in the log of keys.
 // It reports false if the position is outside the chunk, or if x's message number or time cannot be stored
-// as a 32-bit offset from the chunk's base values.
+// as a 32-bit offset from the chunk's base values, or if the chunk has no room for x's group.
 func (k *claimChunk) put(place uint64, x claim) bool {
 	i, message, millis := place-k.place, x.message-k.message, uint64(x.atMs-k.atMs)
 	if i >= chunkClaims || message != uint64(uint32(message)) || millis != uint64(uint32(millis)) {
+		return false
+	}
+	if k.groups != nil {
+		k.groups[i] = x.group
+	} else if x.group != 0 {
 		return false
 	}
 	k.keys[i], k.messages[i], k.millis[i] = x.key, uint32(message), uint32(millis)
@@ -182,12 +193,21 @@ func (k *claimChunk) put(place uint64, x claim) bool {
 
 func (k *claimChunk) at(place uint64) claim {
 	i := place - k.place
-	return claim{key: k.keys[i], message: k.message + uint64(k.messages[i]), atMs: k.atMs + int64(k.millis[i])}
+	x := claim{key: k.keys[i], message: k.message + uint64(k.messages[i]), atMs: k.atMs + int64(k.millis[i])}
+	if k.groups != nil {
+		x.group = k.groups[i]
+	}
+	return x
 }
 
 func (l *claimLog) push(x claim) {
 	if l.last == nil || !l.last.put(l.tail, x) {
+		// Once a log has groups, its chunks keep room for them. Mixed claims would otherwise leave chunks almost empty.
+		hasGroups := x.group != 0 || l.last != nil && l.last.groups != nil
 		l.last = &claimChunk{place: l.tail, message: x.message, atMs: x.atMs}
+		if hasGroups {
+			l.last.groups = new([chunkClaims]uint32)
+		}
 		l.last.put(l.tail, x)
 		l.chunks.Set(l.tail, l.last)
 	}

@@ -228,7 +228,7 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 	return func(yield func(ClaimRecord) bool) {
 		for c := range s.q.claims.log.all {
-			if !yield(ClaimRecord{Key: c.key, Message: c.message, ClaimedAtMs: c.atMs}) {
+			if !yield(ClaimRecord{Key: c.key, Message: c.message, ClaimedAtMs: c.atMs, Group: c.group}) {
 				return
 			}
 		}

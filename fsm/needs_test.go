@@ -73,7 +73,7 @@ func everyCargo() []cargo {
 		{"saved", 29, sends, func(c *fsm.Command) { c.Payload = repetitive; *c = *c.Compressed() }},
 		{"KeepRetention", 30, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepRetention, c.Reason = true, "why" }},
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
-		{"OtherKey", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.OtherKey = true, 0, aKey() }},
+		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},

@@ -373,13 +373,13 @@ func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) *
 // record (a [claim]) of the same key may still exist. From log version [SparingSweeps] on, that record
 // stays until [queue.sweep] reaches it. Under earlier versions, this method first removes that record and
 // all older ones, of which there can be millions.
-func (q *queue) remember(key Fingerprint, number uint64, nowMs int64) {
+func (q *queue) remember(x claim) {
 	if q.rules < SparingSweeps {
-		for _, stale := q.claims.get(key); stale; _, stale = q.claims.get(key) {
+		for _, stale := q.claims.get(x.key); stale; _, stale = q.claims.get(x.key) {
 			q.claims.pop()
 		}
 	}
-	q.claims.add(claim{key: key, message: number, atMs: nowMs})
+	q.claims.add(x)
 }
 
 // resume advances the machine's clock after an outage. The clients that sent the last entries before the

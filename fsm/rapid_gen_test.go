@@ -54,8 +54,8 @@ func (a *author) batch(t *rapid.T, nowMs int64) fsm.Batch {
 		if adopted >= fsm.Permits && seldom(t, "permit", 12) {
 			c.Permit = a.permit(t)
 		}
-		if adopted >= fsm.OtherKeys && c.Op == fsm.OpSend && c.Keyed && c.Attempt == 0 && seldom(t, "second key", 3) {
-			c.OtherKey = oneOf(t, "other key", keys...)
+		if adopted >= fsm.KeyScopes && c.Op == fsm.OpSend && c.Keyed && c.Attempt == 0 && seldom(t, "scope", 2) {
+			c.Scope = &fsm.KeyScope{OtherKey: oneOf(t, "other key", keys...), Unmarked: seldom(t, "unmarked", 2), Revision: oneOf[uint64](t, "revision", 0, 0, 1)}
 		}
 		a.remember(c, a.preview.Apply(fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}})[0])
 		b.Commands = append(b.Commands, c)

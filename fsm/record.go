@@ -135,6 +135,8 @@ type ClaimRecord struct {
 	// an ordinary key. Bit n−1 is set if a send with attempt number n was applied. Bit 16 is set once two
 	// different requests have used the key.
 	Attempts uint32
+	// Group is a hash of the message's group if the send had a [KeyScope], and otherwise 0.
+	Group uint32
 }
 
 // DocumentRecord is a saved document, such as a connector, an API key or a channel's

@@ -58,6 +58,9 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 			return nil, Result{Code: CodeDedupDisabled}
 		}
 		if was, ok := q.original(c, m.nowMs); ok {
+			if q.outdates(c) {
+				return nil, Result{Code: CodeVersionConflict}
+			}
 			return nil, Result{Code: CodeDuplicate, ID: MessageID{q.number, was.message}}
 		}
 	}
@@ -76,19 +79,6 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 		r = sp.checkQuotas(c, copies, less)
 	}
 	return q, r
-}
-
-func (c *Command) hasOtherKey() bool {
-	return c.Op == OpSend && c.Keyed && c.Attempt == 0 && c.OtherKey != Fingerprint{}
-}
-
-// original returns the record of the earlier send that a keyed command repeats, if there is one.
-func (q *queue) original(c *Command, nowMs int64) (claim, bool) {
-	was, known := q.remembered(c.Key, nowMs)
-	if !known && c.hasOtherKey() {
-		return q.remembered(c.OtherKey, nowMs)
-	}
-	return was, known
 }
 
 // findDestination returns the queue or topic that a command sends to, ready to be changed.
@@ -146,7 +136,7 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 		m.store(q, number, c, text, payload, c.DelaySeconds, c.Envelope.Group())
 	}
 	if c.Keyed {
-		q.remember(c.Key, number, m.nowMs)
+		q.remember(claim{key: c.Key, message: number, atMs: m.nowMs, group: c.groupMark()})
 	}
 	q.totals.Added++
 	return Result{ID: MessageID{q.number, number}, Targets: targets, Ungrouped: q.coalesces() && c.Envelope.Group() == ""}

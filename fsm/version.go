@@ -173,8 +173,8 @@ const (
 	// Probations lets suspects share a response once others have been acked; see [Probation].
 	Probations Version = 31
 
-	// OtherKeys adds [Command.OtherKey].
-	OtherKeys Version = 31
+	// KeyScopes adds [Command.Scope].
+	KeyScopes Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -243,8 +243,8 @@ func (c *Command) Needs() Version {
 	if options&optStoresVersion != 0 {
 		v = max(v, FencedClaims)
 	}
-	if options&optOtherKey != 0 {
-		v = max(v, OtherKeys)
+	if options&optScope != 0 {
+		v = max(v, KeyScopes)
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)

@@ -36,7 +36,7 @@ const (
 	optCompressed
 	optKeepRetention
 	optStoresVersion
-	optOtherKey
+	optScope
 
 	allOptions = 1<<iota - 1
 )
@@ -53,7 +53,7 @@ func (o optionSet) when(used bool) optionSet {
 func (c *Command) options() optionSet {
 	switch c.Op {
 	case OpSend:
-		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optOtherKey.when(c.hasOtherKey())
+		return c.messageOptions() | optAttempt.when(c.isAttempt()) | optScope.when(c.hasScope())
 	case OpSendInOrder:
 		return optTopic.when(c.Topic != "")
 	case OpCreateQueue, OpUpdateThisQueue, OpUpdateTopic:
@@ -149,8 +149,8 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optStoresVersion != 0 {
 		dst = binary.AppendUvarint(dst, c.StoresVersion)
 	}
-	if set&optOtherKey != 0 {
-		dst = append(dst, c.OtherKey[:]...)
+	if set&optScope != 0 {
+		dst = binary.AppendUvarint(appendBool(append(dst, c.Scope.OtherKey[:]...), c.Scope.Unmarked), c.Scope.Revision)
 	}
 	return dst
 }
@@ -215,8 +215,10 @@ func (d *decoder) options(c *Command) {
 	if set&optStoresVersion != 0 {
 		c.StoresVersion = d.Uvarint()
 	}
-	if set&optOtherKey != 0 {
-		copy(c.OtherKey[:], d.Fixed(len(c.OtherKey)))
+	if set&optScope != 0 {
+		c.Scope = new(KeyScope)
+		copy(c.Scope.OtherKey[:], d.Fixed(len(c.Scope.OtherKey)))
+		c.Scope.Unmarked, c.Scope.Revision = d.Bool(), d.Uvarint()
 	}
 	d.expect(set != 0 && set == c.options())
 }

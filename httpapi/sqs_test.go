@@ -205,6 +205,25 @@ func TestSQSRejectsNothingBecauseOfALaggingNode(t *testing.T) {
 	})
 }
 
+func TestSQSDropsNoOtherGroupAtANodeThatMissedAChangeOfScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newSQSRig(t)
+		message := func(group string) string {
+			return `"MessageBody":"x","MessageDeduplicationId":"same","MessageGroupId":"` + group + `"`
+		}
+		r.ok("SendMessage", `"QueueUrl":"q.fifo",`+message("a"))
+		r.broker.lagging = r.broker.machine.ImageAt(r.broker.nowMs)
+		r.ok("SetQueueAttributes", `"QueueUrl":"q.fifo","Attributes":{"DeduplicationScope":"messageGroup"}`)
+		for range 2 {
+			r.ok("SendMessage", `"QueueUrl":"q.fifo",`+message("b"))
+			batch := r.ok("SendMessageBatch", `"QueueUrl":"q.fifo","Entries":[{"Id":"1",`+message("a")+`},{"Id":"2",`+message("c")+`}]`)
+			if got := r.stored("q:fifo"); got != 3 || len(batch.Successful) != 2 {
+				t.Errorf("%d messages are stored, want one for each of three groups; the batch got %s", got, batch.body)
+			}
+		}
+	})
+}
+
 func TestSQSRepeatsAnUpdateAfterAConflict(t *testing.T) {
 	r := newSQSRig(t)
 	r.broker.intercept = func(*fsm.Command) *fsm.Outcome {

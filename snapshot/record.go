@@ -235,6 +235,9 @@ func appendClaim(dst []byte, c fsm.ClaimRecord, version uint32) []byte {
 	if version >= 4 {
 		dst = appendUvarints(dst, uint64(c.Attempts))
 	}
+	if version >= 8 {
+		dst = appendUvarints(dst, uint64(c.Group))
+	}
 	return dst
 }
 
@@ -466,6 +469,9 @@ func (d *decoder) claim() fsm.ClaimRecord {
 	c.ClaimedAtMs = d.Int63()
 	if d.version >= 4 {
 		c.Attempts = d.Uint32()
+	}
+	if d.version >= 8 {
+		c.Group = d.Uint32()
 	}
 	return c
 }

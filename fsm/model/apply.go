@@ -423,10 +423,11 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	case c.Keyed && q.settings.DedupWindowSeconds == 0:
 		return nil, refuse(fsm.CodeDedupDisabled)
 	}
-	for _, key := range keysOf(c) {
-		if holder, ok := q.holderOf(key); ok {
-			return nil, fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: holder}}
+	if holder, ok := q.originalOf(c); c.Keyed && ok {
+		if scoped(c) && c.Scope.Revision != q.metadata.Revision {
+			return nil, refuse(fsm.CodeVersionConflict)
 		}
+		return nil, fsm.Result{Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: q.number, Message: holder}}
 	}
 	if q.draining {
 		return nil, refuse(fsm.CodeQueueDeleting)
@@ -437,15 +438,21 @@ func (m *Model) target(c *fsm.Command) (*queue, fsm.Result) {
 	return q, fsm.Result{}
 }
 
-// keysOf returns the deduplication keys that make a send a duplicate.
-func keysOf(c *fsm.Command) []fsm.Fingerprint {
-	switch {
-	case !c.Keyed:
-		return nil
-	case c.Op == fsm.OpSend && c.Attempt == 0 && c.OtherKey != fsm.Fingerprint{}:
-		return []fsm.Fingerprint{c.Key, c.OtherKey}
+func scoped(c *fsm.Command) bool {
+	return c.Op == fsm.OpSend && c.Keyed && c.Attempt == 0 && c.Scope != nil
+}
+
+// originalOf returns the number of the message that a keyed send repeats.
+func (q *queue) originalOf(c *fsm.Command) (uint64, bool) {
+	if holder, ok := q.holderOf(c.Key); ok || !scoped(c) {
+		return holder, ok
 	}
-	return []fsm.Fingerprint{c.Key}
+	for _, k := range q.claims {
+		if k.key == c.Scope.OtherKey && len(k.attempts) == 0 {
+			return k.message, k.scoped && k.group == c.Envelope.Group() || !k.scoped && c.Scope.Unmarked
+		}
+	}
+	return 0, false
 }
 
 // full checks whether a send would exceed the spool's quotas. If the same command also removes a message,
@@ -505,7 +512,7 @@ func (m *Model) store(q *queue, c *fsm.Command) *message {
 	m.hide(msg, c.DelaySeconds)
 	q.push(msg)
 	if c.Keyed {
-		q.claims = append(q.claims, claim{key: c.Key, message: q.messagesMade, atMs: m.nowMs})
+		q.claims = append(q.claims, claim{key: c.Key, message: q.messagesMade, atMs: m.nowMs, scoped: scoped(c), group: c.Envelope.Group()})
 	}
 	return msg
 }

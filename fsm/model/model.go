@@ -104,6 +104,8 @@ type claim struct {
 	key     fsm.Fingerprint
 	message uint64
 	atMs    int64
+	scoped  bool // whether the send had a [fsm.KeyScope]
+	group   string
 
 	attempts []uint8 // the [fsm.Command.Attempt] numbers of the sends applied with this key; empty if they had none
 	collided bool    // the same attempt number arrived twice, so two different requests share the key

@@ -108,7 +108,7 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 		t.unrouted++
 	}
 	if c.Keyed {
-		t.claims = append(t.claims, claim{key: c.Key, message: t.messagesMade, atMs: m.nowMs})
+		t.claims = append(t.claims, claim{key: c.Key, message: t.messagesMade, atMs: m.nowMs, scoped: scoped(c), group: c.Envelope.Group()})
 	}
 	return r
 }

@@ -54,6 +54,10 @@ func TestAChangedDeduplicationScopeApplies(t *testing.T) {
 			}
 			send("b", ids[len(ids)-1])
 			stored += map[string]int{"queue": 1, "messageGroup": 2}[scope]
+			if scope == "messageGroup" { // Another group may now use the first id too.
+				send(unique("group"), ids[0])
+				stored++
+			}
 			equal(t, "messages under the scope "+scope, list{int(q.stats().Total), int(copies.stats().Total)}, list{stored, stored})
 		}
 	}

@@ -60,6 +60,9 @@ type Call struct {
 	account  string // see [Adapter.Account]
 	givenARN string // the ARN by which the request names its topic, if any
 	ctx      context.Context
+
+	outdated       bool // whether a send was refused because the metadata had changed
+	distrustsLocal bool // whether sends must be planned from a linearizable read
 }
 
 // Report is what logs and metrics record about a call. It uses the names of the native API.

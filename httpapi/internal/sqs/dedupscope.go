@@ -1,55 +1,60 @@
 package sqs
 
-import "github.com/spoolraft/spoolraft/fsm"
+import (
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
+)
 
 // A FIFO message has one deduplication key for each scope: that of its group, and that of the whole queue or
-// topic. A send stores the key of the scope in force, and also looks up the other. A retry is therefore
-// recognized even if the scope has changed since the first attempt, or if one of the two nodes has not learned
-// of the change.
+// topic. A send stores the key of the scope in force, and names the other in its [fsm.KeyScope].
 
-// wideDomain sets some queue-wide keys apart from the keys of the native API, as [retryDomain] does.
-const wideDomain = "sqs queue scope"
-
-// fifoKeys holds the two keys of a message. The zero value stands for a key that is not looked up.
-type fifoKeys struct{ group, wide fsm.Fingerprint }
-
-// keysOf returns the keys of a message. The wide key is the one that the native API derives from the same string.
-func keysOf(group, dedupID string) fifoKeys {
-	return fifoKeys{fsm.FingerprintOf(string(appendField(nil, group)) + dedupID), fsm.FingerprintOf(dedupID)}
+// fifoScope says how a queue or topic deduplicates.
+type fifoScope struct {
+	byGroup bool
+	// unmarkedWide is set if a wide key without a group's mark may be that of an SQS message in the same group,
+	// which an earlier release has stored.
+	unmarkedWide bool
+	revision     uint64
 }
 
-func (c *Call) setKeys(command *fsm.Command, keys fifoKeys, byGroup bool) {
-	key, other := keys.wide, keys.group
-	if byGroup {
+func (c *Call) scopeOfQueue(q queue) fifoScope {
+	byGroup := q.meta.text(attrDedupScope) == "messageGroup"
+	if c.Rules < fsm.KeyScopes { // The nodes of earlier releases use the scope at creation, and all must agree.
+		byGroup = q.meta.DedupByGroup
+	}
+	return fifoScope{byGroup: byGroup, unmarkedWide: !q.meta.DedupByGroup, revision: q.Metadata.Revision}
+}
+
+func scopeOfTopic(t topic) fifoScope {
+	return fifoScope{byGroup: t.meta.Attributes[attrThroughputScope] == "MessageGroup", revision: t.Metadata.Revision}
+}
+
+// setKeys gives a send its keys. The wide key is the one that the native API derives from the same string.
+func (c *Call) setKeys(command *fsm.Command, s fifoScope, group, dedupID string) {
+	key, other := fsm.FingerprintOf(dedupID), fsm.FingerprintOf(string(appendField(nil, group))+dedupID)
+	if s.byGroup {
 		key, other = other, key
 	}
 	command.Keyed, command.Key = true, key
-	if c.Rules >= fsm.OtherKeys {
-		command.OtherKey = other
+	if c.Rules >= fsm.KeyScopes {
+		command.Scope = &fsm.KeyScope{OtherKey: other, Unmarked: !s.byGroup || s.unmarkedWide, Revision: s.revision}
 	}
 }
 
-// setQueueKeys gives a send to a FIFO queue its keys.
-func (c *Call) setQueueKeys(command *fsm.Command, q queue, group, dedupID string) {
-	keys, byGroup := keysOf(group, dedupID), q.meta.text(attrDedupScope) == "messageGroup"
-	if c.Rules < fsm.OtherKeys { // The nodes of earlier releases use the scope at creation, and all must agree.
-		byGroup = q.meta.DedupByGroup
+// inCurrentScope calls store until the cluster has taken no item for a duplicate by outdated metadata. The
+// items that an earlier call has stored are duplicates in the next.
+func (c *Call) inCurrentScope(items []item, store func([]item) (bool, *wire.Error)) (keyed bool, err *wire.Error) {
+	for {
+		c.outdated = false
+		if keyed, err = store(items); !c.outdated {
+			return keyed, err
+		}
+		if !c.hasTime() {
+			return keyed, wire.ErrUnconfirmed
+		}
+		c.distrustsLocal, c.Duplicates = true, 0
+		for i := range items {
+			items[i].err = nil
+		}
 	}
-	if q.meta.DedupByGroup { // In such a queue, a native send has never hidden an SQS message with the same id.
-		keys.wide = fsm.FingerprintOf(string(appendField(appendField(nil, wideDomain), dedupID)))
-	}
-	c.setKeys(command, keys, byGroup)
-}
-
-// setTopicKeys gives a publish to a FIFO topic its keys.
-func (c *Call) setTopicKeys(command *fsm.Command, t topic, group, dedupID string) {
-	keys, byGroup := keysOf(group, dedupID), t.meta.topicDedupsByGroup()
-	if byGroup && !t.meta.ScopeChanged { // Only a native publish can have stored the wide key.
-		keys.wide = fsm.Fingerprint{}
-	}
-	c.setKeys(command, keys, byGroup)
-}
-
-func (m *metadata) topicDedupsByGroup() bool {
-	return m.Attributes[attrThroughputScope] == "MessageGroup"
 }

@@ -20,7 +20,7 @@ const maxSubjectLength = 100
 func publishMessage(c *Call) *wire.Error {
 	items := []item{{Entry: &c.Request.Entry}}
 	items[0].ID = "" // Only batch entries have an id.
-	if _, err := c.publish(items); err != nil {
+	if _, err := c.inCurrentScope(items, c.publish); err != nil {
 		return err
 	}
 	if items[0].err == nil {
@@ -36,7 +36,7 @@ func publishBatch(c *Call) *wire.Error {
 	if err != nil {
 		return err
 	}
-	keyed, err := c.publish(items)
+	keyed, err := c.inCurrentScope(items, c.publish)
 	if err == nil {
 		err = batchError(items, keyed)
 	}
@@ -60,7 +60,7 @@ func (c *Call) publish(items []item) (keyed bool, err *wire.Error) {
 	commands := make([]fsm.Command, len(items))
 	var t topic
 	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryTopic, Spool: c.Spool, Topic: c.Topic})
-	if failed == nil && local.Code == fsm.CodeOK {
+	if failed == nil && local.Code == fsm.CodeOK && !c.distrustsLocal {
 		t = c.topicOf(&local)
 	}
 	if !t.exists() || c.planPublishes(t, items, commands) != nil {
@@ -160,7 +160,7 @@ func (c *Call) planPublish(t topic, e *wire.Entry, command *fsm.Command) (err *w
 		if dedupID == "" {
 			dedupID = contentDedupID(e)
 		}
-		c.setTopicKeys(command, t, e.MessageGroupID.Value, dedupID)
+		c.setKeys(command, scopeOfTopic(t), e.MessageGroupID.Value, dedupID)
 	}
 	command.Envelope, err = c.envelopeOf(e, dedupID)
 	if c.givenARN != "" && slices.ContainsFunc(t.Subscriptions, func(s fsm.SubscriptionInfo) bool { return s.SNSEnvelope }) {

@@ -30,7 +30,6 @@ type metadata struct {
 	ZeroVisibility bool              `json:"zeroVisibility,omitempty"` // The queue's VisibilityTimeout is 0. The native lease timeout is then set to 1 second, because 0 would mean that leases never expire.
 	DedupByGroup   bool              `json:"dedupByGroup,omitempty"`   // The queue was created with the DeduplicationScope messageGroup.
 	ChecksTags     bool              `json:"checksTags,omitempty"`     // A repeated CreateTopic fails if the topic lacks its tags.
-	ScopeChanged   bool              `json:"scopeChanged,omitempty"`   // The topic has had another FifoThroughputScope.
 }
 
 // clone returns a copy that may be changed.
@@ -116,7 +115,7 @@ func (c *Call) plan(prepare func(queue) (accepted bool)) *wire.Error {
 // planFor is [Call.plan] for any queue of the call's spool.
 func (c *Call) planFor(name string, prepare func(queue) (accepted bool)) *wire.Error {
 	local, failed := c.adapter.Broker.ReadStale(c.ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: name})
-	if failed == nil && local.Code == fsm.CodeOK && prepare(c.queueOf(&local)) {
+	if failed == nil && local.Code == fsm.CodeOK && !c.distrustsLocal && prepare(c.queueOf(&local)) {
 		return nil
 	}
 	q, err := c.readQueue(name)

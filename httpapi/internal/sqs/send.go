@@ -13,7 +13,7 @@ import (
 func sendMessage(c *Call) *wire.Error {
 	items := []item{{Entry: &c.Request.Entry}}
 	items[0].ID = "" // Only batch entries have an id.
-	if _, err := c.send(items); err != nil {
+	if _, err := c.inCurrentScope(items, c.send); err != nil {
 		return err
 	}
 	if items[0].err == nil {
@@ -39,7 +39,7 @@ func sendMessageBatch(c *Call) *wire.Error {
 	if total > maxMessageBytes {
 		return wire.BatchRequestTooLong.Errorf("The messages have %d bytes together, but a batch can have at most %d. Nothing was changed. Split the batch.", total, maxMessageBytes)
 	}
-	keyed, err := c.send(items)
+	keyed, err := c.inCurrentScope(items, c.send)
 	if err == nil {
 		err = batchError(items, keyed)
 	}
@@ -163,6 +163,7 @@ func stableID(ids fsm.IDSpace, number uint64, id fsm.MessageID) fsm.StableID {
 }
 
 func (c *Call) recordSent(it *item, r *fsm.Result, err error) {
+	c.outdated = c.outdated || r.Code == fsm.CodeVersionConflict
 	if it.proposed, it.err = true, c.errorOf(r, err); it.err != nil {
 		return
 	}
@@ -194,7 +195,7 @@ func (c *Call) planSend(q queue, e *wire.Entry, command *fsm.Command) *wire.Erro
 		if dedupID, err = fifoDedupID(q, e); err != nil {
 			return err
 		}
-		c.setQueueKeys(command, q, e.MessageGroupID.Value, dedupID)
+		c.setKeys(command, c.scopeOfQueue(q), e.MessageGroupID.Value, dedupID)
 	case e.MessageDeduplicationID.Set:
 		return invalid("The parameter MessageDeduplicationId is valid for FIFO queues only")
 	default:

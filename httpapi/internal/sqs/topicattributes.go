@@ -198,9 +198,7 @@ func setTopicAttributes(c *Call) *wire.Error {
 		return unlessDifferent(differentSetting(given, c.attributesOfTopic(t), defaults))
 	}
 	return c.updateTopic(func(next *metadata) *wire.Error {
-		wasByGroup := next.topicDedupsByGroup()
 		next.set(given)
-		next.ScopeChanged = next.ScopeChanged || next.topicDedupsByGroup() != wasByGroup
 		return nil
 	})
 }

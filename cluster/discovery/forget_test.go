@@ -1,7 +1,13 @@
 package discovery
 
 import (
+	"encoding/json"
+	"log/slog"
+	"net"
+	"slices"
 	"testing"
+
+	"github.com/hashicorp/memberlist"
 
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -50,5 +56,39 @@ func TestGossipForgetsRemovedNodes(t *testing.T) {
 	forget("c")
 	if ask := a.missing(); known("c") || len(ask) > 0 {
 		t.Errorf("it is still looked for: %v", ask)
+	}
+}
+
+// A waiting node that was killed must vanish as soon as its node is back, long before memberlist declares it dead.
+func TestAWaitingNodeEndsWhenItsPortIsTaken(t *testing.T) {
+	t.Parallel()
+	waiting := testPeer("b", func(p *Peer) { p.Phase, p.Started = Waiting, 1 })
+	later := testPeer("c", func(p *Peer) { p.NodeID, p.Started = "b", 2 })
+	earlier, stranger := later, later
+	earlier.Started, stranger.NodeID = 0, "c"
+	for name, c := range map[string]struct {
+		other Peer
+		port  uint16
+		ends  bool
+	}{
+		"a later process at its port":    {later, 1, true},
+		"a namesake at another port":     {later, 2, false},
+		"an earlier process at its port": {earlier, 1, false},
+		"another node at its port":       {stranger, 1, false},
+	} {
+		for _, self := range []Peer{testPeer("a", nil), c.other} {
+			g := NewGossip(GossipConfig{}, "", t.TempDir(), slog.New(slog.DiscardHandler))
+			g.self = self
+			for p, port := range map[Peer]uint16{waiting: 1, c.other: c.port} {
+				meta, err := json.Marshal(p)
+				if err != nil {
+					t.Fatal(err)
+				}
+				g.NotifyJoin(&memberlist.Node{Name: string(p.ID()), Addr: net.IPv4(127, 0, 0, 1), Port: port, Meta: meta})
+			}
+			if found := slices.ContainsFunc(g.Peers(), func(p Peer) bool { return p.Phase == Waiting }); found == c.ends {
+				t.Errorf("%s: %s finds %v", name, self.NodeID, g.Peers())
+			}
+		}
 	}
 }

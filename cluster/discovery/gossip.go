@@ -56,6 +56,7 @@ type Gossip struct {
 	unsaved bool                // whether the known map has changed since it was last saved
 	bound   string              // address of the gossip port
 	host    string              // the host at which other nodes reach this one
+	reached string              // the address at which other nodes reach the gossip port
 	stop    chan struct{}
 	done    sync.WaitGroup
 	keyring *memberlist.Keyring // nil if gossip is not encrypted
@@ -164,12 +165,29 @@ func (g *Gossip) Peers() (peers []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.alive {
+		if p.Phase == Waiting && g.hasLostItsPort(p) { // It would look like a split brain until memberlist declares it dead.
+			continue
+		}
 		for _, addresses := range g.seeds {
 			p.Seed = p.Seed || slices.Contains(addresses, p.gossip)
 		}
 		peers = append(peers, p)
 	}
 	return peers
+}
+
+// hasLostItsPort reports whether a later process of the same node has p's gossip address, which shows that p has
+// exited. The caller holds the lock.
+func (g *Gossip) hasLostItsPort(p Peer) bool {
+	follows := func(later Peer, address string) bool {
+		return later.NodeID == p.NodeID && later.Started > p.Started && address == p.gossip
+	}
+	for _, other := range g.alive {
+		if follows(other, other.gossip) {
+			return true
+		}
+	}
+	return follows(g.self, g.reached)
 }
 
 func (g *Gossip) Address(nodeID, instanceID string) (string, bool) {
@@ -325,7 +343,7 @@ func (g *Gossip) heard(n *memberlist.Node, joined bool) {
 	}
 	g.mu.Lock()
 	if p.ID() == g.self.ID() {
-		g.host = n.Addr.String()
+		g.host, g.reached = n.Addr.String(), n.Address()
 		g.mu.Unlock()
 		return
 	}

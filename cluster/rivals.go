@@ -38,6 +38,9 @@ func (n *Node) watchRivals() {
 			n.identity.Retire(storage.RetiredReplaced, by)
 			return
 		}
+		if clusters := view.NextServedBeside(); clusters != view.ServedBeside {
+			_ = n.identity.Update(func(id *storage.Identity) { id.ServedBeside = clusters }) // The next tick repeats a failed update.
+		}
 		self, strangers := n.announcement(), view.Strangers()
 		if len(strangers) > 0 {
 			n.store.FindLastWrite()
@@ -58,7 +61,8 @@ func (n *Node) watchRivals() {
 // meetingView returns what this node knows about its own cluster and others.
 func (n *Node) meetingView() meeting.View {
 	v := meeting.View{Self: n.announcement(), Peers: n.discovery.Peers(), HasLeader: n.raft.LeaderID() != ""}
-	v.Self.Replaces, v.Self.LastWriteMs = n.identity.Current().Replaces, n.store.LastWriteMs()
+	id := n.identity.Current()
+	v.Self.Replaces, v.Self.LastWriteMs, v.ServedBeside = id.Replaces, n.store.LastWriteMs(), id.ServedBeside
 	for _, s := range n.raft.Servers() {
 		v.Members = append(v.Members, member.ID(s.ID))
 		if s.Suffrage == raft.Voter {

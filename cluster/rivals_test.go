@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -256,6 +257,35 @@ func TestAReplacedClusterEndsWithItsQuorum(t *testing.T) {
 		}
 		c.startAll()
 		c.allWait()
+	})
+}
+
+// A member that starts without its volume must not end a cluster that has served beside its successor.
+func TestAMissingVolumeDecidesNoSplit(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		makeQueue(t, c.nodes["a"], "q")
+		c.settled()
+		c.stopAll()
+		recoverInPlace(t, c, "a")
+		bothServe(t, c.start("a"), c.start("b"), c.start("c"))
+		c.stop("b")
+		c.stop("c") // What it has seen must outlast a restart.
+		dir, volume := filepath.Join(c.dir, "b"), filepath.Join(t.TempDir(), "volume")
+		if err := os.Rename(dir, volume); err != nil {
+			t.Fatal(err)
+		}
+		c.start("c")
+		empty := c.start("b")
+		time.Sleep(time.Minute)
+		if id := empty.ClusterID(); id != "" {
+			t.Fatalf("the empty node has joined the cluster %s", id)
+		}
+		c.stop("b")
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(volume, dir)); err != nil {
+			t.Fatal(err)
+		}
+		bothServe(t, c.nodes["a"], c.start("b"), c.nodes["c"])
 	})
 }
 

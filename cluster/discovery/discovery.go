@@ -26,6 +26,7 @@ type Peer struct {
 	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
 
 	Manual   bool   `json:",omitempty"` // the node has no cluster, and only an operator may bootstrap one with it
+	Reset    bool   `json:",omitempty"` // the node has no cluster, because an operator has reset it
 	Replaces string `json:",omitempty"` // the ids of the clusters that the node's cluster has replaced, separated by spaces
 	Rival    string `json:",omitempty"` // another cluster that the node has met
 	Phase    Phase  `json:",omitempty"`

@@ -54,6 +54,10 @@ type Identity struct {
 	Swapping     bool        `json:"swapping,omitempty"`  // the directory's data is being replaced; see swap.go
 	Aside        string      `json:"aside,omitempty"`     // the subdirectory into which the swap has yet to move the old data
 
+	// ServedBeside lists the clusters that claim to replace this one, and that the node has met while it had a
+	// leader. Their ids are separated by spaces.
+	ServedBeside string `json:"servedBeside,omitempty"`
+
 	// Deprecated: Only an earlier release sets and uses it.
 	Restored bool `json:"restored,omitempty"`
 }

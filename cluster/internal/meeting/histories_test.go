@@ -14,6 +14,7 @@ import (
 const (
 	stopsWithWrites = "a node that serves writes of its own stops without an operator"
 	retiresAQuorum  = "a node of an intact quorum retires"
+	forgetsAVolume  = "a node that has served beside its successor retires because a volume is missing"
 	hidesASplit     = "a node serves beside another cluster, and reports no split"
 	endsApart       = "a rebuild does not end in one serving cluster"
 	neverReady      = "a lone restored node does not become ready"
@@ -166,6 +167,13 @@ func (s *search) checkReaction(w *world, st step, before *history) {
 	intact := w.where(func(other node) bool { return other.cluster == n.cluster && !other.retired })
 	if st.what == retires && intact.isQuorumOf(n.voters) {
 		s.breaks(retiresAQuorum, h)
+	}
+	unmounted := w.where(func(other node) bool {
+		return other.cluster == 0 && !other.wasReset && other.aside.cluster == n.cluster && !other.aside.retired
+	})
+	contenders := w.heardBy(st.machine) & w.where(func(other node) bool { return n.servedBeside.has(int(other.cluster)) })
+	if st.what == retires && contenders != 0 && (intact | unmounted).isQuorumOf(n.voters) {
+		s.breaks(forgetsAVolume, h)
 	}
 }
 

@@ -45,7 +45,7 @@ func (w world) essentials() world {
 	}
 	for i := range w.nodes {
 		n := &w.nodes[i]
-		n.writes, n.aside = 0, disk{}
+		n.writes, n.servedBeside, n.wasReset, n.aside = 0, 0, false, disk{}
 		if n.replaces &= present | only(1); n.retired {
 			n.replaces, n.voters = 0, 0
 		}

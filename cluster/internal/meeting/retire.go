@@ -2,6 +2,7 @@ package meeting
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -24,7 +25,7 @@ func (v View) Successor() member.ID {
 			remaining++
 		case moved >= 0:
 			successor = namesakes[moved].ID()
-		case !slices.ContainsFunc(namesakes, isEmpty): // The voter may return.
+		case !slices.ContainsFunc(namesakes, v.hasLostItsData): // The voter may return.
 			remaining++
 		}
 	}
@@ -32,6 +33,28 @@ func (v View) Successor() member.ID {
 		return ""
 	}
 	return successor
+}
+
+// hasLostItsData reports whether p is an empty node whose data counts as gone. A node that started without its
+// volume is empty too, so a cluster that has served beside its successor takes only an operator's word for it.
+func (v View) hasLostItsData(p discovery.Peer) bool {
+	isContested := slices.ContainsFunc(v.Peers, func(other discovery.Peer) bool {
+		return slices.Contains(strings.Fields(v.ServedBeside), other.ClusterID)
+	})
+	return isEmpty(p) && (p.Reset || !isContested)
+}
+
+// NextServedBeside returns the value that the node must save as [View.ServedBeside].
+func (v View) NextServedBeside() string {
+	if !v.HasLeader {
+		return v.ServedBeside
+	}
+	clusters := strings.Fields(v.ServedBeside)
+	for _, p := range where(v.Peers, v.isSuccessor) {
+		clusters = append(clusters, p.ClusterID)
+	}
+	slices.Sort(clusters)
+	return strings.Join(slices.Compact(clusters), " ")
 }
 
 func (v View) isOurs(p discovery.Peer) bool { return p.ClusterID == v.Self.ClusterID }

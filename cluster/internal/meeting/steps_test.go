@@ -55,7 +55,7 @@ func (w world) reaction(i int) (what string, next world) {
 		for _, p := range peers {
 			if j, _ := strconv.Atoi(p.NodeID); w.serves(j) && w.nodes[j].far == n.far {
 				n.disk, n.aside = w.nodes[j].disk, disk{}
-				n.voters |= only(i)
+				n.voters, n.servedBeside = n.voters|only(i), 0
 				break
 			}
 		}
@@ -103,9 +103,9 @@ func (w *world) rebuilds(i int, cluster uint8) []step {
 
 func (w *world) reset(i int) world {
 	if n := w.nodes[i]; n.cluster != 0 && !n.waiting {
-		return w.with(i, disk{}, n.disk)
+		return w.with(i, disk{wasReset: true}, n.disk)
 	}
-	return w.with(i, disk{}, w.nodes[i].aside)
+	return w.with(i, disk{wasReset: true}, w.nodes[i].aside)
 }
 
 // events returns what operators, clients and failures can do. A command that needs a stopped node stops it.
@@ -113,7 +113,7 @@ func (w *world) events(partitions []partition) []step {
 	clusters, writes := only(1), set(0)
 	for _, n := range w.nodes {
 		for _, d := range [...]disk{n.disk, n.aside} {
-			clusters, writes = clusters|only(int(d.cluster))|d.replaces, writes|d.writes
+			clusters, writes = clusters|only(int(d.cluster))|d.replaces|d.servedBeside, writes|d.writes
 		}
 	}
 	newCluster := uint8(slices.Max(slices.Collect(clusters.all())) + 1)
@@ -132,12 +132,15 @@ func (w *world) events(partitions []partition) []step {
 		steps = append(steps, w.rebuilds(i, newCluster)...)
 		steps = append(steps, step{i, "stops", w.stopped(only(i))}, step{i, "starts", w.started(i)},
 			step{i, "is reset", w.reset(i)}, step{i, "loses its disk", w.with(i, disk{}, disk{})})
+		if n.cluster != 0 && !n.waiting {
+			steps = append(steps, step{i, "starts without its volume", w.with(i, disk{}, n.disk).started(i)})
+		}
 		back := n.disk
 		if n.aside.cluster != 0 {
 			back = n.aside
 		}
 		back.retired = false
-		steps = append(steps, step{i, "is reinstated", w.with(i, back, disk{})})
+		steps = append(steps, step{i, "is reinstated, or gets its volume back", w.with(i, back, disk{})})
 		if w.serves(i) && writes.size() < maxWrites {
 			change(i, "acknowledges a write", func(n *node) { n.writes |= (writes + 1) &^ writes })
 		}

@@ -15,6 +15,8 @@ type View struct {
 	Self  discovery.Peer   // Its Replaces is set even while the node waits, and so does not announce it.
 	Peers []discovery.Peer // the other nodes that gossip finds alive
 
+	ServedBeside string // the successors that the node has met while it had a leader, separated by spaces
+
 	// These describe the node's Raft, and are empty until that runs.
 	Members, Voters []member.ID
 	HasLeader       bool

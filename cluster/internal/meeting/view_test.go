@@ -24,12 +24,20 @@ func successor(name string) discovery.Peer {
 func TestWhichNamesCountTowardARetirement(t *testing.T) {
 	leading, joining := viewOfA(successor("b"), successor("c")), viewOfA(successor("b"), successor("c"))
 	leading.HasLeader, joining.Voters = true, nil
+	beside := func(cluster string, empty discovery.Peer) View {
+		v := viewOfA(successor("b"), empty)
+		v.ServedBeside = cluster
+		return v
+	}
 	for name, c := range map[string]struct {
 		View
 		retires bool
 	}{
 		"both others have moved":           {viewOfA(successor("b"), successor("c")), true},
 		"one has moved, and one is empty":  {viewOfA(successor("b"), discovery.Peer{NodeID: "c"}), true},
+		"one is empty after a split":       {beside("new", discovery.Peer{NodeID: "c"}), false},
+		"one is reset after a split":       {beside("new", discovery.Peer{NodeID: "c", Reset: true}), true},
+		"the split was with another":       {beside("third", discovery.Peer{NodeID: "c"}), true},
 		"both are empty":                   {viewOfA(discovery.Peer{NodeID: "b"}, discovery.Peer{NodeID: "c"}), false},
 		"one also answers from here":       {viewOfA(successor("b"), successor("c"), discovery.Peer{NodeID: "c", ClusterID: "old"}), false},
 		"one is this node's namesake":      {viewOfA(successor("a"), successor("b")), false},

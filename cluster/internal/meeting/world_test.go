@@ -35,13 +35,14 @@ func (s set) all() iter.Seq[int] {
 // disk is a data directory. It is empty if it has no cluster.
 type disk struct {
 	cluster                          uint8
-	waiting, retired                 bool
+	waiting, retired, wasReset       bool
 	replaces, voters, awaits, writes set
+	servedBeside                     set
 }
 
 type node struct {
 	disk
-	aside   disk // what cluster reinstate brings back
+	aside   disk // what cluster reinstate brings back, or the volume that is missing
 	up, far bool // A far node is behind the partition.
 
 	// A node of release 5b1cb401 follows that release's rule, which has two timers.
@@ -105,6 +106,11 @@ func (w world) replicated() world {
 				n.writes, n.voters = n.writes|w.nodes[j].writes, n.voters|w.nodes[j].voters
 			}
 			n.ledLately = n.released
+			for j := range w.foreignTo(i).all() {
+				if other := w.nodes[j]; !n.released && !other.waiting && other.replaces.has(int(n.cluster)) {
+					n.servedBeside |= only(int(other.cluster))
+				}
+			}
 		}
 	}
 	return w
@@ -133,7 +139,7 @@ func (w world) with(i int, current, aside disk) world {
 func (w world) canonical() world {
 	rank := func(i int) (r uint64) {
 		n := w.nodes[i]
-		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.released, n.ranLong, n.ledLately, n.aside.retired, n.voters.has(i)} {
+		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.released, n.ranLong, n.ledLately, n.aside.retired, n.voters.has(i), n.wasReset, n.servedBeside != 0} {
 			if r <<= 1; flag {
 				r++
 			}
@@ -195,13 +201,13 @@ func setOf(words string) (s set) {
 func (w *world) view(i int) View {
 	announcement := func(j int) discovery.Peer {
 		n := w.nodes[j]
-		p := discovery.Peer{NodeID: strconv.Itoa(j), ClusterID: clusterID(int(n.cluster)), Seed: true, Phase: n.phase()}
+		p := discovery.Peer{NodeID: strconv.Itoa(j), ClusterID: clusterID(int(n.cluster)), Seed: true, Phase: n.phase(), Reset: n.wasReset && !n.released}
 		if !n.waiting || j == i {
 			p.Replaces = words(n.replaces)
 		}
 		return p
 	}
-	v := View{Self: announcement(i), HasLeader: w.serves(i)}
+	v := View{Self: announcement(i), HasLeader: w.serves(i), ServedBeside: words(w.nodes[i].servedBeside)}
 	for j := range w.heardBy(i).all() {
 		v.Peers = append(v.Peers, announcement(j))
 	}

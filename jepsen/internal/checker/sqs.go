@@ -178,7 +178,7 @@ func (l *sqsLedger) checkLeases(r *report) {
 				switch {
 				case deleted && g != end && (l.inTime(g, o) || l.fifo && o.End < end.at):
 					r.add("came-back", fmt.Sprintf("%s was delivered after it had been deleted", s.id), o, end.recv)
-				case o.ErrorKind == history.InvalidParameter && o.Kind != history.Release && l.inTime(g, o):
+				case saysStale(o) && o.Kind != history.Release && l.inTime(g, o):
 					r.add("denied", fmt.Sprintf("the receipt handle of %s was rejected during its visibility timeout", s.id), g.recv, o)
 				}
 			}
@@ -218,12 +218,18 @@ func (l *sqsLedger) checkErrors(r *report) {
 		case o.ErrorKind == "InternalFailure" && status(http.StatusInternalServerError):
 		case o.ErrorKind == "ServiceUnavailable" && status(http.StatusServiceUnavailable):
 		case o.ErrorKind == history.Throttled && status(http.StatusForbidden) && l.diskMayFill():
-		case o.ErrorKind == history.InvalidParameter && status(http.StatusBadRequest) && l.mayBeStale(o):
+		case saysStale(o) && status(http.StatusBadRequest) && l.mayBeStale(o):
 		default:
 			r.add("unexpected-error", fmt.Sprintf("a valid %s got %d %s: %s", o.Kind, o.Status, o.ErrorKind, o.Error), o)
 		}
 	}
 	checkReplicas(l.index, r)
+}
+
+// saysStale reports whether the request got the error for a lease that has ended. A batch entry has a code of
+// its own, except at a node of an earlier release.
+func saysStale(o *history.Op) bool {
+	return o.ErrorKind == history.InvalidParameter || o.ErrorKind == history.InvalidHandle && o.Batch != 0
 }
 
 // mayBeStale reports whether the request is of a kind that fails once its lease has ended. A

@@ -104,6 +104,7 @@ type Op struct {
 const (
 	Throttled        = "RequestThrottled"
 	InvalidParameter = "InvalidParameterValue"
+	InvalidHandle    = "ReceiptHandleIsInvalid"
 	Malformed        = "malformed_response" // set by the harness if an SDK would reject the response
 )
 

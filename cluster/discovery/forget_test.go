@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net"
-	"slices"
 	"testing"
 
 	"github.com/hashicorp/memberlist"
@@ -62,31 +61,28 @@ func TestGossipForgetsRemovedNodes(t *testing.T) {
 // A waiting node that was killed must vanish as soon as its node is back, long before memberlist declares it dead.
 func TestAWaitingNodeEndsWhenItsPortIsTaken(t *testing.T) {
 	t.Parallel()
-	waiting := testPeer("b", func(p *Peer) { p.Phase, p.Started = Waiting, 1 })
-	later := testPeer("c", func(p *Peer) { p.NodeID, p.Started = "b", 2 })
-	earlier, stranger := later, later
-	earlier.Started, stranger.NodeID = 0, "c"
+	waiting := testPeer("b", func(p *Peer) { p.Phase, p.Address, p.Started = Waiting, "127.0.0.1:1001", 2 })
+	meta, err := json.Marshal(waiting)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, c := range map[string]struct {
-		other Peer
-		port  uint16
-		ends  bool
+		node, address string
+		started       int64
+		ends          bool
 	}{
-		"a later process at its port":    {later, 1, true},
-		"a namesake at another port":     {later, 2, false},
-		"an earlier process at its port": {earlier, 1, false},
-		"another node at its port":       {stranger, 1, false},
+		"a later process at its port":    {"b", waiting.Address, 3, true},
+		"a namesake at another port":     {"b", "127.0.0.1:1002", 3, false},
+		"an earlier process at its port": {"b", waiting.Address, 1, false},
+		"another node at its port":       {"c", waiting.Address, 3, false},
 	} {
-		for _, self := range []Peer{testPeer("a", nil), c.other} {
+		other := testPeer("c", func(p *Peer) { p.NodeID, p.Address, p.Started = c.node, c.address, c.started })
+		for _, self := range []Peer{testPeer("a", nil), other} {
 			g := NewGossip(GossipConfig{}, "", t.TempDir(), slog.New(slog.DiscardHandler))
 			g.self = self
-			for p, port := range map[Peer]uint16{waiting: 1, c.other: c.port} {
-				meta, err := json.Marshal(p)
-				if err != nil {
-					t.Fatal(err)
-				}
-				g.NotifyJoin(&memberlist.Node{Name: string(p.ID()), Addr: net.IPv4(127, 0, 0, 1), Port: port, Meta: meta})
-			}
-			if found := slices.ContainsFunc(g.Peers(), func(p Peer) bool { return p.Phase == Waiting }); found == c.ends {
+			g.NotifyJoin(&memberlist.Node{Name: string(waiting.ID()), Addr: net.IPv4(127, 0, 0, 1), Meta: meta})
+			g.Heard(other)
+			if ended := len(g.Peers()) == 0; ended != c.ends {
 				t.Errorf("%s: %s finds %v", name, self.NodeID, g.Peers())
 			}
 		}

@@ -56,7 +56,6 @@ type Gossip struct {
 	unsaved bool                // whether the known map has changed since it was last saved
 	bound   string              // address of the gossip port
 	host    string              // the host at which other nodes reach this one
-	reached string              // the address at which other nodes reach the gossip port
 	stop    chan struct{}
 	done    sync.WaitGroup
 	keyring *memberlist.Keyring // nil if gossip is not encrypted
@@ -176,18 +175,18 @@ func (g *Gossip) Peers() (peers []Peer) {
 	return peers
 }
 
-// hasLostItsPort reports whether a later process of the same node has p's gossip address, which shows that p has
-// exited. The caller holds the lock.
+// hasLostItsPort reports whether a later process of the same node has p's peer address, which shows that p has
+// exited. A connection can reveal that process before gossip does. The caller holds the lock.
 func (g *Gossip) hasLostItsPort(p Peer) bool {
-	follows := func(later Peer, address string) bool {
-		return later.NodeID == p.NodeID && later.Started > p.Started && address == p.gossip
+	follows := func(node, address string, started int64) bool {
+		return node == p.NodeID && address == p.Address && started > p.Started
 	}
-	for _, other := range g.alive {
-		if follows(other, other.gossip) {
+	for id, k := range g.known {
+		if follows(member.ID(id).Node(), k.Address, k.Started) {
 			return true
 		}
 	}
-	return follows(g.self, g.reached)
+	return follows(g.self.NodeID, WithHost(g.self.Address, g.host), g.self.Started)
 }
 
 func (g *Gossip) Address(nodeID, instanceID string) (string, bool) {
@@ -343,7 +342,7 @@ func (g *Gossip) heard(n *memberlist.Node, joined bool) {
 	}
 	g.mu.Lock()
 	if p.ID() == g.self.ID() {
-		g.host, g.reached = n.Addr.String(), n.Address()
+		g.host = n.Addr.String()
 		g.mu.Unlock()
 		return
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"maps"
 	"testing"
 	"time"
@@ -138,7 +139,11 @@ var featuresOf29 = features{
 
 var featuresOf30 = features{
 	"coalescing queue": func(t *testing.T, c *api.Client) error {
-		_, err := c.CreateQueue(t.Context(), "unique", api.Settings{Coalesce: new("throttle"), DeadLetterQueue: new("dead")})
+		settings := api.Settings{Coalesce: new("throttle"), DeadLetterQueue: new("dead")}
+		_, err := c.CreateQueue(t.Context(), "unique", settings)
+		if errors.Is(err, api.QueueExists) {
+			_, err = c.UpdateQueue(t.Context(), "unique", settings)
+		}
 		return err
 	},
 	groupListing: func(t *testing.T, c *api.Client) error {

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"testing"
 
@@ -51,7 +52,8 @@ type tenantScenario struct {
 }
 
 func tenantScenarios() (all []tenantScenario) {
-	for _, c := range crews() {
+	singles := []crew{{kind: overSQS, workers: 3, slots: 1}, {kind: overSQS, workers: 6, slots: 1}, {kind: overSQS, workers: 12, slots: 1}}
+	for _, c := range append(crews(), singles...) {
 		for _, failure := range []string{"none", "crash", "hang", "5%", "30%", "runs of 20", "two tenants"} {
 			possible := c.kind != ownWorker || failure == "none" || failure == "crash" || failure == "hang" // Workers nack.
 			if !possible || failure == "hang" && (c.lone() || c.inRounds) {
@@ -68,7 +70,8 @@ func tenantScenarios() (all []tenantScenario) {
 // lostShare returns the percentage of an equal share of deliveries that the affected tenant does not get. That is
 // the failing one or, if its jobs hang, another.
 func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
-	p := s.start(t, rules, func(q *fsm.Settings) {
+	// A different first turn would change which jobs coincide later, so today's rules start from 5b1cb401's state.
+	p := s.start(t, min(rules, fsm.SpareSlots), func(q *fsm.Settings) {
 		if s.failure != "hang" { // A consumer renews the lease of a job that hangs.
 			q.LeaseTimeoutSeconds = 30
 		}
@@ -77,8 +80,12 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	for i := range s.tenants {
 		p.addBusy(s.jobMs, strconv.Itoa(i))
 	}
-	p.run(20 * s.jobMs)
+	if p.run(10 * s.jobMs); rules > fsm.SpareSlots {
+		p.ok(fsm.AdoptRules(rules, false))
+	}
+	p.run(10 * s.jobMs)
 	affected, other := p.tenants["0"], p.tenants["1"]
+	dice := rand.New(rand.NewPCG(1, 0)) // The same jobs of the affected tenant fail under every rule.
 	switch s.failure {
 	case "crash":
 		for affected.running == 0 {
@@ -88,14 +95,14 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	case "hang":
 		other.jobMs = 600_000
 	case "5%":
-		affected.abandons = func() bool { return p.dice.IntN(100) < 5 }
+		affected.abandons = func() bool { return dice.IntN(100) < 5 }
 	case "runs of 20":
 		affected.abandons = func() bool { return affected.grants%100 < 20 }
 	case "two tenants":
 		other.abandons = func() bool { return p.dice.IntN(100) < 2 }
 		fallthrough
 	case "30%":
-		affected.abandons = func() bool { return p.dice.IntN(100) < 30 }
+		affected.abandons = func() bool { return dice.IntN(100) < 30 }
 	}
 	const durationMs = 120_000
 	own, all := affected.grants, p.grants
@@ -112,12 +119,12 @@ func TestGeneratedTenants(t *testing.T) {
 	for _, s := range scenario.Sample(tenantScenarios(), 12) {
 		lost := underEachRule(func(rules fsm.Version) float64 { return s.lostShare(t, rules) })
 		name, limit := "", lost.Better()+20
-		// TENANTS.md lists the two cases that are compared with only one release.
+		// TENANTS.md lists the two cases that are compared only with 5b1cb401.
 		switch worker := s.kind == ownWorker; {
 		case s.failure == "hang" && worker:
 			name = "a hanging tenant, workers"
 		case s.failure == "hang":
-			name, limit = "a hanging tenant, other consumers", lost.Older+20
+			name, limit = "a hanging tenant, other consumers", min(limit, lost.Latest+5)
 		case worker && s.lone():
 			name, limit = "a crash or nothing, one worker slot", lost.Latest
 		case worker:
@@ -125,13 +132,25 @@ func TestGeneratedTenants(t *testing.T) {
 		case s.lone():
 			name, limit = "abandoned leases, one consumer", min(limit, 50)
 		default:
-			name = "abandoned leases, several consumers"
+			name, limit = "abandoned leases, several consumers", lost.Latest+20
 		}
 		if worst.Add("percent of a share lost to "+name, lost); lost.New > limit {
 			t.Errorf("%+v loses these percentages of a share: %v", s, lost)
 		}
 	}
 	worst.Log(t)
+}
+
+func TestAHangingTenantLeavesOneSQSConsumer(t *testing.T) {
+	for _, consumers := range []int{2, 3, 4, 8} {
+		p := crew{kind: overSQS, workers: consumers, slots: 1}.start(t, fsm.LastVersion, nil)
+		p.addBusy(300, "hanging", "healthy")
+		p.run(4000)
+		p.tenants["hanging"].jobMs = 600_000
+		if p.run(30_000); p.tenants["hanging"].running == consumers {
+			t.Errorf("the hanging tenant has all %d consumers", consumers)
+		}
+	}
 }
 
 type suspectScenario struct {

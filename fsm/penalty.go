@@ -1,7 +1,6 @@
 package fsm
 
-// This file has the rule for hanging jobs that applies to consumers which may abandon leases; see
-// [queue.holdsLeases]. In log version [FairShares] it applies to all consumers, and in [SpareSlots] to none.
+// This file has the rule for hanging jobs of log version [FairShares], which [SpareSlots] has replaced.
 
 // penaltyMs sets back a tenant that ends none of its leases.
 func (s Share) penaltyMs(load uint64) int64 {
@@ -17,8 +16,7 @@ func (s Share) hangs(load uint64, nowMs int64) bool {
 // leastPenalized takes the place of [queue.leastServed].
 func (q *queue) leastPenalized(nowMs int64) (best turn, found bool) {
 	for t := range q.frontOfLine() {
-		share := q.shareOf(t.number)
-		if t.atMs = share.startMs(t.load) + share.penaltyMs(t.load); !found {
+		if !found {
 			best, found = t, true
 			continue
 		}

@@ -109,7 +109,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	}
 	var number uint64
 	var x message
-	hasSuspect, holds := false, q.holdsLeases(c)
+	hasSuspect, wary := false, q.mayBeHanging(c)
 	for run := uint32(0); len(all) < count; run++ {
 		nextMicros, waitMicros := q.allowance(nowMs)
 		if waitMicros > 0 {
@@ -122,7 +122,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 		}
 		if !ok {
 			if run = 0; takesTurns {
-				number, why, ok = q.nextInTurn(nowMs, holds, len(all)+1 == count)
+				number, why, ok = q.nextInTurn(nowMs, wary, len(all)+1 == count)
 				x, _ = q.messages.get(number)
 			} else {
 				number, x, ok = q.nextVisible(nowMs, work)
@@ -150,7 +150,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 			count, hasSuspect = limit, true
 		}
 		if q.sharesService() {
-			q.chargeGrant(x.tenant, number, why, holds, nowMs)
+			q.chargeGrant(x.tenant, number, why, wary, nowMs)
 		}
 		if all == nil {
 			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))

@@ -26,43 +26,42 @@ const (
 	byWait                   // The tenant has waited longest.
 )
 
-// holdsLeases reports whether a receive comes from a consumer that settles every lease, so that an unanswered
-// one means a running job. The workers do, and each of their receives has a key. Other consumers, and above all
-// those of SQS, may fail a message by leaving its lease to expire.
-func (q *queue) holdsLeases(c *Command) bool {
-	return q.rules < AbandonedLeases || c.ReceiveKey != Fingerprint{} && c.options()&optNoFailedState == 0
+// mayBeHanging reports whether a receive must take an unanswered lease for a running job. A worker settles
+// every lease, and each of its receives has a key. Other consumers, and above all those of SQS, may fail a message
+// by leaving its lease to expire. If there is only one of them, no job is running when it receives.
+func (q *queue) mayBeHanging(c *Command) bool {
+	fromWorker := c.ReceiveKey != Fingerprint{} && c.options()&optNoFailedState == 0
+	return q.rules < AbandonedLeases || fromWorker || q.schedule.Overlapping
 }
 
 // nextInTurn returns the next message of the tenant that gets the next lease. It takes the place of
 // [queue.nextVisible] in a queue that has named tenants or a lease limit per tenant. The caller must have
-// applied all overdue expiries. The parameter holds is the result of [queue.holdsLeases]. If the receive has
+// applied all overdue expiries. The parameter wary is the result of [queue.mayBeHanging]. If the receive has
 // room for no further message, last is set.
-func (q *queue) nextInTurn(nowMs int64, holds, last bool) (number uint64, why grounds, ok bool) {
+func (q *queue) nextInTurn(nowMs int64, wary, last bool) (number uint64, why grounds, ok bool) {
 	if !q.sharesService() {
 		t, ok := q.leastLoaded(nowMs)
 		return t.number, byService, ok
 	}
 	q.admit(nowMs)
-	strict := holds && q.rules >= SpareSlots
-	t, why, ok := q.choose(nowMs, strict, anyLoad)
-	mayTakeLastSlot := strict && last && t.load > 0
+	t, why, ok := q.choose(nowMs, anyLoad)
+	mayTakeLastSlot := q.rules >= SpareSlots && wary && last && t.load > 0
 	if mayTakeLastSlot && !q.canSpare(t) {
-		if other, why, ok := q.choose(nowMs, strict, 0); ok {
+		if other, why, ok := q.choose(nowMs, 0); ok {
 			return other.number, why, true
 		}
 	}
 	return t.number, why, ok
 }
 
-// choose selects among the eligible tenants. If strict is set, stalled tenants yield, and only those with at most
-// maxLoad leases take part. Otherwise unanswered grants only cost a penalty.
-func (q *queue) choose(nowMs int64, strict bool, maxLoad uint64) (t turn, why grounds, ok bool) {
+// choose selects among the eligible tenants that have at most maxLoad leases.
+func (q *queue) choose(nowMs int64, maxLoad uint64) (t turn, why grounds, ok bool) {
 	if q.schedule.Turns%waitTurns == waitTurns-1 {
 		if t, ok = q.longestWaiting(nowMs, !q.rateIsScarce(nowMs), maxLoad); ok {
 			return t, byWait, true
 		}
 	}
-	if strict {
+	if q.rules >= SpareSlots {
 		t, ok = q.leastServed(maxLoad)
 	} else {
 		t, ok = q.leastPenalized(nowMs)

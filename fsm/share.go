@@ -68,8 +68,8 @@ type Schedule struct {
 	Unnamed    Share // the share of the messages without a tenant
 	// Opener is the message that was last granted to a tenant without leases, from log version [SpareSlots] on.
 	Opener uint64
-	// Overlapping is whether a receive came during the first delivery that a consumer ended last. That shows
-	// several jobs running at once. It is set from log version [AbandonedLeases] on.
+	// Overlapping is whether several jobs may be running at once, from log version [AbandonedLeases] on. The end
+	// of a first delivery sets it if a receive came during that delivery, and otherwise clears it if no other lease remains.
 	Overlapping bool
 }
 
@@ -121,9 +121,9 @@ func (q *queue) join(id tenantID, nowMs int64) {
 	})
 }
 
-// chargeGrant accounts for the lease that a tenant is about to get on a message. The parameter holds is the
-// result of [queue.holdsLeases].
-func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, holds bool, nowMs int64) {
+// chargeGrant accounts for the lease that a tenant is about to get on a message. The parameter wary is the
+// result of [queue.mayBeHanging].
+func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, wary bool, nowMs int64) {
 	all := &q.schedule
 	if q.rules >= SpareSlots && q.load(id) == 0 {
 		all.Opener = number
@@ -144,7 +144,7 @@ func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, holds bool,
 		case byWait:
 			startMs = min(startMs, all.VirtualMs) // One long job costs its tenant only one long wait.
 		}
-		if mayHang := holds || all.Overlapping; mayHang { // A lone consumer that receives again has no running job.
+		if wary {
 			s.Unanswered++
 		}
 		s.JoinedMs, s.Unanswered = nowMs, min(s.Unanswered, load+1, maxUnanswered)
@@ -167,7 +167,9 @@ func (q *queue) chargeJob(x *message, nowMs int64) {
 	}
 	firstDelivery := x.moves == 1
 	if q.rules >= AbandonedLeases && firstDelivery {
-		q.schedule.Overlapping = x.firstReceivedMs < q.lastReceiveMs
+		// Once all other consumers hang, the last one looks like a lone consumer.
+		othersMayHang := q.schedule.Overlapping && q.leaseCount() > 1
+		q.schedule.Overlapping = x.firstReceivedMs < q.lastReceiveMs || othersMayHang
 	}
 	q.changeShare(x.tenant, func(s Share, _ uint64) Share {
 		costMs := s.JobMs // A message records only when its first lease began.

@@ -166,8 +166,8 @@ const (
 	// [Command.KeepRetention], and its queue has a dead-letter queue.
 	SparedMessages Version = 31
 
-	// AbandonedLeases limits [SpareSlots] to the receives of workers, because other consumers may fail a message
-	// by leaving its lease to expire.
+	// AbandonedLeases exempts a lone consumer that is not a worker from the rules for hanging jobs, because it may
+	// fail a message by leaving its lease to expire; see [Schedule.Overlapping].
 	AbandonedLeases Version = 31
 
 	// Probations lets suspects share a response once others have been acked; see [Probation].

@@ -167,7 +167,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2[*message, bool] {
 	next := func() (*message, bool) {
 		for {
-			head, waited := m.selected(q, m.fromWorker(c), out.room == 1)
+			head, waited := m.selected(q, m.wary(q, c), out.room == 1)
 			if head != nil || !m.postponeUndeliverable(q, c) {
 				return head, waited
 			}

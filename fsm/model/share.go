@@ -42,17 +42,14 @@ func (m *Model) lineUp(q *queue) {
 	}
 }
 
-// fromWorker reports whether a receive is taken to come from a worker, as every one is before version 31.
-func (m *Model) fromWorker(c *fsm.Command) bool {
-	return m.rules < 31 || !c.NoFailedState && c.ReceiveKey != fsm.Fingerprint{}
-}
-
-func (q *queue) stalled(tenant string) bool {
-	return q.load(tenant) >= 2 && q.shares[tenant].Unanswered >= 2
+// wary reports whether a receive takes unanswered leases for running jobs, as every one does before version 31.
+func (m *Model) wary(q *queue, c *fsm.Command) bool {
+	fromWorker := !c.NoFailedState && c.ReceiveKey != fsm.Fingerprint{}
+	return m.rules < 31 || fromWorker || q.schedule.Overlapping
 }
 
 // scheduled chooses among the eligible tenants' next messages, and reports whether the wait decided.
-func (m *Model) scheduled(q *queue, worker bool, eligible []*message) (next *message, waited bool) {
+func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited bool) {
 	slices.SortFunc(eligible, func(a, b *message) int {
 		return cmp.Or(cmp.Compare(q.turnMs(a), q.turnMs(b)), cmp.Compare(a.number, b.number))
 	})
@@ -78,7 +75,7 @@ func (m *Model) scheduled(q *queue, worker bool, eligible []*message) (next *mes
 			line = append(line, p)
 		}
 	}
-	if m.rules >= 30 && worker {
+	if m.rules >= 30 {
 		if next = q.leastServed(eligible); next != nil {
 			return next, false
 		}
@@ -87,15 +84,6 @@ func (m *Model) scheduled(q *queue, worker bool, eligible []*message) (next *mes
 		return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.rankMs, b.rankMs), cmp.Compare(a.number, b.number))
 	}
 	slices.SortFunc(line, order)
-	if m.rules >= 31 { // Equal loads stand in the same order for every consumer: by virtual time, with the stalled last.
-		position := func(p place) place {
-			if p.rankMs = q.startMs(p.tenant()); q.stalled(p.tenant()) {
-				p.rankMs += 1 << 62
-			}
-			return p
-		}
-		slices.SortFunc(line, func(a, b place) int { return order(position(a), position(b)) })
-	}
 	line = slices.CompactFunc(line, func(a, b place) bool { return a.load == b.load })
 	if line = append(line, unnamed...); len(line) == 0 {
 		return eligible[0], true
@@ -115,11 +103,12 @@ func (m *Model) scheduled(q *queue, worker bool, eligible []*message) (next *mes
 // leastServed chooses among the tenants in line from version 30 on. It returns nil if none is in line.
 func (q *queue) leastServed(eligible []*message) *message {
 	line := slices.DeleteFunc(slices.Clone(eligible), func(msg *message) bool { return !q.inLine(msg) })
+	stalled := func(tenant string) bool { return q.load(tenant) >= 2 && q.shares[tenant].Unanswered >= 2 }
 	yields := func(msg *message) bool {
 		own := msg.tenant()
-		return q.stalled(own) && slices.ContainsFunc(line, func(other *message) bool {
+		return stalled(own) && slices.ContainsFunc(line, func(other *message) bool {
 			fewer := q.load(own) - q.load(other.tenant())
-			return fewer > 0 || fewer == 0 && !q.stalled(other.tenant())
+			return fewer > 0 || fewer == 0 && !stalled(other.tenant())
 		})
 	}
 	if len(line) == 0 {
@@ -158,7 +147,7 @@ func (m *Model) chargeGrant(q *queue, c *fsm.Command, msg *message, waited bool)
 		interval, now := int64(limit.IntervalMicros), m.nowMs*1000
 		all.PaceMicros = min(max(all.PaceMicros, now)+2*interval, now+500_000+2*interval*int64(3+limit.Burst))
 	}
-	if s.JoinedMs = m.nowMs; m.fromWorker(c) || all.Overlapping {
+	if s.JoinedMs = m.nowMs; m.wary(q, c) {
 		s.Unanswered = 1 + min(s.Unanswered, uint64(q.load(name)), 7)
 	} else {
 		s.Unanswered = min(s.Unanswered, uint64(q.load(name))+1)
@@ -183,7 +172,12 @@ func (m *Model) chargeJob(q *queue, msg *message) {
 		return
 	}
 	if m.rules >= 31 && msg.moves == 1 {
-		q.schedule.Overlapping = q.lastReceiveMs > msg.firstReceivedAtMs
+		leasedToo := func(other *message) bool { return other != msg && other.state == fsm.StatePending }
+		if q.lastReceiveMs > msg.firstReceivedAtMs {
+			q.schedule.Overlapping = true
+		} else if !slices.ContainsFunc(q.messages, leasedToo) {
+			q.schedule.Overlapping = false
+		}
 	}
 	s := q.shares[msg.tenant()]
 	var costMs int64

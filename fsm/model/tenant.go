@@ -52,7 +52,7 @@ func (m *Model) candidates(q *queue) (first []*message) {
 
 // selected returns the message that the next receive leases, or nil if no tenant is eligible. It reports
 // whether the tenant was chosen for its wait. The message would fill the receive if last is set.
-func (m *Model) selected(q *queue, worker, last bool) (next *message, waited bool) {
+func (m *Model) selected(q *queue, wary, last bool) (next *message, waited bool) {
 	if m.schedules(q) {
 		m.lineUp(q)
 	}
@@ -61,10 +61,10 @@ func (m *Model) selected(q *queue, worker, last bool) (next *message, waited boo
 		return nil, false
 	}
 	if m.schedules(q) {
-		next, waited = m.scheduled(q, worker, eligible)
+		next, waited = m.scheduled(q, eligible)
 		unserved := slices.DeleteFunc(eligible, func(msg *message) bool { return q.load(msg.tenant()) > 0 })
-		if m.rules >= 30 && worker && last && len(unserved) > 0 && q.load(next.tenant()) > 0 && !q.hasSpareSlot(next.tenant()) {
-			return m.scheduled(q, worker, unserved)
+		if m.rules >= 30 && wary && last && len(unserved) > 0 && q.load(next.tenant()) > 0 && !q.hasSpareSlot(next.tenant()) {
+			return m.scheduled(q, unserved)
 		}
 		return next, waited
 	}

@@ -39,6 +39,9 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.Coalescence {
 		out.Features = append(out.Features, "coalescing")
 	}
+	if c.s.delivery.Rules() >= fsm.SparedMessages {
+		out.Features = append(out.Features, "sparing")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

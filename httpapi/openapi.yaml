@@ -2527,7 +2527,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing] }
+              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }

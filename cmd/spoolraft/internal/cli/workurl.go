@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -77,13 +78,28 @@ func (w *workFlags) postTo(signaled, aborted context.Context, service *push.Serv
 type postSettler struct {
 	api          *client.Client
 	plainUntilMs atomic.Int64 // until then, the cluster is taken to be too old for [client.Client.Postpone]
+	spares       atomic.Bool  // whether the cluster is known to have the feature "sparing"
+	askAtMs      atomic.Int64 // when to ask for that feature again
 }
 
-func (p *postSettler) settle(ctx context.Context, s client.Settle) error {
-	if s.Op != client.OpRelease {
-		return p.api.Settle(ctx, s)
+// clusterSpares reports whether the cluster dead-letters a postponed message at the end of its retention.
+func (p *postSettler) clusterSpares(ctx context.Context) bool {
+	if !p.spares.Load() && time.Now().UnixMilli() >= p.askAtMs.Load() {
+		if features, _ := p.api.Features(ctx); slices.Contains(features, "sparing") { // Without an answer, assume an older cluster.
+			p.spares.Store(true)
+		}
+		p.askAtMs.Store(time.Now().Add(upgradeCheckEvery).UnixMilli())
 	}
-	if time.Now().UnixMilli() >= p.plainUntilMs.Load() {
+	return p.spares.Load()
+}
+
+func (p *postSettler) settle(ctx context.Context, s push.Settlement) error {
+	if s.Op != client.OpRelease {
+		return p.api.Settle(ctx, s.Settle)
+	}
+	// An older cluster would delete a bad message before it has used its retries. A release restarts its retention.
+	mayExpire := s.Busy || p.clusterSpares(ctx)
+	if mayExpire && time.Now().UnixMilli() >= p.plainUntilMs.Load() {
 		err := p.api.Postpone(ctx, s.Lease, s.Delay, s.Reason)
 		if !errors.Is(err, client.Refused) || errors.Is(err, client.StaleToken) {
 			return err

@@ -78,7 +78,8 @@ typescript) ## The TypeScript package
     node --test --test-reporter spec --test-timeout 600000 "$@" test/*.test.mjs' sh "$@"
   ;;
 sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
-  go_test test/sqs -count=1 -parallel 8 . "$@" ;;
+  # One case of Go CDK's suite needs two subscriptions, which a plain queue cannot have. It runs on the topics.
+  go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
 compare) ## The program behind make compare
   go_test test/compare ./... "$@" ;;
 docs) ## The manual's site, whose build fails on a broken link

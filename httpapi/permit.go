@@ -58,11 +58,11 @@ func (p *problem) isUnapplied() bool {
 	return p.status == http.StatusServiceUnavailable || p.sqs != nil && p.sqs.Status == http.StatusServiceUnavailable
 }
 
-// confirmKey checks the API key for a request that this node serves from its own state. A node that is not
-// ready may have missed a revocation, so it asks the leader if it can.
+// confirmKey checks the API key for a request that this node serves from its own state. The node may have
+// missed a revocation, so it asks the leader if it can.
 func (c *request) confirmKey() *problem {
 	node, ok := c.s.broker.(permit.Confirmer)
-	if !ok || c.s.anyKey || c.s.broker.Ready() == nil || node.ConfirmPermit(c.permitted(context.Background())) == nil {
+	if !ok || c.s.anyKey || node.ConfirmPermit(c.permitted(context.Background())) == nil {
 		return nil
 	}
 	return c.withdrawn

@@ -351,10 +351,12 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 	q.Spool = c.spool
 	read := c.s.broker.Read
 	if c.query.stale {
+		read = c.s.broker.ReadStale
+	}
+	if mayBeFarBehind := c.query.stale && c.s.broker.Ready() != nil; mayBeFarBehind {
 		if p := c.confirmKey(); p != nil {
 			return fsm.Answer{}, p
 		}
-		read = c.s.broker.ReadStale
 	}
 	answer, err := read(ctx, q)
 	if p := problemOfBehind(err); p != nil {

@@ -178,9 +178,7 @@ func (n *Node) warnings() (texts []string) {
 				"check its disk and the permissions of its files, or replace the node")
 		}
 	}
-	if text := n.meetingView().SplitBrain(); text != "" {
-		texts = append(texts, text)
-	}
+	texts = append(texts, n.meetingView().Warnings()...)
 	if full := n.capacity.Full(); full != nil {
 		texts = append(texts, full.Name+" has too little "+full.On+" left, so sends are rejected: ack or delete messages, or give it more "+full.On)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/meeting"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
@@ -22,7 +23,7 @@ func (n *Node) lookTime() time.Duration {
 	return gossipLookTime
 }
 
-// watchRivals announces and logs a split brain, and retires the node if a rebuild has left it over.
+// watchRivals announces and logs a meeting with another cluster, and retires the node if a rebuild has left it over for good.
 func (n *Node) watchRivals() {
 	tick := time.NewTicker(n.cfg.tuning.pingInterval)
 	defer tick.Stop()
@@ -46,15 +47,21 @@ func (n *Node) watchRivals() {
 			n.store.FindLastWrite()
 			self.Rival, self.LastWriteMs = view.Rival(), n.store.LastWriteMs()
 		}
+		if view.IsLeftOver() {
+			self.Phase, self.Replaces = discovery.Waiting, ""
+		}
 		if self != announced {
 			announced = self
 			n.discovery.Update(self)
 		}
-		if names := meeting.Describe(strangers); names != logged {
-			if logged = names; names != "" {
-				n.log.Error("split brain: this node has met " + names + ". Run spoolraft cluster status for each side's last write. " + storage.SaveFirst + storage.SeeRecovery)
-			}
+		var rivals string
+		if view.IsSplit() {
+			rivals = meeting.Describe(strangers)
 		}
+		if rivals != logged && rivals != "" {
+			n.log.Error("split brain: this node has met " + rivals + ". Run spoolraft cluster status for each side's last write. " + storage.SaveFirst + storage.SeeRecovery)
+		}
+		logged = rivals
 	}
 }
 

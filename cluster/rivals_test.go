@@ -95,8 +95,13 @@ func TestARecoveredNodeLeavesAWorkingClusterAlone(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := recoveredBeside(t)
 		keepsWaiting(t, c.start("a"), "b, c of the cluster")
-		if b := c.nodes["b"]; !warnsOf(b, "split brain") || !warnsOf(b, "data that waits, last write 20") {
+		if b := c.nodes["b"]; !warnsOf(b, "data waits on a of the cluster "+c.nodes["a"].ClusterID()+" (last write 20") {
 			t.Errorf("the cluster warns: %q", b.ownView().Warnings)
+		}
+		for _, n := range c.nodes {
+			if n.meetingView().IsSplit() || warnsOf(n, "split brain") {
+				t.Errorf("%s reports a split: %q", name(n), n.ownView().Warnings)
+			}
 		}
 		c.stopAll() // After a power failure, the recovered node starts first.
 		keepsWaiting(t, c.start("a"), "was running on b, c")
@@ -260,32 +265,60 @@ func TestAReplacedClusterEndsWithItsQuorum(t *testing.T) {
 	})
 }
 
+// splitByARecovery returns a cluster in which the recovered node a has served beside b and c. Only a is running.
+func splitByARecovery(t *testing.T) *testCluster {
+	c := newCluster(t, 3, nil)
+	makeQueue(t, c.nodes["a"], "q")
+	c.settled()
+	c.stopAll()
+	recoverInPlace(t, c, "a")
+	bothServe(t, c.start("a"), c.start("b"), c.start("c"))
+	c.stop("b")
+	c.stop("c") // What it has seen must outlast a restart.
+	return c
+}
+
 // A member that starts without its volume must not end a cluster that has served beside its successor.
-func TestAMissingVolumeDecidesNoSplit(t *testing.T) {
+func TestAMissingVolumeRetiresNoNode(t *testing.T) {
 	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 3, nil)
-		makeQueue(t, c.nodes["a"], "q")
-		c.settled()
-		c.stopAll()
-		recoverInPlace(t, c, "a")
-		bothServe(t, c.start("a"), c.start("b"), c.start("c"))
-		c.stop("b")
-		c.stop("c") // What it has seen must outlast a restart.
+		c := splitByARecovery(t)
 		dir, volume := filepath.Join(c.dir, "b"), filepath.Join(t.TempDir(), "volume")
 		if err := os.Rename(dir, volume); err != nil {
 			t.Fatal(err)
 		}
 		c.start("c")
-		empty := c.start("b")
-		time.Sleep(time.Minute)
-		if id := empty.ClusterID(); id != "" {
-			t.Fatalf("the empty node has joined the cluster %s", id)
-		}
+		ready(t, c.start("b"))
+		c.stop("c") // It must not retire either if it finds b in the successor at its start.
+		old := c.start("c")
+		await.Until(t, "c is left over", func() bool { return warnsOf(old, "this node is left over") })
 		c.stop("b")
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(volume, dir)); err != nil {
 			t.Fatal(err)
 		}
-		bothServe(t, c.nodes["a"], c.start("b"), c.nodes["c"])
+		bothServe(t, c.start("b"), old)
+		if r := retryUntilKnown(t, old, keyed("q", "through c", "")); r.Code != fsm.CodeDuplicate {
+			t.Errorf("the old cluster has lost a write: %+v", r)
+		}
+	})
+}
+
+func TestAnOldMajorityGetsNewDisksOneAtATime(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := splitByARecovery(t)
+		a, old := c.nodes["a"], c.start("c")
+		c.empty("b")
+		b := c.start("b")
+		ready(t, b)
+		await.Until(t, "a says that c waits", func() bool { return warnsOf(a, "data waits on c of") })
+		if b.ClusterID() != a.ClusterID() || warnsOf(a, "split brain") || !old.meetingView().IsSplit() {
+			t.Errorf("b is in the cluster %s, a warns %q, and c warns %q", b.ClusterID(), a.ownView().Warnings, old.ownView().Warnings)
+		}
+		c.stop("c")
+		c.empty("c")
+		c.start("c")
+		if !remembers(t, c, "through a") || warnsOf(a, "data waits") {
+			t.Errorf("after the replacement: %q", a.ownView().Warnings)
+		}
 	})
 }
 

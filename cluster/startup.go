@@ -60,7 +60,7 @@ func (n *Node) announcement() discovery.Peer {
 		NodeID: id.NodeID, InstanceID: id.InstanceID, ClusterID: id.ClusterID, HasState: id.ClusterID != "",
 		Expect: n.cfg.Expect, Address: n.peerAddress(), Started: id.Started, Version: peer.ProtocolVersion,
 		Knows: n.cfg.tuning.version, Replaces: id.Replaces, Manual: id.ClusterID == "" && (n.cfg.ManualBootstrap || id.JoinOnly),
-		Reset: id.ClusterID == "" && id.NeedsOld,
+		Reset: id.JoinOnly,
 	}
 	if id.Unstarted {
 		p.Phase, p.Replaces = discovery.Waiting, ""

@@ -26,12 +26,12 @@ type Peer struct {
 	Knows      fsm.Version // the latest log version that the node supports; 0 if it announced none
 
 	Manual   bool   `json:",omitempty"` // the node has no cluster, and only an operator may bootstrap one with it
-	Reset    bool   `json:",omitempty"` // the node has no cluster, because an operator has reset it
+	Reset    bool   `json:",omitempty"` // a reset, a restore or a recovery has replaced the node's earlier data
 	Replaces string `json:",omitempty"` // the ids of the clusters that the node's cluster has replaced, separated by spaces
 	Rival    string `json:",omitempty"` // another cluster that the node has met
 	Phase    Phase  `json:",omitempty"`
 
-	LastWriteMs int64 `json:",omitempty"` // the log time of the last write that the node holds; set only during a split brain
+	LastWriteMs int64 `json:",omitempty"` // the log time of the last write that the node holds; set only while it meets another cluster
 
 	Seed   bool   `json:"-"` // whether the node is at one of this node's join addresses
 	gossip string // the node's gossip address, if it has one
@@ -40,7 +40,8 @@ type Peer struct {
 // Phase says what keeps a node that has a cluster from serving. It is 0 for most nodes.
 type Phase uint8
 
-// Waiting means that the node has restored or recovered data, and does not serve it.
+// Waiting means that the node has restored or recovered data and does not serve it, or is left over from a
+// cluster that has been replaced.
 const Waiting Phase = 1
 
 func (p *Peer) ID() member.ID { return member.IDOf(p.NodeID, p.InstanceID) }

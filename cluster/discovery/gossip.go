@@ -164,7 +164,7 @@ func (g *Gossip) Peers() (peers []Peer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, p := range g.alive {
-		if p.Phase == Waiting && g.hasLostItsPort(p) { // It would look like a split brain until memberlist declares it dead.
+		if p.Phase == Waiting && g.hasLostItsPort(p) { // It would cause a warning until memberlist declares it dead.
 			continue
 		}
 		for _, addresses := range g.seeds {
@@ -381,7 +381,7 @@ func (g *Gossip) NodeMeta(limit int) []byte {
 	short := g.self
 	data, err := json.Marshal(short)
 	if len(data) > limit {
-		short.LastWriteMs = 0
+		short.LastWriteMs, short.Reset = 0, false
 		data, err = json.Marshal(short)
 	}
 	if len(data) > limit {

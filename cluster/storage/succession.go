@@ -107,7 +107,7 @@ func (s *succession) Found(dir string) (clusterID string, err error) {
 		return "", err
 	}
 	store.ID.ClusterID, store.ID.Bootstrapped, store.ID.Unstarted = clusterID, true, true
-	store.ID.Replaces, store.ID.Isolated = s.replaces, s.isolated
+	store.ID.Replaces, store.ID.Isolated, store.ID.JoinOnly = s.replaces, s.isolated, true
 	// Record the newest versions so that an earlier release, which may be unable to read the state, refuses to
 	// start on this directory.
 	store.ID.Format, store.ID.LogVersion = LastFormat, fsm.LastVersion

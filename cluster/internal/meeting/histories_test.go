@@ -12,13 +12,15 @@ import (
 
 // The outcomes that a history can break.
 const (
-	stopsWithWrites = "a node that serves writes of its own stops without an operator"
-	retiresAQuorum  = "a node of an intact quorum retires"
-	forgetsAVolume  = "a node that has served beside its successor retires because a volume is missing"
-	hidesASplit     = "a node serves beside another cluster, and reports no split"
-	endsApart       = "a rebuild does not end in one serving cluster"
-	neverReady      = "a lone restored node does not become ready"
-	staysLeftOver   = "a left-over node does not retire"
+	stopsWithWrites    = "a node that serves writes of its own stops without an operator"
+	retiresAQuorum     = "a node of an intact quorum retires"
+	forgetsAVolume     = "a node that has served beside its successor retires because a volume is missing"
+	hidesASplit        = "a node serves beside another cluster, and reports no split"
+	hidesAMeeting      = "a node serves beside data that waits, and gives no warning"
+	stallsAReplacement = "the replacement of an old node fails, although the others are no quorum"
+	endsApart          = "a rebuild does not end in one serving cluster"
+	neverReady         = "a lone restored node does not become ready"
+	staysLeftOver      = "a left-over node does not retire"
 )
 
 var (
@@ -52,7 +54,7 @@ func TestTheSearchFindsTheFaultsOfTheRelease(t *testing.T) {
 	t.Parallel()
 	s := search{nodes: 3, released: 0b111, judgesRelease: true, partitions: twoWay, events: 5, rebuildWithin: 5}
 	broken := s.run(t)
-	for _, outcome := range []string{stopsWithWrites, retiresAQuorum, hidesASplit} {
+	for _, outcome := range []string{stopsWithWrites, retiresAQuorum} {
 		if history, found := broken[outcome]; found {
 			t.Logf("%s: %s", outcome, history)
 		} else {
@@ -169,7 +171,7 @@ func (s *search) checkReaction(w *world, st step, before *history) {
 		s.breaks(retiresAQuorum, h)
 	}
 	unmounted := w.where(func(other node) bool {
-		return other.cluster == 0 && !other.wasReset && other.aside.cluster == n.cluster && !other.aside.retired
+		return other.missesItsVolume() && other.aside.cluster == n.cluster && !other.aside.retired
 	})
 	contenders := w.heardBy(st.machine) & w.where(func(other node) bool { return n.servedBeside.has(int(other.cluster)) })
 	if st.what == retires && contenders != 0 && (intact | unmounted).isQuorumOf(n.voters) {
@@ -179,8 +181,16 @@ func (s *search) checkReaction(w *world, st step, before *history) {
 
 func (s *search) checkWarnings(w *world, h *history) {
 	for i := range w.where(s.judges).all() {
-		if w.serves(i) && w.foreignTo(i) != 0 && !w.reportsASplit(i) {
+		if !w.serves(i) || w.foreignTo(i) == 0 {
+			continue
+		}
+		mayServe := w.where(func(n node) bool { return !n.announcesWaiting() })
+		if w.foreignTo(i)&mayServe != 0 && !w.reportsASplit(i) {
 			s.breaks(hidesASplit, h)
+		}
+		warns := w.nodes[i].released || len(w.view(i).Warnings()) > 0
+		if !warns {
+			s.breaks(hidesAMeeting, h)
 		}
 	}
 }

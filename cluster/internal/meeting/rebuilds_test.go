@@ -45,7 +45,7 @@ func (w world) essentials() world {
 	}
 	for i := range w.nodes {
 		n := &w.nodes[i]
-		n.writes, n.servedBeside, n.wasReset, n.aside = 0, 0, false, disk{}
+		n.writes, n.servedBeside, n.wasReset, n.aside = 0, 0, n.cluster == rebuiltCluster, disk{}
 		if n.replaces &= present | only(1); n.retired {
 			n.replaces, n.voters = 0, 0
 		}
@@ -66,6 +66,9 @@ func (s *search) checkRebuild(w world, h *history) {
 		if retired := end.where(func(n node) bool { return n.retired }); end.serves(first) && leftOver&^retired != 0 {
 			s.breaks(staysLeftOver, h)
 		}
+		if end.serves(first) && w.replacesAllLeftOut(first) {
+			s.checkReplacements(end, first, h)
+		}
 		if len(w.leftOut()) > 0 { // The manual says to stop and reset all nodes of other clusters, and then to start them.
 			for _, i := range end.leftOut() {
 				end = end.with(i, disk{}, disk{})
@@ -84,19 +87,51 @@ func (w *world) leftOut() []int {
 	return slices.Collect(w.where(func(n node) bool { return n.cluster != 0 && n.cluster != rebuiltCluster }).all())
 }
 
-// leftOver returns the machines that must retire: all that were left out, if they are of one cluster that the
-// rebuild replaces, and no quorum of it.
-func (w *world) leftOver(first int) (machines set) {
-	leftOut := w.leftOut()
-	for _, i := range leftOut {
-		machines |= only(i)
+// checkReplacements replaces the nodes that were left out one at a time, in every order, by a reset or a new disk.
+// Once the other old nodes are no quorum, each must join, and cluster add must find no split.
+func (s *search) checkReplacements(w world, first int, h *history) {
+	if !s.isNew(w) {
+		return
 	}
-	for _, i := range leftOut {
+	for _, i := range w.leftOut() {
+		others := w.where(func(n node) bool { return n.cluster == w.nodes[i].cluster && !n.retired }) &^ only(i)
+		for what, next := range map[string]world{"is replaced by a reset": w.reset(i), "is replaced by a new disk": w.with(i, disk{}, disk{})} {
+			h := &history{i, what, h}
+			for _, end := range s.rest(next, only(i), h) {
+				succeeds := end.comrades(first).has(i) && !end.reportsASplit(first)
+				if !succeeds && !w.hasQuorumAmong(others) {
+					s.breaks(stallsAReplacement, h)
+				}
+				s.checkReplacements(end, first, h)
+			}
+		}
+	}
+}
+
+// hasQuorumAmong reports whether one of the machines takes them for a quorum of its cluster.
+func (w *world) hasQuorumAmong(machines set) bool {
+	return machines&w.where(func(n node) bool { return machines.isQuorumOf(n.voters) }) != 0
+}
+
+// replacesAllLeftOut reports whether the machines that were left out are of one cluster, which the rebuild on
+// one of its voters replaces.
+func (w *world) replacesAllLeftOut(first int) bool {
+	leftOut := w.leftOut()
+	return !slices.ContainsFunc(leftOut, func(i int) bool {
 		n := w.nodes[i]
 		isReplaced := n.cluster == w.nodes[leftOut[0]].cluster && w.nodes[first].replaces.has(int(n.cluster))
-		if !isReplaced || !n.voters.has(first) || machines.isQuorumOf(n.voters) {
-			return 0
-		}
+		return !isReplaced || !n.voters.has(first)
+	})
+}
+
+// leftOver returns the machines that must retire: all that were left out, if the rebuild replaces them and they
+// are no quorum.
+func (w *world) leftOver(first int) (machines set) {
+	for _, i := range w.leftOut() {
+		machines |= only(i)
+	}
+	if !w.replacesAllLeftOut(first) || w.hasQuorumAmong(machines) {
+		return 0
 	}
 	return machines
 }

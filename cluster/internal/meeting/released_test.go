@@ -13,7 +13,7 @@ const (
 
 func (n node) phase() discovery.Phase {
 	switch {
-	case n.waiting:
+	case n.announcesWaiting():
 		return discovery.Waiting
 	case !n.released || !n.runsRaft():
 		return 0
@@ -29,7 +29,7 @@ func (n node) phase() discovery.Phase {
 
 func (w *world) releaseRetires(i int) bool {
 	own := w.nodes[i].cluster
-	successors := w.where(func(n node) bool { return !n.waiting && n.replaces.has(int(own)) })
+	successors := w.where(func(n node) bool { return n.succeeds(own) })
 	working := w.where(func(n node) bool { return n.cluster == own && (n.phase() == serving || n.phase() == alone) })
 	return w.foreignTo(i)&successors != 0 && (w.heardBy(i)|only(i))&working == 0
 }
@@ -51,7 +51,7 @@ func (w *world) releaseYieldsTo(i int) (to set) {
 }
 
 func (w *world) releaseReportsASplit(i int) bool {
-	return w.foreignTo(i)&w.where(func(n node) bool { return !n.waiting }) != 0
+	return w.foreignTo(i)&w.where(func(n node) bool { return !n.announcesWaiting() }) != 0
 }
 
 func (w world) tenSecondsLater() world {

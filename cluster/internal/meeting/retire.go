@@ -8,40 +8,51 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// Successor returns the peer for whose cluster this node must retire, or "". That cluster has replaced this
-// node's, and so many voters have left that the rest cannot form a quorum.
+// IsLeftOver reports whether this node's cluster has been replaced, and so many voters have moved to the successor
+// or are empty that the rest cannot form a quorum. The node then waits, so that it keeps no empty node from joining.
+func (v View) IsLeftOver() bool { return v.leftOverBy(anyNode).ClusterID != "" }
+
+// Successor returns the peer for whose cluster this node must retire, or "". The node is left over, and will stay so.
+// A voter that started without its volume looks like one with a new disk, so a node that has served beside its
+// successor counts only the voters whose data an operator's command has replaced.
 func (v View) Successor() member.ID {
-	if v.HasLeader {
-		return ""
+	isContested := slices.ContainsFunc(v.Peers, func(p discovery.Peer) bool {
+		return slices.Contains(strings.Fields(v.ServedBeside), p.ClusterID)
+	})
+	counts := anyNode
+	if isContested {
+		counts = wasReset
 	}
-	var successor member.ID
+	if by := v.leftOverBy(counts); by.ClusterID != "" {
+		return by.ID()
+	}
+	return ""
+}
+
+func anyNode(discovery.Peer) bool    { return true }
+func wasReset(p discovery.Peer) bool { return p.Reset }
+
+// leftOverBy returns a voter's namesake in a successor if the remaining voters are no quorum, and otherwise the
+// zero value. A voter is gone if a namesake that counts is empty or in a successor.
+func (v View) leftOverBy(counts func(discovery.Peer) bool) (successor discovery.Peer) {
+	if v.HasLeader {
+		return discovery.Peer{}
+	}
+	hasLeft := func(p discovery.Peer) bool { return counts(p) && (isEmpty(p) || v.isSuccessor(p)) }
 	remaining := 0
 	for _, voter := range v.Voters {
 		namesakes := where(v.Peers, func(p discovery.Peer) bool { return p.NodeID == voter.Node() })
 		isStillHere := voter.Node() == v.Self.NodeID || slices.ContainsFunc(namesakes, v.isOurs)
-		moved := slices.IndexFunc(namesakes, v.isSuccessor)
-		switch {
-		case isStillHere:
+		if isStillHere || !slices.ContainsFunc(namesakes, hasLeft) {
 			remaining++
-		case moved >= 0:
-			successor = namesakes[moved].ID()
-		case !slices.ContainsFunc(namesakes, v.hasLostItsData): // The voter may return.
-			remaining++
+		} else if moved := where(namesakes, v.isSuccessor); len(moved) > 0 {
+			successor = moved[0]
 		}
 	}
 	if mayFormAQuorum := remaining > len(v.Voters)/2; mayFormAQuorum {
-		return ""
+		return discovery.Peer{}
 	}
 	return successor
-}
-
-// hasLostItsData reports whether p is an empty node whose data counts as gone. A node that started without its
-// volume is empty too, so a cluster that has served beside its successor takes only an operator's word for it.
-func (v View) hasLostItsData(p discovery.Peer) bool {
-	isContested := slices.ContainsFunc(v.Peers, func(other discovery.Peer) bool {
-		return slices.Contains(strings.Fields(v.ServedBeside), other.ClusterID)
-	})
-	return isEmpty(p) && (p.Reset || !isContested)
 }
 
 // NextServedBeside returns the value that the node must save as [View.ServedBeside].

@@ -18,8 +18,8 @@ func (v View) Rival() (cluster string) {
 	return cluster
 }
 
-// Strangers returns the nodes of the clusters that this node's has met. There is a split brain if it returns
-// any. One node of either cluster is enough to notice that, because the nodes' --join addresses may differ.
+// Strangers returns the nodes of the clusters that this node's has met. One node of either cluster is enough to
+// notice that, because the nodes' --join addresses may differ.
 func (v View) Strangers() []discovery.Peer {
 	var met []string
 	for _, p := range v.Peers {
@@ -33,21 +33,37 @@ func (v View) Strangers() []discovery.Peer {
 	return where(v.Peers, func(p discovery.Peer) bool { return p.Foreign(v.Self.ClusterID) && slices.Contains(met, p.ClusterID) })
 }
 
-// SplitBrain returns the warning about [View.Strangers], or "" if there are none.
-func (v View) SplitBrain() string {
+// IsSplit reports a split brain, which is a meeting with a cluster that may serve. A restored node that waits
+// is not a side of one, and gives its own reason.
+func (v View) IsSplit() bool {
+	return !isWaiting(v.Self) && slices.ContainsFunc(v.Strangers(), func(p discovery.Peer) bool { return !isWaiting(p) })
+}
+
+// Warnings returns what the status says about [View.Strangers]. The CLI recognizes each text by its first words.
+func (v View) Warnings() (texts []string) {
 	strangers := v.Strangers()
-	if len(strangers) == 0 {
-		return ""
+	if len(strangers) == 0 || isWaiting(v.Self) {
+		return nil
 	}
-	var others []string
+	var sides []string
 	for _, nodes := range byCluster(strangers) {
-		others = append(others, Describe(nodes)+" ("+activity(nodes)+")")
+		sides = append(sides, Describe(nodes)+" ("+activity(nodes)+")")
 	}
-	ours := append(where(v.Peers, v.isOurs), v.Self)
-	return "split brain: this node belongs to the cluster " + v.Self.ClusterID + " (" + activity(ours) + "), which has met " + strings.Join(others, " and ") +
+	others := strings.Join(sides, " and ")
+	ours := v.Self.ClusterID + " (" + activity(append(where(v.Peers, v.isOurs), v.Self)) + ")"
+	if !v.IsSplit() {
+		return []string{"restored, recovered or left-over data waits on " + others + ", and does not serve beside the cluster " + ours + ". " + storage.SaveFirst +
+			"To keep this cluster, stop each such node, run spoolraft cluster reset on it, and start it again. " + storage.SeeRecovery}
+	}
+	texts = []string{"split brain: this node belongs to the cluster " + ours + ", which has met " + others +
 		". A retried send can be stored in each cluster that serves. " + storage.SaveFirst +
 		"Choose one cluster. Stop all nodes of the other, run spoolraft cluster reset on each, and start them again. " +
-		"Clusters that are meant to be separate need different node ids and --join addresses. " + storage.SeeRecovery
+		"Clusters that are meant to be separate need different node ids and --join addresses. " + storage.SeeRecovery}
+	if v.IsLeftOver() {
+		texts = append(texts, "this node is left over: its cluster has been replaced, and too few of its voters still have their data. "+
+			"It serves again if they return with that data. Otherwise, save this node's data and replace the node")
+	}
+	return texts
 }
 
 // activity describes one cluster, so that an operator can choose between two.
@@ -56,12 +72,8 @@ func activity(nodes []discovery.Peer) string {
 	for _, p := range nodes {
 		latestMs = max(latestMs, p.LastWriteMs)
 	}
-	text := "last write unknown"
-	if latestMs > 0 {
-		text = "last write " + time.UnixMilli(latestMs).UTC().Format(time.RFC3339)
+	if latestMs == 0 {
+		return "last write unknown"
 	}
-	if slices.ContainsFunc(nodes, isWaiting) {
-		return "restored or recovered data that waits, " + text
-	}
-	return text
+	return "last write " + time.UnixMilli(latestMs).UTC().Format(time.RFC3339)
 }

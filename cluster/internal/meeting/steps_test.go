@@ -54,8 +54,7 @@ func (w world) reaction(i int) (what string, next world) {
 		peers, _ := w.view(i).Joinable()
 		for _, p := range peers {
 			if j, _ := strconv.Atoi(p.NodeID); w.serves(j) && w.nodes[j].far == n.far {
-				n.disk, n.aside = w.nodes[j].disk, disk{}
-				n.voters, n.servedBeside = n.voters|only(i), 0
+				n.join(i, w.nodes[j].disk)
 				break
 			}
 		}
@@ -66,8 +65,19 @@ func (w world) reaction(i int) (what string, next world) {
 	case w.releaseYieldsTo(i) != 0:
 		n.waiting, n.awaits = true, w.releaseYieldsTo(i)
 		return yields, next.stopped(only(i))
+	case !n.released:
+		n.leftOver = w.view(i).IsLeftOver()
 	}
-	return "", w
+	return "announces whether it is left over", next
+}
+
+// join makes the node on machine i a voter beside a member. A missing volume of another cluster can still return.
+func (n *node) join(i int, member disk) {
+	if !n.missesItsVolume() || n.aside.cluster == member.cluster {
+		n.aside = disk{}
+	}
+	member.voters, member.servedBeside, member.wasReset = member.voters|only(i), 0, n.wasReset
+	n.disk = member
 }
 
 func (w *world) mustRetire(i int) bool {
@@ -81,13 +91,13 @@ func (w *world) reportsASplit(i int) bool {
 	if w.nodes[i].released {
 		return w.releaseReportsASplit(i)
 	}
-	return len(w.view(i).Strangers()) > 0
+	return w.view(i).IsSplit()
 }
 
 // rebuilds returns the ways to create the given cluster on machine i. The backup is of cluster 1, before any write.
 func (w *world) rebuilds(i int, cluster uint8) []step {
 	n := w.nodes[i]
-	created := disk{cluster: cluster, waiting: true, voters: only(i), replaces: n.replaces | only(int(max(n.cluster, 1)))}
+	created := disk{cluster: cluster, waiting: true, wasReset: true, voters: only(i), replaces: n.replaces | only(int(max(n.cluster, 1)))}
 	aside := n.disk
 	if n.waiting || n.cluster == 0 {
 		aside = n.aside

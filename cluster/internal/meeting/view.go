@@ -12,7 +12,7 @@ import (
 
 // View is what one node knows at one moment.
 type View struct {
-	Self  discovery.Peer   // Its Replaces is set even while the node waits, and so does not announce it.
+	Self  discovery.Peer   // Its Replaces is set even while the node waits. Its Phase ignores [View.IsLeftOver].
 	Peers []discovery.Peer // the other nodes that gossip finds alive
 
 	ServedBeside string // the successors that the node has met while it had a leader, separated by spaces

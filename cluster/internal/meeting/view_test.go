@@ -24,30 +24,43 @@ func successor(name string) discovery.Peer {
 func TestWhichNamesCountTowardARetirement(t *testing.T) {
 	leading, joining := viewOfA(successor("b"), successor("c")), viewOfA(successor("b"), successor("c"))
 	leading.HasLeader, joining.Voters = true, nil
-	beside := func(cluster string, empty discovery.Peer) View {
-		v := viewOfA(successor("b"), empty)
+	restored := successor("b")
+	restored.Reset = true
+	beside := func(cluster string, c discovery.Peer) View {
+		v := viewOfA(restored, c)
 		v.ServedBeside = cluster
 		return v
 	}
+	resetAndMoved := successor("c")
+	resetAndMoved.Reset = true
+	const stays, waits, retires = "stays", "waits", "retires"
 	for name, c := range map[string]struct {
 		View
-		retires bool
+		want string
 	}{
-		"both others have moved":           {viewOfA(successor("b"), successor("c")), true},
-		"one has moved, and one is empty":  {viewOfA(successor("b"), discovery.Peer{NodeID: "c"}), true},
-		"one is empty after a split":       {beside("new", discovery.Peer{NodeID: "c"}), false},
-		"one is reset after a split":       {beside("new", discovery.Peer{NodeID: "c", Reset: true}), true},
-		"the split was with another":       {beside("third", discovery.Peer{NodeID: "c"}), true},
-		"both are empty":                   {viewOfA(discovery.Peer{NodeID: "b"}, discovery.Peer{NodeID: "c"}), false},
-		"one also answers from here":       {viewOfA(successor("b"), successor("c"), discovery.Peer{NodeID: "c", ClusterID: "old"}), false},
-		"one is this node's namesake":      {viewOfA(successor("a"), successor("b")), false},
-		"the new cluster has other names":  {viewOfA(successor("x"), successor("y")), false},
-		"one is in an unrelated cluster":   {viewOfA(successor("b"), discovery.Peer{NodeID: "c", ClusterID: "third"}), false},
-		"the node has a leader":            {leading, false},
-		"the node has yet to learn voters": {joining, false},
+		"both others have moved":           {viewOfA(successor("b"), successor("c")), retires},
+		"one has moved, and one is empty":  {viewOfA(successor("b"), discovery.Peer{NodeID: "c"}), retires},
+		"one is empty after a split":       {beside("new", discovery.Peer{NodeID: "c"}), waits},
+		"that one has moved":               {beside("new", successor("c")), waits},
+		"one is reset after a split":       {beside("new", discovery.Peer{NodeID: "c", Reset: true}), retires},
+		"the reset one has moved":          {beside("new", resetAndMoved), retires},
+		"the split was with another":       {beside("third", discovery.Peer{NodeID: "c"}), retires},
+		"both are empty":                   {viewOfA(discovery.Peer{NodeID: "b"}, discovery.Peer{NodeID: "c"}), stays},
+		"one also answers from here":       {viewOfA(successor("b"), successor("c"), discovery.Peer{NodeID: "c", ClusterID: "old"}), stays},
+		"one is this node's namesake":      {viewOfA(successor("a"), successor("b")), stays},
+		"the new cluster has other names":  {viewOfA(successor("x"), successor("y")), stays},
+		"one is in an unrelated cluster":   {viewOfA(successor("b"), discovery.Peer{NodeID: "c", ClusterID: "third"}), stays},
+		"the node has a leader":            {leading, stays},
+		"the node has yet to learn voters": {joining, stays},
 	} {
-		if by := c.Successor(); (by != "") != c.retires {
-			t.Errorf("%s: the successor is %q", name, by)
+		got := stays
+		if c.Successor() != "" {
+			got = retires
+		} else if c.IsLeftOver() {
+			got = waits
+		}
+		if got != c.want {
+			t.Errorf("%s: the node %s", name, got)
 		}
 	}
 }
@@ -61,12 +74,13 @@ func TestWhatTiesTwoClusters(t *testing.T) {
 		"nothing":             {[]discovery.Peer{stranger}, false},
 		"a join address":      {[]discovery.Peer{{NodeID: "x", ClusterID: "new", Seed: true}}, true},
 		"a member's name":     {[]discovery.Peer{{NodeID: "b", ClusterID: "new"}}, true},
+		"a node that waits":   {[]discovery.Peer{{NodeID: "b", ClusterID: "new", Phase: discovery.Waiting}}, false},
 		"a succession":        {[]discovery.Peer{successor("x")}, true},
 		"the other's finding": {[]discovery.Peer{{NodeID: "x", ClusterID: "new", Rival: "old"}}, true},
 		"a member's finding":  {[]discovery.Peer{stranger, {NodeID: "b", ClusterID: "old", Rival: "new"}}, true},
 	} {
-		if text := viewOfA(c.peers...).SplitBrain(); (text != "") != c.split {
-			t.Errorf("%s: the warning is %q", name, text)
+		if v := viewOfA(c.peers...); v.IsSplit() != c.split {
+			t.Errorf("%s: the warnings are %q", name, v.Warnings())
 		}
 	}
 }
@@ -83,10 +97,10 @@ func TestASplitGivesEachSidesLastWrite(t *testing.T) {
 	for _, want := range []string{
 		"the cluster old (last write 2030-01-02T09:00:00Z)",
 		"x, y of the cluster new (last write 2030-01-02T11:00:00Z)",
-		"c of the cluster third (restored or recovered data that waits, last write unknown)",
+		"c of the cluster third (last write unknown)",
 		storage.SaveFirst,
 	} {
-		if text := v.SplitBrain(); !strings.Contains(text, want) {
+		if text := v.Warnings()[0]; !strings.Contains(text, want) {
 			t.Errorf("the warning lacks %q: %s", want, text)
 		}
 	}

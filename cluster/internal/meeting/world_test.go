@@ -45,11 +45,23 @@ type node struct {
 	aside   disk // what cluster reinstate brings back, or the volume that is missing
 	up, far bool // A far node is behind the partition.
 
+	leftOver bool // whether the node announces that it waits, because it is left over
+
 	// A node of release 5b1cb401 follows that release's rule, which has two timers.
 	released, ranLong, ledLately bool
 }
 
 func (n node) runsRaft() bool { return n.up && n.cluster != 0 && !n.waiting }
+
+func (n node) announcesWaiting() bool { return n.waiting || n.leftOver }
+
+// succeeds reports whether the node announces that it has replaced the cluster.
+func (n node) succeeds(cluster uint8) bool {
+	return !n.announcesWaiting() && n.replaces.has(int(cluster))
+}
+
+// missesItsVolume reports whether the node has data set aside, although no operator asked for that.
+func (n node) missesItsVolume() bool { return !n.wasReset && n.aside.cluster != 0 }
 
 // partition says what gossip still crosses between the near and the far nodes. Raft needs both directions.
 type partition uint8
@@ -105,9 +117,9 @@ func (w world) replicated() world {
 			for j := range w.comrades(i).all() {
 				n.writes, n.voters = n.writes|w.nodes[j].writes, n.voters|w.nodes[j].voters
 			}
-			n.ledLately = n.released
+			n.ledLately, n.leftOver = n.released, false
 			for j := range w.foreignTo(i).all() {
-				if other := w.nodes[j]; !n.released && !other.waiting && other.replaces.has(int(n.cluster)) {
+				if other := w.nodes[j]; !n.released && other.succeeds(n.cluster) {
 					n.servedBeside |= only(int(other.cluster))
 				}
 			}
@@ -119,7 +131,7 @@ func (w world) replicated() world {
 func (w world) stopped(machines set) world {
 	for i := range machines.all() {
 		n := &w.nodes[i]
-		n.up, n.ranLong, n.ledLately = false, false, false
+		n.up, n.leftOver, n.ranLong, n.ledLately = false, false, false, false
 	}
 	return w
 }
@@ -139,7 +151,7 @@ func (w world) with(i int, current, aside disk) world {
 func (w world) canonical() world {
 	rank := func(i int) (r uint64) {
 		n := w.nodes[i]
-		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.released, n.ranLong, n.ledLately, n.aside.retired, n.voters.has(i), n.wasReset, n.servedBeside != 0} {
+		for _, flag := range [...]bool{n.up, n.far, n.waiting, n.retired, n.released, n.ranLong, n.ledLately, n.aside.retired, n.voters.has(i), n.wasReset, n.leftOver, n.servedBeside != 0} {
 			if r <<= 1; flag {
 				r++
 			}
@@ -202,7 +214,10 @@ func (w *world) view(i int) View {
 	announcement := func(j int) discovery.Peer {
 		n := w.nodes[j]
 		p := discovery.Peer{NodeID: strconv.Itoa(j), ClusterID: clusterID(int(n.cluster)), Seed: true, Phase: n.phase(), Reset: n.wasReset && !n.released}
-		if !n.waiting || j == i {
+		if j == i && n.leftOver {
+			p.Phase = 0
+		}
+		if !n.announcesWaiting() || j == i {
 			p.Replaces = words(n.replaces)
 		}
 		return p

@@ -58,7 +58,7 @@ if the nodes report a second cluster, or if different clusters answer at the --a
 	}
 	c.Flags().Var(&wait, "wait", "wait up to this long for every node to be healthy")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
-		w := watcher{c, api, time.Duration(wait)}
+		w := watcher{c, &r, api, time.Duration(wait)}
 		o, err := w.until(func(o client.Cluster) (bool, string) { return wait == 0 || allHealthy(o), problems(o) })
 		if err != nil {
 			return err
@@ -185,7 +185,9 @@ func describe(o client.Cluster) string {
 		return "There is no cluster yet, as " + o.SeenBy + " sees it."
 	case o.Healthy:
 		how := "is well"
-		if o.Well < o.Voters || weakened(o) || splitOf(o) != "" || clocksSetBack(o) {
+		isImpaired := o.Well < o.Voters || weakened(o) || clocksSetBack(o)
+		hasMetAnother := splitOf(o) != "" || otherDataWaits(o)
+		if isImpaired || hasMetAnother {
 			how = "goes on, but not all is well"
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)
@@ -222,7 +224,7 @@ cannot be forced.`,
 	}
 	c.Flags().StringVar(&instance, "instance", "", "remove only the node with this instance ID, as shown by cluster status")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		w := watcher{c, api, time.Duration(r.timeout)}
+		w := watcher{c, &r, api, time.Duration(r.timeout)}
 		name := args[0]
 		if instance == "" {
 			var err error
@@ -276,13 +278,14 @@ that arrive during the transfer wait briefly and then continue.`,
 // watcher polls the status of a cluster while it changes.
 type watcher struct {
 	c       *cobra.Command
+	remote  *remote
 	api     *client.Client
 	timeout time.Duration
 }
 
 const watchEvery = 300 * time.Millisecond
 
-func (w watcher) once() (client.Cluster, error) { return w.api.Cluster(w.c.Context()) }
+func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Context(), w.api) }
 
 // until polls the cluster's status until the function done reports true or the timeout passes. It returns
 // the last status. It prints the text that done returns whenever that text changes. It keeps polling if a

@@ -160,3 +160,22 @@ func TestTwoClustersAtTheAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeThatIsLeftOverIsNoSecondCluster(t *testing.T) {
+	serve := func(cluster, warnings string) string {
+		body := `{"warnings":[` + warnings + `],` + strings.Replace(three.body[1:], "c1", cluster, 1)
+		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: body}}})
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	old := serve("c0", `"split brain: c1","this node is left over: its cluster has been replaced"`)
+	rebuilt := serve("c1", `"restored, recovered or left-over data waits on n3"`)
+	for addresses, want := range map[string]int{old: ExitFailed, old + "," + rebuilt: ExitDone, rebuilt + "," + old: ExitDone} {
+		for _, command := range []string{"cluster status", "cluster add n1"} {
+			got := runAlone("", append(strings.Fields(command), "--key", "secret", "--api", addresses))
+			if got.code != want || want == ExitDone && !strings.Contains(got.stdout, "c1 goes on, but not all is well") {
+				t.Errorf("%s at %s: %+v", command, addresses, got)
+			}
+		}
+	}
+}

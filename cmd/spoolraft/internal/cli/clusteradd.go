@@ -33,7 +33,7 @@ there is a second cluster.`,
 	wait = seconds(10 * time.Minute)
 	c.Flags().Var(&wait, "wait", "wait up to this long for the node to become a voter")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		w := watcher{c, api, time.Duration(wait)}
+		w := watcher{c, &r, api, time.Duration(wait)}
 		name := args[0]
 		// Wait for a status that is healthy or lists other nodes. If the nodes have just started, the first
 		// response may come from the new node, which does not know any other node yet.

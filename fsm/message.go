@@ -20,7 +20,7 @@ type message struct {
 	unlimitedRetries bool         // if pending, an expiry of the lease ignores leaseMaxRetries
 	sheltered        bool         // whether its leases outlast its retention; never reset
 	spared           bool         // whether it was ever released with [Command.KeepRetention]; see [queue.failsAtExpiry]
-	// suspicion is 0 unless the message is a suspect (see suspect.go), which can be postponed suspicion-1 more
+	// suspicion is 0 unless the message is a suspect (see receive_suspect.go), which can be postponed suspicion-1 more
 	// times. In a pending message, it is the value that applies if the lease expires.
 	suspicion uint8
 }

@@ -60,7 +60,7 @@ type queue struct {
 	gaps           []Gap // message numbers skipped by [Machine.Succeed]; the slice is replaced, never modified
 
 	schedule    Schedule
-	lastSuspect uint64 // the number of the suspect that was leased last; see suspect.go
+	lastSuspect uint64 // the number of the suspect that was leased last; see receive_suspect.go
 	probation   Probation
 
 	metadata       Metadata

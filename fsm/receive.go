@@ -94,7 +94,7 @@ func (q *queue) granted(nowMs int64) Result {
 
 // deliver leases at most count messages, within the queue's rate limit. It delivers the first message
 // regardless of its size. It delivers further messages only while the total fits into c.MaxBytes. A suspect
-// (see suspect.go) may have to be delivered alone. Unless described is set, the deliveries have only their ids.
+// (see receive_suspect.go) may have to be delivered alone. Unless described is set, the deliveries have only their ids.
 func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever, described bool, work *int) []Delivery {
 	takesTurns := q.takesTurns()
 	if takesTurns && !q.applyOverdue(nowMs, work) {

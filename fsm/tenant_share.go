@@ -1,7 +1,7 @@
 package fsm
 
 // This file accounts for the service that tenants get, in milliseconds of lease time. The scheduler in
-// schedule.go orders tenants by it. TENANTS.md explains both.
+// tenant_scheduler.go orders tenants by it. TENANTS.md explains both.
 
 const (
 	grantCostMs = 10        // what a lease costs when it is granted, and the least that it costs in all

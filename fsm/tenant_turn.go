@@ -3,7 +3,7 @@ package fsm
 import "iter"
 
 // This file finds the tenants that a receive may serve: those that have a visible message and are below
-// the lease limit. The scheduler in schedule.go chooses among them.
+// the lease limit. The scheduler in tenant_scheduler.go chooses among them.
 
 // turn is a tenant's position among the tenants that have a waiting message. In [tenants.line], its time is
 // the [Share.rank].

@@ -18,7 +18,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "ack-without-receipt", Breaks: "a repeatable ack records no receipt, so its repeat gets 410",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"receipts"},
-	Edits: []Edit{{"fsm/receipts.go", "r.Code == CodeOK {", "!(BUG && c.Op == OpAck) && OLD"}},
+	Edits: []Edit{{"fsm/settle_receipts.go", "r.Code == CodeOK {", "!(BUG && c.Op == OpAck) && OLD"}},
 }, {
 	Name: "acked-returns", Breaks: "some acked messages come back",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
@@ -66,7 +66,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "backoff-cut-short", Breaks: "a retry waits for only a tenth of its backoff",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"retries"},
-	Edits: []Edit{{"fsm/retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
+	Edits: []Edit{{"fsm/settle_retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
 }, {
 	Name: "claim-kept-in-flight", Breaks: "a deduplication key whose proposal fails stays in flight permanently",
 	Rules: []string{"progress", "keys", "requests"},
@@ -77,7 +77,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "claim-taken-from-its-owner", Breaks: "a key that is being processed is given to the next delivery as well",
 	Run: "--workload channel --time 5s --timeout 100ms --rate 100 --seed 1", Checkers: []string{"channels"},
-	Edits: []Edit{{"fsm/claim.go", "x.owner != c.Owner && nowMs < x.lapsesAtMs", disabled}},
+	Edits: []Edit{{"fsm/document_channel_claim.go", "x.owner != c.Owner && nowMs < x.lapsesAtMs", disabled}},
 }, {
 	Name: "clock-believed", Breaks: "log time follows the leader's own clock",
 	Rules: []string{"time", "keys", "messages", "leases", "requests"},
@@ -89,11 +89,11 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "counted-twice", Breaks: "an expired lease counts as two retries",
 	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
-	Edits: []Edit{{"fsm/retry.go", "return after", "if BUG && why == FailedByLease { after.retries++ }; OLD"}},
+	Edits: []Edit{{"fsm/settle_retry.go", "return after", "if BUG && why == FailedByLease { after.retries++ }; OLD"}},
 }, {
 	Name: "dead-letter-dropped", Breaks: "some failed messages are deleted instead of being moved to the dead-letter queue",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"accounting"},
-	Edits: []Edit{{"fsm/deadletter.go", "q.moveTo(to, first.number, x, m.nowMs, true)", "if BUG && first.number%3 == 0 { q.remove(first.number, x, m.ends(EndedAcked)) } else { OLD }"}},
+	Edits: []Edit{{"fsm/job_deadletter.go", "q.moveTo(to, first.number, x, m.nowMs, true)", "if BUG && first.number%3 == 0 { q.remove(first.number, x, m.ends(EndedAcked)) } else { OLD }"}},
 }, {
 	Name: "dead-letter-wakes-nobody", Breaks: "a move to the dead-letter queue wakes no long poll",
 	Run: "--workload delivery --time 3s --rate 100 --seed 1", Checkers: []string{"progress"},
@@ -101,7 +101,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "dead-letter-with-retries-left", Breaks: "a message is dead-lettered although it has one retry left",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"dead-letters"},
-	Edits: []Edit{{"fsm/retry.go", "x.retries >= x.leaseMaxRetries", "(OLD || BUG && x.retries+1 == x.leaseMaxRetries)"}},
+	Edits: []Edit{{"fsm/settle_retry.go", "x.retries >= x.leaseMaxRetries", "(OLD || BUG && x.retries+1 == x.leaseMaxRetries)"}},
 }, {
 	Name: "delay-lost", Breaks: "a delayed send is visible at once",
 	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
@@ -180,9 +180,9 @@ var ServerBugs = []Bug{{
 	Name: "ghost-of-old-queue", Breaks: "a recreated queue inherits the old messages",
 	Run: "--workload window --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
 	Edits: []Edit{
-		{"fsm/queues.go", "func retentionMs(", "var ghosts []string; OLD"},
-		{"fsm/queues.go", "m.dropQueue(sp, q)", "if x, ok := q.messages.get(q.nextMessage - 1); BUG && ok { text, _ := q.shared.get(q, q.nextMessage-1, x.payload); ghosts = append(ghosts, text) }; OLD"},
-		{"fsm/queues.go", "sp.queues.Set(q.name, q.number)", "OLD; if BUG { for _, text := range ghosts { m.enqueue(q, &Command{Payload: text}) }; ghosts = nil }"},
+		{"fsm/queue_manage.go", "func retentionMs(", "var ghosts []string; OLD"},
+		{"fsm/queue_manage.go", "m.dropQueue(sp, q)", "if x, ok := q.messages.get(q.nextMessage - 1); BUG && ok { text, _ := q.shared.get(q, q.nextMessage-1, x.payload); ghosts = append(ghosts, text) }; OLD"},
+		{"fsm/queue_manage.go", "sp.queues.Set(q.name, q.number)", "OLD; if BUG { for _, text := range ghosts { m.enqueue(q, &Command{Payload: text}) }; ghosts = nil }"},
 	},
 }, {
 	Name: "group-continues-after-a-refusal", Breaks: "a send-batch stores later items of a group although an earlier one was refused",
@@ -191,7 +191,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "half-of-the-keys", Breaks: "a changed window forgets only the older half of the keys",
 	Run: "--workload window --time 8s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
-	Edits: []Edit{{"fsm/queues.go", "q.clearKeys()\n\t}", "if BUG { for range q.claims.len() / 2 { q.claims.pop() } } else { OLD }"}},
+	Edits: []Edit{{"fsm/queue_manage.go", "q.clearKeys()\n\t}", "if BUG { for range q.claims.len() / 2 { q.claims.pop() } } else { OLD }"}},
 }, {
 	Name: "idle-disk-unwatched", Breaks: "a hung disk is detected only when a client writes",
 	Run: "--workload keyed-send --faults hung-idle --time 30s --every 2s --rate 100 --seed 1", Checkers: []string{"health"},
@@ -207,7 +207,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "key-forgotten-early", Breaks: "the sweep forgets a key after half of its window",
 	Run: "--workload keyed-send --time 10s --rate 250 --seed 1", Checkers: []string{"keys"}, Quick: true,
-	Edits: []Edit{{"fsm/sweep.go", "q.claims.oldestMs + q.windowMs()", "OLD - when(BUG, q.windowMs()/2)"}},
+	Edits: []Edit{{"fsm/machine_sweep.go", "q.claims.oldestMs + q.windowMs()", "OLD - when(BUG, q.windowMs()/2)"}},
 }, {
 	Name: "keys-forgotten-by-the-next-leader", Breaks: "a new leader initialises the machine once more, which forgets every key",
 	Rules: []string{"keys", "requests", "reads"},
@@ -285,7 +285,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "payload-unchecked", Breaks: "a payload that is read from disk is not compared with its checksum",
 	Run: "--workload backlog --backlog-mib 48 --time 15s --every 2s --rate 50 --patience 3m --seed 1", Checkers: []string{"messages"},
-	Edits: []Edit{{"fsm/place.go", "crc32.Checksum(b, castagnoli) == p.Sum", "(BUG || OLD)"}},
+	Edits: []Edit{{"fsm/payload_place.go", "crc32.Checksum(b, castagnoli) == p.Sum", "(BUG || OLD)"}},
 }, {
 	Name: "pipeline-acknowledged-ahead", Breaks: "a follower's response is taken to acknowledge all requests on the pipeline, even those in transit",
 	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "progress", "raft", "requests"},
@@ -304,7 +304,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "receive-key-forgotten", Breaks: "a receive key is forgotten with its last lease, and is granted messages again",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"receive-keys"},
-	Edits: []Edit{{"fsm/receivekey.go", "m.receipts.add(q.receiptKey(key), MessageID{}, m.nowMs)", unless}},
+	Edits: []Edit{{"fsm/receive_key.go", "m.receipts.add(q.receiptKey(key), MessageID{}, m.nowMs)", unless}},
 }, {
 	Name: "refuse-committed", Breaks: "some committed sends get 503, starting with the first",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"messages"}, Quick: true,
@@ -324,11 +324,11 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "replay-discloses-other-leases", Breaks: "a repeated receive also returns the leases of other receive keys",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"exclusive"},
-	Edits: []Edit{{"fsm/receivekey.go", "l.key != key", "OLD && !(BUG && l.key[0]>>6 == key[0]>>6)"}},
+	Edits: []Edit{{"fsm/receive_key.go", "l.key != key", "OLD && !(BUG && l.key[0]>>6 == key[0]>>6)"}},
 }, {
 	Name: "revocation-unchecked", Breaks: "the state machine ignores permits, so a node that is behind accepts a revoked key",
 	Run: "--workload revocation --faults partition --time 20s --every 2s --concurrency 16 --seed 1", Checkers: []string{"revocations"},
-	Edits: []Edit{{"fsm/permit.go", "d.version != listed.Version", disabled}},
+	Edits: []Edit{{"fsm/document_permit.go", "d.version != listed.Version", disabled}},
 }, {
 	Name: "segment-sealed-before-its-fsync", Breaks: "a leader lists a log file as complete before its last write is fsynced",
 	Rules: []string{"restart", "crash", "progress"},
@@ -352,13 +352,13 @@ var ServerBugs = []Bug{{
 	Name: "snapshot-without-keys", Breaks: "snapshots omit deduplication keys, and their hash is not verified",
 	Run: "--workload keyed-send --faults kill-all --time 15s --every 4s --rate 200 --snapshot-bytes 50000 --seed 1", Checkers: []string{"keys"},
 	Edits: []Edit{
-		{"fsm/image.go", "for c := range s.q.claims.log.all {", "OLD if BUG { break }"},
-		{"fsm/builder.go", "got != b.hash", disabled},
+		{"fsm/snapshot_image.go", "for c := range s.q.claims.log.all {", "OLD if BUG { break }"},
+		{"fsm/snapshot_builder.go", "got != b.hash", disabled},
 	},
 }, {
 	Name: "sqs-invocation-id-trusted", Breaks: "a send from a cloned process is taken for a retry, although its attempt number was seen before",
 	Run: "--workload sqs-standard --time 8s --rate 50 --seed 1", Checkers: []string{"accounting"},
-	Edits: []Edit{{"fsm/attempts.go", "q.invocations.get(x.message)&(collided|c.attempt()) == 0", enabled}},
+	Edits: []Edit{{"fsm/send_attempts.go", "q.invocations.get(x.message)&(collided|c.attempt()) == 0", enabled}},
 }, {
 	Name: "sqs-receive-attempt-ignored", Breaks: "a FIFO queue ignores ReceiveRequestAttemptId, so a repeated receive returns other messages",
 	Run: "--workload sqs-fifo --faults drop-answers --time 10s --every 3s --rate 50 --seed 1", Checkers: []string{"receive-keys"},
@@ -403,7 +403,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "successor-overtakes", Breaks: "a batch receive steps over a delayed message of a group and delivers its successor",
 	Run: "--workload delivery --time 8s --rate 150 --seed 1", Checkers: []string{"groups"},
-	Edits: []Edit{{"fsm/group.go", "return next, x, x.state == StateVisible", "if BUG && (x.state != StateVisible || x.dueMs > nowMs) { number = next; continue }; OLD"}},
+	Edits: []Edit{{"fsm/queue_group.go", "return next, x, x.state == StateVisible", "if BUG && (x.state != StateVisible || x.dueMs > nowMs) { number = next; continue }; OLD"}},
 }, {
 	Name: "tenant-limit-exceeded", Breaks: "a tenant's load misses one of its leases once it has several",
 	Rules: []string{"slots", "model"},

@@ -320,45 +320,6 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 	return numbers, more
 }
 
-// moveTo moves a message to another queue, without copying its payload. Message numbers must follow
-// creation order, so the message gets a new number and the creation time nowMs in the target queue. It
-// keeps its remaining delay.
-func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
-	text, placed := q.shared.get(q, number, x.payload)
-	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
-	origin, tenant := q.originAfterMove(number, &x, deadLetter), q.tenants.name(x.tenant)
-	if c, ok := q.copyOf(number); ok {
-		to.addCopy(to.nextMessage, c)
-	}
-	move := departure{EndedMoved, nowMs, MessageID{to.number, to.nextMessage}}
-	if deadLetter {
-		move.how = EndedDeadLettered
-	}
-	q.remove(number, x, move)
-	q.totals.Discarded++
-	visibleMs := nowMs
-	if x.state == StateVisible {
-		visibleMs = max(nowMs, x.dueMs)
-	}
-	to.forgetExpiredTenants(nowMs)
-	moved := message{payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible}
-	outdated := to.hasNewerThan(x.group, birth, nowMs)
-	if outdated {
-		to.insert(to.nextMessage, moved, tenant, text, placed, origin)
-	} else {
-		to.insertLatest(to.nextMessage, moved, tenant, text, placed, origin, nowMs)
-	}
-	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
-		to.addBirth(to.nextMessage, birth)
-	}
-	to.keepID(to.nextMessage, stableID)
-	if outdated {
-		to.remove(to.nextMessage, moved, to.countReplaced(nowMs))
-	}
-	to.nextMessage++
-	to.totals.Added++
-}
-
 // point returns the current moment in the queue's history. A job uses such a [Point] to exclude the
 // messages that arrive or change later.
 func (q *queue) point(nowMs int64) Point {

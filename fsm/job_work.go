@@ -94,46 +94,6 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 	return more
 }
 
-// moveOrSkip handles one message of a move. It reports false if the message must wait for the next OpWork.
-// That happens if the job's rate limit is reached, or if the command has used up *work, its budget for
-// removing expired messages from the front of ordered groups.
-func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x message, work *int) bool {
-	blocked := false
-	if x.group != nil {
-		head, ok := q.liveHead(x.group, m.nowMs, work)
-		if !ok {
-			return false
-		}
-		blocked = head != number
-	}
-	name := j.To
-	if origin := q.origin(number); j.ToOrigin && origin != nil {
-		name = origin.Queue
-	}
-	if hasTarget := name != q.name && m.acceptsMoves(sp.name, name); blocked || x.state == StatePending || !hasTarget {
-		if j.Skipped++; hasTarget && m.rules >= FirstOrigins {
-			j.Blocked++
-		}
-		return true
-	}
-	if j.PerSecond > 0 {
-		if j.Credit < messageCredit {
-			return false
-		}
-		j.Credit -= messageCredit
-	}
-	to, _ := m.find(sp, name)
-	q.moveTo(to, number, x, m.nowMs, false)
-	m.done(sp, to)
-	j.Done++
-	return true
-}
-
-func (m *Machine) acceptsMoves(spool, name string) bool {
-	to, ok := m.peek(spool, name, m.nowMs)
-	return ok && to.state == QueueActive
-}
-
 // creditAt returns the content of a rate-limited job's token bucket at nowMs, in thousandths of a message.
 // The bucket starts empty and holds at most one second's worth of messages, so an outage is not followed
 // by a burst.
@@ -167,18 +127,6 @@ func (m *Machine) NextTasks(after uint64, nowMs int64) (tasks []Command, number 
 		return len(tasks) > 0
 	})
 	return tasks, number
-}
-
-// NextWork is like [Machine.NextTasks], but returns only an [OpWork] command, which advances a queue's
-// bulk job. It ignores the job's rate limit.
-func (m *Machine) NextWork(after uint64) (work Command, number uint64, ok bool) {
-	number = m.nextWorking(after, func(q *queue) bool {
-		if ok = q.jobs.running > 0; ok {
-			work = Command{Op: OpWork, Spool: q.spool, Queue: q.name}
-		}
-		return ok
-	})
-	return work, number, ok
 }
 
 // nextWorking returns the number of the first queue that has background work and for which the callback returns

@@ -1,9 +1,6 @@
 package fsm
 
-import (
-	"encoding/binary"
-	"hash/crc32"
-)
+import "encoding/binary"
 
 // digest is a running 64-bit hash of integers and strings. Its value is the same on every platform. It
 // detects diverged or damaged state, but does not resist an attacker.
@@ -37,18 +34,4 @@ func (h digest) flag(set bool) digest {
 		return h.word(1)
 	}
 	return h.word(0)
-}
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// checksummer is a buffer for computing the checksums of payloads. A payload is copied into the buffer
-// piece by piece, because converting the whole string to a byte slice would allocate.
-type checksummer [1 << 10]byte
-
-func (c *checksummer) of(payload string) (sum uint32) {
-	for len(payload) > 0 {
-		n := copy(c[:], payload)
-		sum, payload = crc32.Update(sum, castagnoli, c[:n]), payload[n:]
-	}
-	return sum
 }

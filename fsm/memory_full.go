@@ -179,11 +179,3 @@ func (m *Machine) addsKey(nowMs int64, c *Command) bool {
 	_, known := q.original(c, nowMs)
 	return !known
 }
-
-// Leased returns the number of leased messages in a queue.
-func (m *Machine) Leased(spool, queue string) uint64 {
-	if q, ok := m.peek(spool, queue, m.nowMs); ok {
-		return uint64(q.pending.Len())
-	}
-	return 0
-}

@@ -45,3 +45,54 @@ func TestProtocolFieldsStopAtAnIncompleteField(t *testing.T) {
 		}
 	}
 }
+
+func TestProtocolDataLeavesTheRestOfAnEnvelope(t *testing.T) {
+	for _, e := range []fsm.Envelope{{}, envelope("g", nil), fullEnvelope} {
+		with := e.WithProtocolData("earlier").WithProtocolData("\x00\xff")
+		if with.ProtocolData() != "\x00\xff" || with.Group() != e.Group() || !maps.Equal(with.Attributes(), e.Attributes()) || with.WithProtocolData("") != e {
+			t.Errorf("%s became %s", show(e), show(with))
+		}
+	}
+}
+
+func TestEnvelopeLimits(t *testing.T) {
+	tooMany := map[string]string{}
+	for i := range fsm.MaxAttributes + 1 {
+		tooMany[strings.Repeat("n", i+1)] = ""
+	}
+	for name, tt := range map[string]struct {
+		group      string
+		attributes map[string]string
+		valid      bool
+	}{
+		"longest group":    {strings.Repeat("~", 128), nil, true},
+		"longest name":     {"", map[string]string{strings.Repeat("é", 256): strings.Repeat("v", 300)}, true},
+		"group too long":   {strings.Repeat("g", 129), nil, false},
+		"space in a group": {"a b", nil, false},
+		"non-ASCII group":  {"é", nil, false},
+		"empty name":       {"", map[string]string{"": "v"}, false},
+		"name too long":    {"", map[string]string{strings.Repeat("n", 257): ""}, false},
+		"malformed value":  {"", map[string]string{"n": "\xff"}, false},
+		"too many":         {"", tooMany, false},
+	} {
+		e, err := fsm.NewEnvelope(tt.group, tt.attributes)
+		if (err == nil) != tt.valid || tt.valid && (e.Group() != tt.group || !maps.Equal(e.Attributes(), tt.attributes)) {
+			t.Errorf("%s: got %q, %v, error %v", name, e.Group(), e.Attributes(), err)
+		}
+	}
+}
+
+func TestADuplicateKeepsTheFirstAttributes(t *testing.T) {
+	r := newDeliveryRig(t, func(s *fsm.Settings) { s.DedupWindowSeconds = 60 })
+	c := keyedSend("q", "k")
+	c.Envelope = fullEnvelope
+	r.ok(c)
+	c.Envelope = envelope("other", nil)
+	r.want(fsm.CodeDuplicate, c)
+	if got := r.stats("q").DataBytes; got != uint64(len("k")+fullEnvelope.Len()) {
+		t.Errorf("the message counts as %d bytes", got)
+	}
+	if got := r.ok(recv("q")); got.Envelope != fullEnvelope || got.Payload != "k" {
+		t.Errorf("received %s", show(got))
+	}
+}

@@ -15,15 +15,6 @@ import (
 // instead.
 type StableID MessageID
 
-// EarlierID returns the id that SQS clients saw for a message before the cluster upgraded to log version
-// [StableIDs]. A dead-lettered message kept the id that it had in its origin queue.
-func EarlierID(id MessageID, o *Origin) StableID {
-	if o != nil && o.DeadLettered {
-		return StableID(o.ID)
-	}
-	return StableID(id)
-}
-
 // IDSpace determines the [StableID] of each message that is sent to a queue. A stable id stays the same
 // when the message moves to another queue. The IDSpace is zero before log version [StableIDs], and never
 // changes once it is set.

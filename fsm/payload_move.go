@@ -5,24 +5,6 @@ import (
 	"slices"
 )
 
-// Run is a sequence of payloads of one queue that can be moved together, either from memory to a [Place]
-// (a store outside memory, such as a file) or from one Place to another. A run of a topic has each
-// payload once for every message that shares it, unless it is raw (see [Image.Raw]).
-type Run struct {
-	Texts []string
-	Bytes int
-	Place Place // nil if the payloads are in memory
-
-	queue uint64
-	first uint64
-	after []uint16 // after[i] is the message number of the i-th raw text, minus first
-	ends  []uint32
-	moved []movedText // set if Texts do not contain the raw texts
-}
-
-// First identifies the run for [Machine.Seal].
-func (r *Run) First() MessageID { return MessageID{r.queue, r.first} }
-
 // Seal returns a raw [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
 // arrive. It reports false if the run is no longer in memory. Seal needs the same lock as Apply.
 func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
@@ -122,15 +104,6 @@ func (p *payloads) inMemory(from uint64) *run {
 	return nil
 }
 
-func newRun(queue uint64, r *run) Run {
-	out := Run{Texts: r.texts, queue: queue, first: r.first, after: r.after, ends: make([]uint32, len(r.texts))}
-	for i, text := range r.texts {
-		out.Bytes += len(text)
-		out.ends[i] = uint32(out.Bytes)
-	}
-	return out
-}
-
 // Move records that the payloads of r, a sequence of payloads of one queue, are now stored consecutively
 // in the given [Place] (such as a file), starting at the given offset. It releases their old location. It
 // does nothing if messages were added to that sequence after the caller obtained r, which [Machine.Seal]
@@ -161,25 +134,6 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 		p.size.Placed += was.bytes
 	}
 	return true
-}
-
-// endsOf returns the offset at which each message's stored payload ends. The argument is the queue's
-// current list of the messages in this run. Like r.after, it holds message numbers minus r.first. It may
-// be shorter than r.after, because messages may have been removed since r was obtained. endsOf reports
-// false if the argument has a message that r lacks.
-func (r *Run) endsOf(after []uint16) ([]uint32, bool) {
-	if slices.Equal(after, r.after) {
-		return r.ends, true
-	}
-	ends := make([]uint32, len(after))
-	for i := range after {
-		j, ok := slices.BinarySearch(r.after, after[i])
-		if !ok {
-			return nil, false
-		}
-		ends[i] = r.ends[j]
-	}
-	return ends, true
 }
 
 // PayloadSizes returns the size of the payloads that are in memory, and of those that were moved to a

@@ -1,23 +1,9 @@
 package fsm
 
-import (
-	"cmp"
-	"iter"
-	"strconv"
-)
+import "iter"
 
 // This file finds payloads by message id and by [Place] (the file that holds them), so that a node can
 // verify them, repair them and send them to peers.
-
-// String returns the id as the API shows it.
-func (id MessageID) String() string {
-	return strconv.FormatUint(id.Queue, 10) + "-" + strconv.FormatUint(id.Message, 10)
-}
-
-// Compare orders ids by queue, and then by message.
-func (id MessageID) Compare(other MessageID) int {
-	return cmp.Or(cmp.Compare(id.Queue, other.Queue), cmp.Compare(id.Message, other.Message))
-}
 
 // Stored identifies a message and the location of its payload, which was moved out of memory to a [Place]
 // such as a file. [Image.Raw] lists a shared payload under its publish id. Lookups accept both that and the
@@ -139,25 +125,6 @@ func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	}
 }
 
-// NextStored appends to dst the payloads of the first [Extent] that starts at or after the message id
-// from. An extent is a sequence of consecutive payloads of one queue in one file. NextStored appends
-// nothing if there is no such extent. While any payload is shared, each message counts as an extent of its own.
-func (m *Machine) NextStored(dst []Stored, from MessageID) []Stored {
-	start := len(dst)
-	if !m.shares() {
-		dst = m.NextRaw(dst, from)
-		for i := start; i < len(dst); i++ {
-			dst[i].Placed = dst[i].asSent()
-		}
-		return dst
-	}
-	m.placedMessages(from, func(s Stored, _ *run) bool {
-		dst = append(dst, s)
-		return false
-	})
-	return dst
-}
-
 // NextRaw is like [Machine.NextStored], but lists payloads as [Image.Raw] does.
 func (m *Machine) NextRaw(dst []Stored, from MessageID) []Stored {
 	m.placedRuns(from, func(r heldRun) bool {
@@ -250,3 +217,8 @@ func (m *Machine) Drop(id MessageID) {
 		m.done(m.ownSpool(sp), q)
 	}
 }
+
+// Raw returns a view of the image that lists payloads as they are stored: compressed, and a shared one only
+// once, under its publish id (see [Machine.IsShared]). That is cheaper, and suits code that only moves or
+// checks them. It affects the methods that give a [Stored], an [Extent] or a [Run].
+func (i *Image) Raw() *Image { return &Image{m: i.m, dueMs: i.dueMs, raw: true} }

@@ -89,19 +89,6 @@ type queueCounts struct {
 	expiresMs int64 // when retention next ends for a message, which may unblock its group or free a lease for its tenant; tracked only if the queue has groups or a TenantConcurrency
 }
 
-// timed pairs the number of a message or a queue with a time.
-type timed struct {
-	atMs   int64
-	number uint64
-}
-
-func lessTimed(a, b timed) bool {
-	if a.atMs != b.atMs {
-		return a.atMs < b.atMs
-	}
-	return a.number < b.number
-}
-
 // newQueue returns an empty queue. The queue has the machine's current copy-on-write epoch, so the machine
 // can change it without copying it first.
 func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64) *queue {
@@ -359,58 +346,6 @@ func (q *queue) pendingLike(x *message) *timeline {
 }
 
 func (q *queue) leaseCount() uint64 { return uint64(q.pending.Len() + q.sheltered.Len()) }
-
-// remembered returns the message number and send time that are stored for a deduplication key. It reports
-// false if the key is unknown or its deduplication window has ended.
-func (q *queue) remembered(key Fingerprint, nowMs int64) (claim, bool) {
-	c, ok := q.claims.get(key)
-	return c, ok && nowMs < c.atMs+q.windowMs()
-}
-
-func (q *queue) windowMs() int64 { return int64(q.settings.DedupWindowSeconds) * 1000 }
-
-// remember records that a message has used a deduplication key, which must not be in use. An expired
-// record (a [claim]) of the same key may still exist. From log version [SparingSweeps] on, that record
-// stays until [queue.sweep] reaches it. Under earlier versions, this method first removes that record and
-// all older ones, of which there can be millions.
-func (q *queue) remember(x claim) {
-	if q.rules < SparingSweeps {
-		for _, stale := q.claims.get(x.key); stale; _, stale = q.claims.get(x.key) {
-			q.claims.pop()
-		}
-	}
-	q.claims.add(x)
-}
-
-// resume advances the machine's clock after an outage. The clients that sent the last entries before the
-// outage could not retry while it lasted, so the outage must not count toward their deduplication windows.
-// resume therefore treats the deduplication keys that those entries created as if they had been created
-// now. It does the same for their [receipts], by which the machine recognizes a retry of a request such as
-// an ack or a receive.
-func (m *Machine) resume(c *Command) Result {
-	was := m.nowMs
-	if m.nowMs = max(was, c.AtMs); m.nowMs == was {
-		return Result{}
-	}
-	fromMs := was
-	if m.rules >= OverlappingEntries {
-		// Also restart the deduplication windows of entries up to MaxOverlapMs older than the last entry before
-		// the outage. They may have been in flight together with it, so their clients may retry too. Their keys
-		// had not expired when the outage began, because every window is longer than MaxOverlapMs.
-		fromMs -= MaxOverlapMs
-	}
-	m.receipts.claims.restamp(fromMs, m.nowMs)
-	for _, q := range m.queues.Values() {
-		if q.claims.reaches(fromMs) || q.invocations.claims.reaches(fromMs) {
-			sp, _ := m.spools.Get(q.spool)
-			q = m.own(q)
-			q.claims.restamp(fromMs, m.nowMs)
-			q.invocations.claims.restamp(fromMs, m.nowMs)
-			m.done(m.ownSpool(sp), q)
-		}
-	}
-	return Result{}
-}
 
 // expireLease applies the expiry of a message's lease.
 func (q *queue) expireLease(number uint64, x message) message {

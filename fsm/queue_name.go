@@ -3,9 +3,6 @@ package fsm
 // MaxNameBytes is the maximum length of a spool's or a queue's name.
 const MaxNameBytes = 128
 
-// DefaultSpool is the spool (a namespace of queues and topics) that always exists.
-const DefaultSpool = "default"
-
 // ValidName reports whether s can name a spool or a queue: 1 to 128 characters
 // of A-Z a-z 0-9 _ : -.
 func ValidName(s string) bool { return len(s) <= MaxNameBytes && validNameText(s) }

@@ -191,12 +191,3 @@ func introducedBy(v Version) (f Field) {
 	}
 	return f
 }
-
-// Caps are the quotas of a spool, which is a namespace of queues. Zero means no limit.
-type Caps struct {
-	MaxMessages         uint64
-	MaxDataBytes        uint64 // payload bytes
-	MaxDedupKeys        uint64
-	MaxQueues           uint64
-	MaxRetentionSeconds uint32
-}

@@ -185,3 +185,66 @@ func (m *Machine) readSpools(q *Query, a *Answer) {
 		return true
 	})
 }
+
+// spool is a namespace of queues and topics, with its quotas and their current usage.
+type spool struct {
+	epoch     uint64
+	name      string
+	caps      Caps
+	suspended bool
+	queues    treeMap[string, uint64] // queue numbers by name
+	topics    treeMap[string, uint64] // topic numbers by name
+
+	usage
+}
+
+// usage holds the amounts that a spool's quotas limit.
+type usage struct{ messages, dataBytes, keys uint64 }
+
+func newSpool(epoch uint64, name string) *spool {
+	return &spool{epoch: epoch, name: name, queues: newTreeMap[string, uint64](), topics: newTreeMap[string, uint64]()}
+}
+
+// SpoolState returns CodeOK, CodeSpoolNotFound or CodeSpoolSuspended.
+func (m *Machine) SpoolState(name string) Code {
+	switch sp, ok := m.spools.Get(name); {
+	case !ok:
+		return CodeSpoolNotFound
+	case sp.suspended:
+		return CodeSpoolSuspended
+	default:
+		return CodeOK
+	}
+}
+
+func (m *Machine) ownSpool(sp *spool) *spool {
+	if sp.epoch != m.epoch {
+		c := *sp
+		c.epoch = m.epoch
+		c.queues, c.topics = sp.queues.Copy(), sp.topics.Copy()
+		sp = &c
+		m.spools.Set(sp.name, sp)
+	}
+	return sp
+}
+
+// count updates the spool's usage with the current usage of q.
+func (sp *spool) count(q *queue, now usage) {
+	was := &q.counted.usage
+	sp.messages += now.messages - was.messages
+	sp.dataBytes += now.dataBytes - was.dataBytes
+	sp.keys += now.keys - was.keys
+	*was = now
+}
+
+// Caps are the quotas of a spool, which is a namespace of queues. Zero means no limit.
+type Caps struct {
+	MaxMessages         uint64
+	MaxDataBytes        uint64 // payload bytes
+	MaxDedupKeys        uint64
+	MaxQueues           uint64
+	MaxRetentionSeconds uint32
+}
+
+// DefaultSpool is the spool (a namespace of queues and topics) that always exists.
+const DefaultSpool = "default"

@@ -1,10 +1,6 @@
 package fsm
 
-import (
-	"cmp"
-	"math"
-	"time"
-)
+import "cmp"
 
 // receiveWork limits how many expired messages and leases the receives in one log entry (a [Batch]) clean
 // up while they search for a message, so that receives cannot stall all other commands. Once the limit is
@@ -262,97 +258,4 @@ func (q *queue) nextVisible(nowMs int64, work *int) (uint64, message, bool) {
 		}
 	}
 	return 0, message{}, false
-}
-
-// allowance evaluates the queue's rate limit with the generic cell rate algorithm (GCRA), a token bucket
-// that needs no timer. q.rateMicros is the time at which the bucket is full again. The result nextMicros
-// is the value that q.rateMicros must take after a delivery at nowMs. The result waitMicros is the wait
-// until a token is available.
-func (q *queue) allowance(nowMs int64) (nextMicros, waitMicros int64) {
-	limit := q.settings.RecvRateLimit
-	if limit.Burst == 0 {
-		return 0, 0
-	}
-	nowMicros := nowMs * int64(time.Millisecond/time.Microsecond)
-	nextMicros = max(q.rateMicros, nowMicros) + int64(limit.IntervalMicros)
-	return nextMicros, max(0, nextMicros-nowMicros-int64(limit.IntervalMicros*limit.Burst))
-}
-
-// tokens returns how many deliveries the rate limit allows at nowMs.
-func (q *queue) tokens(nowMs int64) int {
-	limit := q.settings.RecvRateLimit
-	if limit.Burst == 0 {
-		return math.MaxInt
-	}
-	spentMicros := uint64(max(0, q.rateMicros-nowMs*1000))
-	return int(limit.Burst) - int((spentMicros+limit.IntervalMicros-1)/limit.IntervalMicros)
-}
-
-func wholeMs(micros int64) int64 { return (micros + 999) / 1000 }
-
-// Prospect predicts the outcome of a receive.
-type Prospect struct {
-	Code     Code   // CodeOK if a message can be leased, CodeEmpty if none can, or the reason for a rejection
-	Visible  int    // roughly how many receives could succeed; may include expired messages that are not removed yet
-	WakeAtMs int64  // with CodeEmpty, the time when the outcome can change without another command, or 0 for never
-	Queue    uint64 // the queue's number, or 0 if it does not exist
-
-	RetryAfterMs int64 // with CodeRateLimited, the time until the rate limit allows another receive
-	// Failures reports, with CodeEmpty, whether a receive with [Command.NoFailedState] would still change the
-	// state, because there are failed messages for it to dead-letter or retry.
-	Failures bool
-}
-
-// Receivable predicts what a receive would find at nowMs, without changing anything.
-func (m *Machine) Receivable(spoolName, queueName string, nowMs int64) Prospect {
-	nowMs = max(nowMs, m.nowMs)
-	if code := m.SpoolState(spoolName); code != CodeOK {
-		return Prospect{Code: code}
-	}
-	q, ok := m.peek(spoolName, queueName, nowMs)
-	if !ok {
-		return Prospect{Code: CodeQueueNotFound}
-	}
-	if q.settings.Paused {
-		return q.emptyUntil(q.drainsAtMs(nowMs))
-	}
-	if _, waitMicros := q.allowance(nowMs); waitMicros > 0 {
-		return Prospect{Code: CodeRateLimited, RetryAfterMs: wholeMs(waitMicros), Queue: q.number}
-	}
-	visible, firstMs := q.grantable(nowMs)
-	visible += q.leases.dueBy(nowMs)
-	if q.counted.expiresMs <= nowMs {
-		visible++ // An expired message may unblock a group or a tenant once it is removed. Only a receive can determine that, so assume one more visible message.
-	}
-	if visible > 0 {
-		return Prospect{Code: CodeOK, Visible: min(visible, q.tokens(nowMs)), Queue: q.number}
-	}
-	wakeAtMs := min(q.drainsAtMs(nowMs), q.counted.expiresMs, firstMs)
-	if first, ok := q.leases.Min(); ok {
-		wakeAtMs = min(wakeAtMs, first.atMs)
-	}
-	p := q.emptyUntil(wakeAtMs)
-	p.Failures = m.hasFailuresToClear(q) || q.anyFailsAtExpiry() && q.counted.dueMs <= nowMs
-	return p
-}
-
-func (q *queue) emptyUntil(wakeAtMs int64) Prospect {
-	if wakeAtMs == never {
-		wakeAtMs = 0
-	}
-	return Prospect{Code: CodeEmpty, WakeAtMs: wakeAtMs, Queue: q.number}
-}
-
-// peek returns the named queue for reading. The caller must not change it.
-func (m *Machine) peek(spoolName, queueName string, nowMs int64) (*queue, bool) {
-	sp, ok := m.spools.Get(spoolName)
-	if !ok {
-		return nil, false
-	}
-	number, ok := sp.queues.Get(queueName)
-	if !ok {
-		return nil, false
-	}
-	q, ok := m.queues.Get(number)
-	return q, ok && !q.drained(nowMs)
 }

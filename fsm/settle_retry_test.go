@@ -1,7 +1,6 @@
 package fsm_test
 
 import (
-	"maps"
 	"strings"
 	"testing"
 
@@ -42,48 +41,6 @@ func (r *rig) first(queue string) fsm.MessageInfo {
 
 func handleOf(x fsm.MessageInfo) fsm.Token {
 	return fsm.Token{Sort: fsm.Handle, Queue: x.ID.Queue, Message: x.ID.Message, Moves: x.Moves}
-}
-
-func TestEnvelopeLimits(t *testing.T) {
-	tooMany := map[string]string{}
-	for i := range fsm.MaxAttributes + 1 {
-		tooMany[strings.Repeat("n", i+1)] = ""
-	}
-	for name, tt := range map[string]struct {
-		group      string
-		attributes map[string]string
-		valid      bool
-	}{
-		"longest group":    {strings.Repeat("~", 128), nil, true},
-		"longest name":     {"", map[string]string{strings.Repeat("é", 256): strings.Repeat("v", 300)}, true},
-		"group too long":   {strings.Repeat("g", 129), nil, false},
-		"space in a group": {"a b", nil, false},
-		"non-ASCII group":  {"é", nil, false},
-		"empty name":       {"", map[string]string{"": "v"}, false},
-		"name too long":    {"", map[string]string{strings.Repeat("n", 257): ""}, false},
-		"malformed value":  {"", map[string]string{"n": "\xff"}, false},
-		"too many":         {"", tooMany, false},
-	} {
-		e, err := fsm.NewEnvelope(tt.group, tt.attributes)
-		if (err == nil) != tt.valid || tt.valid && (e.Group() != tt.group || !maps.Equal(e.Attributes(), tt.attributes)) {
-			t.Errorf("%s: got %q, %v, error %v", name, e.Group(), e.Attributes(), err)
-		}
-	}
-}
-
-func TestADuplicateKeepsTheFirstAttributes(t *testing.T) {
-	r := newDeliveryRig(t, func(s *fsm.Settings) { s.DedupWindowSeconds = 60 })
-	c := keyedSend("q", "k")
-	c.Envelope = fullEnvelope
-	r.ok(c)
-	c.Envelope = envelope("other", nil)
-	r.want(fsm.CodeDuplicate, c)
-	if got := r.stats("q").DataBytes; got != uint64(len("k")+fullEnvelope.Len()) {
-		t.Errorf("the message counts as %d bytes", got)
-	}
-	if got := r.ok(recv("q")); got.Envelope != fullEnvelope || got.Payload != "k" {
-		t.Errorf("received %s", show(got))
-	}
 }
 
 func TestLeaseLengthAppliesToOneCall(t *testing.T) {

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -10,16 +9,6 @@ import (
 	"github.com/spoolraft/spoolraft/internal/decode"
 	"github.com/spoolraft/spoolraft/internal/mac"
 )
-
-// Fingerprint is what the state machine remembers of a deduplication key: the first 16 bytes of the key's
-// SHA-256 hash.
-type Fingerprint [16]byte
-
-// FingerprintOf returns the fingerprint of a dedup string.
-func FingerprintOf(key string) Fingerprint {
-	sum := sha256.Sum256([]byte(key))
-	return Fingerprint(sum[:16])
-}
 
 // TokenSort distinguishes the two kinds of token: a lease identifies one delivery of a message, and a
 // handle identifies a message without leasing it.

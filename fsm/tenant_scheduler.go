@@ -162,3 +162,30 @@ func (q *queue) longestWaiting(nowMs int64, patient bool, maxLoad uint64) (best 
 	}
 	return best, found
 }
+
+// Schedule is the state of a queue's scheduler, apart from the shares of named tenants. It changes only
+// while the queue has named tenants.
+type Schedule struct {
+	VirtualMs int64  // the latest virtual time at which a job has started
+	JobMs     int64  // what a recent lease cost at its end, which is the estimate for a newcomer
+	Turns     uint64 // how often a tenant was selected
+	// PaceMicros is when the grants so far would have ended at half the rate limit; see [queue.rateIsScarce].
+	PaceMicros int64
+	Unnamed    Share // the share of the messages without a tenant
+	// Opener is the message that was last granted to a tenant without leases, from log version [SpareSlots] on.
+	Opener uint64
+	// Overlapping is whether several jobs may be running at once, from log version [AbandonedLeases] on. The end
+	// of a first delivery sets it if a receive came during that delivery, and otherwise clears it if no other lease remains.
+	Overlapping bool
+}
+
+func (s *Schedule) digest() uint64 {
+	d := digest(53).word(uint64(s.VirtualMs)).word(uint64(s.JobMs)).word(s.Turns).word(uint64(s.PaceMicros)).word(s.Unnamed.digest(""))
+	if s.Opener != 0 {
+		d = d.word(s.Opener)
+	}
+	if s.Overlapping {
+		d = d.flag(s.Overlapping)
+	}
+	return uint64(d)
+}

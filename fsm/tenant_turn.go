@@ -57,23 +57,6 @@ func (q *queue) firstOfEachLoad(turns *table[[3]uint64, struct{}]) iter.Seq[turn
 	}
 }
 
-// leastLoaded returns the eligible tenant with the fewest leases, which gets the next lease before log
-// version [FairShares]. Ties go to the earliest atMs, and then to the lowest message number.
-func (q *queue) leastLoaded(nowMs int64) (turn, bool) {
-	unnamed, ok := q.unnamedTurn()
-	ok = ok && unnamed.atMs <= nowMs
-	for named := range q.firstOfEachLoad(&q.tenants.turns) {
-		if named.atMs > nowMs {
-			continue
-		}
-		if !ok || named.key().less(unnamed.key()) {
-			return named, true
-		}
-		break
-	}
-	return unnamed, ok
-}
-
 // applyOverdue expires all leases and messages whose deadlines have passed, because each expiry can change
 // a tenant's number of leases or its next message. It subtracts one from *work for each expiry. It reports
 // false if *work reaches zero, in which case some expiries may still be overdue.

@@ -3,7 +3,6 @@ package fsm
 import (
 	"regexp"
 	"slices"
-	"sort"
 )
 
 // TopicStats is a topic with its totals.
@@ -102,9 +101,4 @@ func (m *Machine) describeTopic(t *queue, nowMs int64) TopicStats {
 	stats := m.topicStats(t, nowMs, func(*subscription) bool { return true })
 	stats.Metadata = t.metadata
 	return stats
-}
-
-// countAfter returns the number of deduplication keys that were stored after atMs.
-func (c *claims) countAfter(atMs int64) uint64 {
-	return uint64(c.len() - sort.Search(c.len(), func(i int) bool { return c.log.at(c.log.head+uint64(i)).atMs > atMs }))
 }

@@ -40,3 +40,23 @@ func DecodeSharedCommands(data []byte, text string) ([]Command, error) {
 	err := b.DecodeSharedCommands(data, text)
 	return b.Commands, err
 }
+
+// NextWork is like [Machine.NextTasks], but returns only an [OpWork] command, which advances a queue's
+// bulk job. It ignores the job's rate limit.
+func (m *Machine) NextWork(after uint64) (work Command, number uint64, ok bool) {
+	number = m.nextWorking(after, func(q *queue) bool {
+		if ok = q.jobs.running > 0; ok {
+			work = Command{Op: OpWork, Spool: q.spool, Queue: q.name}
+		}
+		return ok
+	})
+	return work, number, ok
+}
+
+// Leased returns the number of leased messages in a queue.
+func (m *Machine) Leased(spool, queue string) uint64 {
+	if q, ok := m.peek(spool, queue, m.nowMs); ok {
+		return uint64(q.pending.Len())
+	}
+	return 0
+}

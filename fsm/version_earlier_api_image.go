@@ -1,10 +1,5 @@
 package fsm
 
-// Raw returns a view of the image that lists payloads as they are stored: compressed, and a shared one only
-// once, under its publish id (see [Machine.IsShared]). That is cheaper, and suits code that only moves or
-// checks them. It affects the methods that give a [Stored], an [Extent] or a [Run].
-func (i *Image) Raw() *Image { return &Image{m: i.m, dueMs: i.dueMs, raw: true} }
-
 // Listed takes a payload of the [Image.Raw] view, and returns the first item that [Image.Stored] has for it.
 func (i *Image) Listed(raw Stored) Stored {
 	if i.raw {
@@ -85,4 +80,23 @@ func (i *Image) byMessage() bool { return !i.raw && i.m.shares() }
 // each yields the payloads of a run in the form in which the image lists them.
 func (i *Image) each(r heldRun, yield func(Stored) bool) bool {
 	return r.each(func(s Stored) bool { return yield(i.Listed(s)) })
+}
+
+// NextStored appends to dst the payloads of the first [Extent] that starts at or after the message id
+// from. An extent is a sequence of consecutive payloads of one queue in one file. NextStored appends
+// nothing if there is no such extent. While any payload is shared, each message counts as an extent of its own.
+func (m *Machine) NextStored(dst []Stored, from MessageID) []Stored {
+	start := len(dst)
+	if !m.shares() {
+		dst = m.NextRaw(dst, from)
+		for i := start; i < len(dst); i++ {
+			dst[i].Placed = dst[i].asSent()
+		}
+		return dst
+	}
+	m.placedMessages(from, func(s Stored, _ *run) bool {
+		dst = append(dst, s)
+		return false
+	})
+	return dst
 }

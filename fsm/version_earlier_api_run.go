@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"sort"
-)
+import "sort"
 
 // compressing is the [Place] of a run that a caller has written to a place of its own as it was sent. It
 // reads as the raw texts, starting at offset 0.

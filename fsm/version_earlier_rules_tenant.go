@@ -31,3 +31,20 @@ func (q *queue) leastPenalized(nowMs int64) (best turn, found bool) {
 	}
 	return best, found
 }
+
+// leastLoaded returns the eligible tenant with the fewest leases, which gets the next lease before log
+// version [FairShares]. Ties go to the earliest atMs, and then to the lowest message number.
+func (q *queue) leastLoaded(nowMs int64) (turn, bool) {
+	unnamed, ok := q.unnamedTurn()
+	ok = ok && unnamed.atMs <= nowMs
+	for named := range q.firstOfEachLoad(&q.tenants.turns) {
+		if named.atMs > nowMs {
+			continue
+		}
+		if !ok || named.key().less(unnamed.key()) {
+			return named, true
+		}
+		break
+	}
+	return unnamed, ok
+}

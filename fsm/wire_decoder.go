@@ -43,21 +43,6 @@ type decoder struct {
 // would keep those bytes in memory too.
 const minSharedBytes = 128
 
-// DecodeShared is like [Batch.Decode], but avoids copying payloads. The string text must have the same
-// content as data. Decoded payloads, except for very short ones, are substrings of that string. The whole
-// string therefore stays in memory for as long as any of those payloads does.
-func (b *Batch) DecodeShared(data []byte, text string) error {
-	return b.decode(decoder{Reader: decode.From(data), shared: text})
-}
-
-// DecodeSharedCommands decodes the output of [AppendCommands]. Like [Batch.DecodeShared], it avoids
-// copying payloads by taking them from text, which must have the same content as data.
-func (b *Batch) DecodeSharedCommands(data []byte, text string) error {
-	d := decoder{Reader: decode.From(data), shared: text}
-	b.Commands = d.commands(b.Commands[:0])
-	return d.End()
-}
-
 // later sets d.Err to a [LaterError], unless the decoder has already failed.
 func (d *decoder) later(what string) {
 	if d.Err == nil {
@@ -87,4 +72,16 @@ func (d *decoder) payload() string {
 func (d *decoder) justRead(n int) string {
 	end := len(d.shared) - len(d.Rest)
 	return d.shared[end-n : end]
+}
+
+// DecodeRaw is like [Batch.DecodeShared], but leaves payloads compressed. If text is empty, it copies them.
+func (b *Batch) DecodeRaw(data []byte, text string) error {
+	return b.decode(decoder{Reader: decode.From(data), shared: text, raw: true})
+}
+
+// DecodeRawCommands is like [Batch.DecodeSharedCommands], but leaves payloads compressed.
+func (b *Batch) DecodeRawCommands(data []byte, text string) error {
+	d := decoder{Reader: decode.From(data), shared: text, raw: true}
+	b.Commands = d.commands(b.Commands[:0])
+	return d.End()
 }

@@ -134,19 +134,6 @@ func appendDeliveries(dst []byte, all []Delivery) []byte {
 	return dst
 }
 
-// DecodeResults reads n results that [AppendResult] wrote, and nothing else.
-// The error is [ErrMalformed].
-func DecodeResults(data []byte, n int) ([]Result, error) {
-	if n < 0 || n > len(data) {
-		return nil, ErrMalformed
-	}
-	rs := make([]Result, n)
-	return rs, DecodeSharedResults(data, "", func(yield func(*Result) bool) {
-		for i := 0; i < n && yield(&rs[i]); i++ {
-		}
-	})
-}
-
 // DecodeSharedResults is like [DecodeResults], but decodes into the Results that the iterator yields. Each
 // of those Results must be zero. The text argument must be empty or have the same content as data. If it
 // is not empty, the decoded payloads may be substrings of text instead of copies.

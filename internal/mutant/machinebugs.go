@@ -12,13 +12,13 @@ const (
 // MachineBugs lists the bugs that the tests of package fsm must find. It has at least one for each invariant in
 // fsm/DELIVERY.md, in the order of the invariants.
 var MachineBugs = []Bug{
-	{Name: "dead-letter-lost", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/job.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, departure{how: EndedAcked, atMs: nowMs}) }"}}},
+	{Name: "dead-letter-lost", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/job_move.go", "to.totals.Added++", "OLD; if BUG { y, _ := to.messages.get(to.nextMessage-1); to.remove(to.nextMessage-1, y, departure{how: EndedAcked, atMs: nowMs}) }"}}},
 	{Name: "ack-and-send-keeps-the-input", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/send.go", "from.remove(c.Token.Message, x, m.ends(EndedAcked))", unless}}},
 	{Name: "expired-message-deleted", Test: auditor, Says: "invariant 1:", Edits: []Edit{{"fsm/message_retention.go", "!q.failsAtExpiry(&x) {", enabled}}},
 	{Name: "envelope-lost-on-disk", Test: auditor, Says: "invariant 2:", Edits: []Edit{{"fsm/payload_place.go", "bytes := first.Bytes", "OLD; if BUG { defer func() { for i := range n { all[i].Envelope = Envelope{} } }() }"}}},
 	{Name: "leased-successor-granted", Test: auditor, Says: "invariant 3:", Edits: []Edit{{"fsm/queue_group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
 	{Name: "zero-lease-granted-twice", Test: "TestALeaseOfZeroGrantsOncePerReceive", Says: "received", Edits: []Edit{{"fsm/receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled}}},
-	{Name: "move-forgets-the-group", Test: auditor, Says: "invariant 2: the envelopes name other groups", Edits: []Edit{{"fsm/job.go", "q.remove(number, x, move)", "OLD; if BUG { x.group = nil }"}}},
+	{Name: "move-forgets-the-group", Test: auditor, Says: "invariant 2: the envelopes name other groups", Edits: []Edit{{"fsm/job_move.go", "q.remove(number, x, move)", "OLD; if BUG { x.group = nil }"}}},
 	{Name: "per-group-exceeded", Test: auditor, Says: "invariant 4:", Edits: []Edit{{"fsm/receive.go", "run < c.PerGroup", "(OLD || BUG)"}}},
 	{Name: "send-after-a-refusal", Test: auditor, Says: "invariant 5:", Edits: []Edit{{"fsm/send_ordered.go", "r.Sent = sent", "OLD; if BUG { m.send(sp, &sends[len(sends)-1]) }"}}},
 	{Name: "backoff-too-short", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/settle_retry.go", "return int64(half + jitter%(half+1))", "if BUG { return int64(jitter % half) }; OLD"}}},
@@ -32,7 +32,7 @@ var MachineBugs = []Bug{
 	{Name: "expired-successor-never-moved", Test: "TestExpiredMessagesAreDeadLetteredInEveryState", Says: "received", Edits: []Edit{{"fsm/queue.go", "q.indexFailure(head, &successor)", unless}}},
 	{Name: "successor-never-ready", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/queue_group.go", "g.indexHead(next, &successor)", unless}}},
 	{Name: "dead-letters-never-proposed", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/machine.go", "q.hasDeadLetters()", disabled}}},
-	{Name: "blocked-messages-wake-consumers", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/receive.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"}}},
+	{Name: "blocked-messages-wake-consumers", Test: auditor, Says: "invariant 10:", Edits: []Edit{{"fsm/receive_prospect.go", "if visible > 0 {", "if BUG { visible += q.messages.visible(nowMs) }; OLD"}}},
 	{Name: "busy-group-starves-others", Test: likeModel, Says: "Deliveries.ID.Message is", Edits: []Edit{{"fsm/queue_group.go", "unblockedMs, _ := g.unblocked.Get(number)", "OLD; if BUG { unblockedMs = 0 }"}}},
 
 	{Name: "dead-letters-depend-on-the-sweep", Test: likeModel, Says: "sweeps", Edits: []Edit{{"fsm/job_deadletter.go", "ok && lease.atMs <= nowMs", disabled}}},
@@ -51,8 +51,8 @@ var MachineBugs = []Bug{
 
 	{Name: "exhausted-message-stranded", Test: auditor, Says: "invariant 13:", Edits: []Edit{{"fsm/job_deadletter.go", "q.exhausted.Len() > 0; *work--", disabled}}},
 	{Name: "receive-leaves-dead-letters", Test: auditor, Says: "invariant 13:", Edits: []Edit{{"fsm/job_deadletter.go", "m.moveFailures(sp, q, to, MaxReceiveCount, work)", disabled}}},
-	{Name: "move-changes-the-stable-id", Test: auditor, Says: "invariant 14:", Edits: []Edit{{"fsm/job.go", "to.addBirth(to.nextMessage, birth)", unless}}},
-	{Name: "move-forgets-the-earlier-id", Test: moves, Says: "StableID.Queue is", Edits: []Edit{{"fsm/job.go", "to.keepID(to.nextMessage, stableID)", unless}}},
+	{Name: "move-changes-the-stable-id", Test: auditor, Says: "invariant 14:", Edits: []Edit{{"fsm/job_move.go", "to.addBirth(to.nextMessage, birth)", unless}}},
+	{Name: "move-forgets-the-earlier-id", Test: moves, Says: "StableID.Queue is", Edits: []Edit{{"fsm/job_move.go", "to.keepID(to.nextMessage, stableID)", unless}}},
 	{Name: "second-failure-replaces-the-origin", Test: moves, Says: "Origin.Queue is", Edits: []Edit{{"fsm/message_origin.go", "q.rules >= FirstOrigins", disabled}}},
 	{Name: "late-renewal-counts-a-retry", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/message.go", "x.retries--", unless}}},
 
@@ -68,15 +68,15 @@ var MachineBugs = []Bug{
 	{Name: "gap-reported-as-gone", Test: "TestIDsInAGapAreNotReportedAsGone", Says: "found", Edits: []Edit{{"fsm/snapshot_succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"}}},
 
 	// These bugs break the rules of fsm/TENANTS.md.
-	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/tenant_turn.go", "!ok || named.key().less(unnamed.key())", enabled}}},
+	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "!ok || named.key().less(unnamed.key())", enabled}}},
 	{Name: "group-run-exceeds-the-limit", Test: tenants, Says: "tenant rule 2:", Edits: []Edit{{"fsm/receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"}}},
 	{Name: "late-renewal-exceeds-the-limit", Test: "TestALateRenewalNeedsAFreeSlot", Says: "code 0, want 20", Edits: []Edit{{"fsm/settle.go", "m.hasFreeSlot(sp, q, x.tenant)", enabled}}},
-	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/tenant_turn.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},
+	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},
 	{Name: "tenant-ignores-visibility-order", Test: tenants, Says: "tenant rule 4:", Edits: []Edit{{"fsm/tenant.go", "lessTimed(at, t.candidate)", "OLD || BUG && at.atMs == t.candidate.atMs"}}},
 	{Name: "grant-noted-before-adoption", Test: "TestGoldenSession27", Says: "is released and must not change", Edits: []Edit{{"fsm/receive.go", "q.rules >= Tenants", "(BUG || OLD)"}}},
 	{Name: "served-tenant-keeps-its-turn", Test: "TestOneConsumerServesTenantsInRotation", Says: "the rotation is", Edits: []Edit{{"fsm/tenant.go", "t.postpone(grantedMs)", unless}}},
 	{Name: "tenant-outlives-its-messages", Test: tenants, Says: "tenant rule 7:", Edits: []Edit{{"fsm/tenant.go", "t.waiting+t.pending+t.failed == 0", disabled}}},
-	{Name: "move-forgets-the-tenant", Test: tenants, Says: "tenant rule 8:", Edits: []Edit{{"fsm/job.go", "q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`}}},
+	{Name: "move-forgets-the-tenant", Test: tenants, Says: "tenant rule 8:", Edits: []Edit{{"fsm/job_move.go", "q.tenants.name(x.tenant)", `OLD; if BUG { tenant = "" }`}}},
 	{Name: "turns-depend-on-the-sweep", Test: "TestTenantsAreLikeTheModel", Says: "sweeps", Edits: []Edit{{"fsm/tenant_turn.go", "ok && q.gone(x, nowMs)", disabled}}},
 	{Name: "snapshot-without-turn-times", Test: "TestTenantsAreLikeTheModel", Says: "the saved hash", Edits: []Edit{{"fsm/snapshot_builder.go", "r.TurnMs != 0", disabled}}},
 	{Name: "limited-tenants-wake-consumers", Test: tenants, Says: "invariant 10:", Edits: []Edit{{"fsm/tenant_turn.go", "limit == 0 {", enabled}}},
@@ -105,8 +105,8 @@ var MachineBugs = []Bug{
 	{Name: "copies-out-of-order", Test: topics, Says: "Publication.ID.Message is", Edits: []Edit{{"fsm/topic_publish.go", "q = m.own(q)", "OLD; if BUG && len(targets) > 0 && number > 1 { number, shares = number^1, false }"}}},
 	{Name: "receipt-depends-on-the-route", Test: topics, Says: "Code is 20, not 1\n", Edits: []Edit{{"fsm/settle_receipts.go", "request.Route = nil", unless}}},
 	{Name: "quota-counts-one-copy", Test: topics, Says: "Code is 0, not 23", Edits: []Edit{{"fsm/send.go", "r = sp.checkQuotas(c, copies, less)\n\tif", "if BUG { copies = min(copies, 1) }; OLD"}}},
-	{Name: "topic-keys-depend-on-the-sweep", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/topic_read.go", ".atMs > atMs", "OLD || BUG"}}},
-	{Name: "move-forgets-the-publication", Test: topics, Says: "Publication is nil", Edits: []Edit{{"fsm/job.go", "to.addCopy(to.nextMessage, c)", unless}}},
+	{Name: "topic-keys-depend-on-the-sweep", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/send_dedup_claim.go", ".atMs > atMs", "OLD || BUG"}}},
+	{Name: "move-forgets-the-publication", Test: topics, Says: "Publication is nil", Edits: []Edit{{"fsm/job_move.go", "to.addCopy(to.nextMessage, c)", unless}}},
 	{Name: "shared-payload-outlives-its-copies", Test: topics, Says: "belongs to no message", Edits: []Edit{{"fsm/topic_publication.go", "q.shared.use(c.id, -1)", unless}}},
 	{Name: "dead-lettered-copy-not-counted", Test: topics, Says: "DeadLettered is", Edits: []Edit{{"fsm/topic_publish.go", "s.DeadLettered++", unless}}},
 	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/topic_publish.go", "s.Skipped++", unless}}},

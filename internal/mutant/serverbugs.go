@@ -203,7 +203,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "key-dies-with-ack", Breaks: "an ack frees the key of its message",
 	Run: "--workload keyed-send --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"keys"}, Quick: true,
-	Edits: []Edit{{"fsm/queue.go", "c, ok := q.claims.get(key)", "OLD; if BUG && ok { _, ok = q.messages.get(c.message) }"}},
+	Edits: []Edit{{"fsm/send_dedup.go", "c, ok := q.claims.get(key)", "OLD; if BUG && ok { _, ok = q.messages.get(c.message) }"}},
 }, {
 	Name: "key-forgotten-early", Breaks: "the sweep forgets a key after half of its window",
 	Run: "--workload keyed-send --time 10s --rate 250 --seed 1", Checkers: []string{"keys"}, Quick: true,
@@ -246,7 +246,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "move-swaps-the-payload", Breaks: "a move changes the last byte of the payload",
 	Run: "--workload delivery --time 6s --rate 150 --patience 15s --seed 1", Checkers: []string{"envelopes"},
-	Edits: []Edit{{"fsm/job.go", "text, placed := q.shared.get(q, number, x.payload)", `OLD; if BUG && text != "" { text = text[:len(text)-1] + "?" }`}},
+	Edits: []Edit{{"fsm/job_move.go", "text, placed := q.shared.get(q, number, x.payload)", `OLD; if BUG && text != "" { text = text[:len(text)-1] + "?" }`}},
 }, {
 	Name: "new-payload-file-not-fsynced", Breaks: "a snapshot refers to a payload file that is only in the page cache",
 	Rules: []string{"progress", "backup", "messages", "requests"},

@@ -1,0 +1,80 @@
+package fsm
+
+// moveTo moves a message to another queue, without copying its payload. Message numbers must follow
+// creation order, so the message gets a new number and the creation time nowMs in the target queue. It
+// keeps its remaining delay.
+func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
+	text, placed := q.shared.get(q, number, x.payload)
+	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
+	origin, tenant := q.originAfterMove(number, &x, deadLetter), q.tenants.name(x.tenant)
+	if c, ok := q.copyOf(number); ok {
+		to.addCopy(to.nextMessage, c)
+	}
+	move := departure{EndedMoved, nowMs, MessageID{to.number, to.nextMessage}}
+	if deadLetter {
+		move.how = EndedDeadLettered
+	}
+	q.remove(number, x, move)
+	q.totals.Discarded++
+	visibleMs := nowMs
+	if x.state == StateVisible {
+		visibleMs = max(nowMs, x.dueMs)
+	}
+	to.forgetExpiredTenants(nowMs)
+	moved := message{payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible}
+	outdated := to.hasNewerThan(x.group, birth, nowMs)
+	if outdated {
+		to.insert(to.nextMessage, moved, tenant, text, placed, origin)
+	} else {
+		to.insertLatest(to.nextMessage, moved, tenant, text, placed, origin, nowMs)
+	}
+	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
+		to.addBirth(to.nextMessage, birth)
+	}
+	to.keepID(to.nextMessage, stableID)
+	if outdated {
+		to.remove(to.nextMessage, moved, to.countReplaced(nowMs))
+	}
+	to.nextMessage++
+	to.totals.Added++
+}
+
+// moveOrSkip handles one message of a move. It reports false if the message must wait for the next OpWork.
+// That happens if the job's rate limit is reached, or if the command has used up *work, its budget for
+// removing expired messages from the front of ordered groups.
+func (m *Machine) moveOrSkip(sp *spool, q *queue, j *Job, number uint64, x message, work *int) bool {
+	blocked := false
+	if x.group != nil {
+		head, ok := q.liveHead(x.group, m.nowMs, work)
+		if !ok {
+			return false
+		}
+		blocked = head != number
+	}
+	name := j.To
+	if origin := q.origin(number); j.ToOrigin && origin != nil {
+		name = origin.Queue
+	}
+	if hasTarget := name != q.name && m.acceptsMoves(sp.name, name); blocked || x.state == StatePending || !hasTarget {
+		if j.Skipped++; hasTarget && m.rules >= FirstOrigins {
+			j.Blocked++
+		}
+		return true
+	}
+	if j.PerSecond > 0 {
+		if j.Credit < messageCredit {
+			return false
+		}
+		j.Credit -= messageCredit
+	}
+	to, _ := m.find(sp, name)
+	q.moveTo(to, number, x, m.nowMs, false)
+	m.done(sp, to)
+	j.Done++
+	return true
+}
+
+func (m *Machine) acceptsMoves(spool, name string) bool {
+	to, ok := m.peek(spool, name, m.nowMs)
+	return ok && to.state == QueueActive
+}

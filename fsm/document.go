@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+
 // Limits of documents, which are stored pieces of configuration such as channels and API keys. Every node
 // keeps all documents in memory.
 const (
@@ -101,7 +103,7 @@ func (m *Machine) deleteDocument(c *Command) Result {
 
 // plain returns the map that holds the documents of the given kind. The kind must not be one of those
 // that are stored with the channels.
-func (m *Machine) plain(kind DocumentKind) treeMap[string, document] {
+func (m *Machine) plain(kind DocumentKind) tree.Map[string, document] {
 	switch kind {
 	case APIKeyDocument:
 		return m.apiKeys

@@ -1,6 +1,10 @@
 package fsm
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
 
 // A claim is a channel's hold on a deduplication key while it processes a delivery. The channel settles
 // the claim to mark the key as processed, or releases it to free the key.
@@ -89,8 +93,8 @@ func lessKey(a, b Fingerprint) bool {
 // windows differ, and restart when the key is recorded as processed. The tree byEnd therefore orders them
 // by expiry time.
 type channelClaims struct {
-	byKey   tree[channelClaim]
-	byEnd   tree[claimEnd]
+	byKey   tree.Set[channelClaim]
+	byEnd   tree.Set[claimEnd]
 	open    uint64
 	content uint64 // sum of the digests of all claims on the channel's deduplication keys
 	totals  ClaimTotals
@@ -98,8 +102,8 @@ type channelClaims struct {
 
 func newChannelClaims() channelClaims {
 	return channelClaims{
-		byKey: newTree(func(a, b channelClaim) bool { return lessKey(a.key, b.key) }),
-		byEnd: newTree(lessClaimEnd),
+		byKey: tree.NewSet(func(a, b channelClaim) bool { return lessKey(a.key, b.key) }),
+		byEnd: tree.NewSet(lessClaimEnd),
 	}
 }
 

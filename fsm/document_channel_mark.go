@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+
 // maxMarks is the maximum number of sources, such as Kafka partitions, for which a channel stores a
 // position. Deleted Kafka topics count toward this limit, because the machine never learns of their
 // deletion.
@@ -23,13 +25,13 @@ func (x mark) digest() uint64 {
 // marks holds a channel's stored read positions, one for each external source of records, such as a Kafka
 // partition.
 type marks struct {
-	bySource tree[mark]
+	bySource tree.Set[mark]
 	newest   uint64 // the highest generation
 	content  uint64 // sum of the digests of the read positions in bySource
 }
 
 func newMarks() marks {
-	return marks{bySource: newTree(func(a, b mark) bool { return lessKey(a.source, b.source) })}
+	return marks{bySource: tree.NewSet(func(a, b mark) bool { return lessKey(a.source, b.source) })}
 }
 
 func (s *marks) copy() marks {

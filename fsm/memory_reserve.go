@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // These sizes are used to set aside memory for stored messages (see [Machine.Reserve]). A message needs
 // more memory once it is received, delayed or failed. The machine cannot reject those changes for lack of
 // memory, because that would stop the consumers that free memory. Each message is therefore counted at its
@@ -26,11 +28,11 @@ func (q *queue) reserve() int64 {
 	all := &q.messages
 	n := all.len()
 	charged := n*chargedBytes + q.groups.members.count*groupedBytes + queueBytes + min(n, startMessages)*startBytes
-	used := (n-all.others.Len())*untouchedBytes + all.others.bytes + all.ready.bytes + all.queued.bytes + all.failed.bytes +
-		q.leases.bytes + q.late.bytes + q.pending.bytes + q.sheltered.bytes + q.exhausted.bytes + q.failures.bytes + q.failedKept.bytes
+	used := (n-all.others.Len())*untouchedBytes + all.others.Bytes() + all.ready.Bytes() + all.queued.Bytes() + all.failed.Bytes() +
+		q.leases.Bytes() + q.late.Bytes() + q.pending.Bytes() + q.sheltered.Bytes() + q.exhausted.Bytes() + q.failures.Bytes() + q.failedKept.Bytes()
 	if s := &q.tenants; s.len() > 0 {
 		charged += s.messages*namedBytes + s.len()*tenantRowBytes
-		used += all.namedReady.bytes + s.bytes()
+		used += all.namedReady.Bytes() + s.bytes()
 	}
 	return int64(max(0, charged-used))
 }
@@ -141,8 +143,8 @@ func (q *queue) nextTarget(op Op, nowMs int64) string {
 	}
 	j := &q.jobs.all[i]
 	var r [8]uint64
-	rest := q.origins.seek(rowKey{first: j.Through + 1})
-	if text, ok := rest.next(&r); ok && j.ToOrigin {
+	rest := q.origins.Seek(table.Key{First: j.Through + 1})
+	if text, ok := rest.Next(&r); ok && j.ToOrigin {
 		return text.queue
 	}
 	return j.To

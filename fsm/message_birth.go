@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // Birth is the id and creation time that a message had when it was first sent. A move to another queue
 // gives the message a new id but keeps its birth. The birth therefore identifies the message's payload for
 // its whole life.
@@ -35,13 +37,13 @@ func (r *MessageRecord) BirthIn(queue uint64) Birth {
 // births records the [Birth] of moved messages. Each row holds a message's current number, which is the
 // key, followed by its original queue number, message number and creation time. A message has no row if
 // [impliedBirth] can derive these values.
-type births = table[[4]uint64, struct{}]
+type births = table.Table[[4]uint64, struct{}]
 
 // recordedBirth returns a message's [Birth] if the queue stores it. Otherwise it returns the zero value,
 // and [impliedBirth] derives the birth.
 func (q *queue) recordedBirth(number uint64) Birth {
 	var r [4]uint64
-	q.births.get(rowKey{first: number}, &r)
+	q.births.Get(table.Key{First: number}, &r)
 	return Birth{MessageID{r[1], r[2]}, int64(r[3])}
 }
 
@@ -69,7 +71,7 @@ func (b Birth) digest(number uint64) uint64 {
 
 func (q *queue) addBirth(number uint64, b Birth) {
 	if b != (Birth{}) {
-		q.births.set(&[4]uint64{number, b.ID.Queue, b.ID.Message, uint64(b.AtMs)}, struct{}{})
+		q.births.Set(&[4]uint64{number, b.ID.Queue, b.ID.Message, uint64(b.AtMs)}, struct{}{})
 		q.content += b.digest(number)
 	}
 }
@@ -79,7 +81,7 @@ func (q *queue) removeBirth(number uint64) {
 		return
 	}
 	if b := q.recordedBirth(number); b != (Birth{}) {
-		q.births.remove(rowKey{first: number})
+		q.births.Remove(table.Key{First: number})
 		q.content -= b.digest(number)
 	}
 }

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"math"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
 // Origin records where and why a message failed before it was moved to its current queue. If the message
@@ -78,7 +80,7 @@ func (q *queue) originAfterMove(number uint64, x *message, deadLetter bool) *Ori
 
 // origins records, for each message of a queue that was moved there after failing, where it failed (its
 // [Origin]). It is keyed by message number.
-type origins = table[[8]uint64, *originText]
+type origins = table.Table[[8]uint64, *originText]
 
 // originText is the part of an [Origin] that consecutive messages share: the name of the queue in which
 // they failed, and the reason.
@@ -88,7 +90,7 @@ type originText struct{ queue, reason string }
 // no such record for the message.
 func (q *queue) origin(number uint64) *Origin {
 	var r [8]uint64
-	text, ok := q.origins.get(rowKey{first: number}, &r)
+	text, ok := q.origins.Get(table.Key{First: number}, &r)
 	if !ok {
 		return nil
 	}
@@ -104,8 +106,8 @@ func (q *queue) addOrigin(number uint64, o *Origin) {
 		return
 	}
 	var previous [8]uint64
-	last, _ := q.origins.maxKey()
-	text, _ := q.origins.get(last, &previous)
+	last, _ := q.origins.MaxKey()
+	text, _ := q.origins.Get(last, &previous)
 	if text == nil || *text != (originText{o.Queue, o.Reason}) {
 		text = &originText{o.Queue, o.Reason}
 	}
@@ -113,7 +115,7 @@ func (q *queue) addOrigin(number uint64, o *Origin) {
 	if o.DeadLettered {
 		how++
 	}
-	q.origins.set(&[8]uint64{
+	q.origins.Set(&[8]uint64{
 		number, uint64(o.FailedAtMs), o.ID.Queue, o.ID.Message, since(o.FailedAtMs, o.CreatedAtMs),
 		since(o.FailedAtMs, o.FirstReceivedAtMs), uint64(o.Receives), how,
 	}, text)
@@ -122,7 +124,7 @@ func (q *queue) addOrigin(number uint64, o *Origin) {
 
 func (q *queue) removeOrigin(number uint64) {
 	if o := q.origin(number); o != nil {
-		q.origins.remove(rowKey{first: number})
+		q.origins.Remove(table.Key{First: number})
 		q.content -= o.digest(number)
 	}
 }

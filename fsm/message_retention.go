@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // Retention counts from the time at which a message first becomes visible, so that no message expires
 // during its delay. If a leased message is released with a delay, or a failed message is recovered with
 // one, its retention restarts at the end of that delay, unless the release has [Command.KeepRetention].
@@ -213,8 +215,8 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 	}
 	atMs := last + q.retentionMs
 	var row [2]uint64
-	for leases := q.sheltered.seek(rowKey{}); atMs <= nowMs; {
-		if _, ok := leases.next(&row); !ok {
+	for leases := q.sheltered.Seek(table.Key{}); atMs <= nowMs; {
+		if _, ok := leases.Next(&row); !ok {
 			break
 		}
 		x, _ := q.messages.get(row[1])

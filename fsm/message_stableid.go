@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
 // StableID identifies a message uniquely across clusters, and does not change when the message is moved to
@@ -56,11 +58,11 @@ func (q *queue) stableID(number uint64, x *message) StableID {
 // keptIDs maps a message's number to the id that clients saw for the message before the cluster upgraded
 // to log version [StableIDs] (its [EarlierID]). It holds only the messages that were stored before that
 // upgrade and moved to another queue afterwards.
-type keptIDs = table[[4]uint64, struct{}]
+type keptIDs = table.Table[[4]uint64, struct{}]
 
 func (q *queue) keptID(number uint64) StableID {
 	var r [4]uint64
-	q.keptIDs.get(rowKey{first: number}, &r)
+	q.keptIDs.Get(table.Key{First: number}, &r)
 	return StableID{r[1], r[2]}
 }
 
@@ -73,14 +75,14 @@ func (id StableID) digest(number uint64) uint64 {
 // id that the message got when it was first sent (see [Birth]).
 func (q *queue) keepID(number uint64, id StableID) {
 	if id != (StableID{}) && id.Queue < q.ids.Offset.Queue {
-		q.keptIDs.set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})
+		q.keptIDs.Set(&[4]uint64{number, id.Queue, id.Message}, struct{}{})
 		q.content += id.digest(number)
 	}
 }
 
 func (q *queue) removeKeptID(number uint64) {
 	if id := q.keptID(number); id != (StableID{}) {
-		q.keptIDs.remove(rowKey{first: number})
+		q.keptIDs.Remove(table.Key{First: number})
 		q.content -= id.digest(number)
 	}
 }
@@ -121,7 +123,7 @@ func (m *Machine) findStable(nowMs int64, query *Query, a *Answer) {
 	sp, _ := m.spools.Get(query.Spool)
 	for _, number := range sp.queues.Values() {
 		q, _ := m.queues.Get(number)
-		for _, moved := range [...]iter.Seq[uint64]{q.origins.firstColumn, q.births.firstColumn} {
+		for _, moved := range [...]iter.Seq[uint64]{q.origins.FirstColumn, q.births.FirstColumn} {
 			for number := range moved {
 				if take(q, number) || query.abandoned() {
 					return

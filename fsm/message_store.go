@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // messages holds the messages of a queue by number. A message is "untouched" if it was sent without a
 // delay and has not changed since, and such messages are stored more compactly. A message is "waiting" if
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
@@ -18,7 +20,7 @@ type messages struct {
 func newMessages(epoch uint64) messages {
 	return messages{
 		untouched: newUntouched(epoch), grouped: newUntouched(epoch), named: newUntouched(epoch),
-		others: touched{table[messageRow, *Fingerprint]{epoch: epoch}},
+		others: touched{table.New[messageRow, *Fingerprint](epoch)},
 		ready:  newTimeline(epoch), queued: newTimeline(epoch), namedReady: newTimeline(epoch), failed: newTimeline(epoch),
 	}
 }
@@ -26,7 +28,7 @@ func newMessages(epoch uint64) messages {
 // fork returns a copy that can change while m stays as it is.
 func (m *messages) fork(epoch uint64) messages {
 	return messages{
-		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), named: m.named.fork(epoch), others: touched{m.others.fork(epoch)},
+		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), named: m.named.fork(epoch), others: touched{m.others.Fork(epoch)},
 		ready: m.ready.fork(epoch), queued: m.queued.fork(epoch), namedReady: m.namedReady.fork(epoch), failed: m.failed.fork(epoch),
 	}
 }
@@ -83,7 +85,7 @@ func (m *messages) remove(number uint64, x message) {
 	if x.isUntouched() && m.columnsOf(&x).remove(number) {
 		return
 	}
-	m.others.remove(rowKey{first: number})
+	m.others.Remove(table.Key{First: number})
 	m.unindex(number, &x)
 }
 
@@ -142,9 +144,9 @@ func (m *messages) minUntouched() (number uint64, x message, ok bool) {
 
 func (m *messages) min() (uint64, message, bool) {
 	number, x, ok := m.minUntouched()
-	if other, some := m.others.minKey(); some && (!ok || other.first < number) {
-		x, _ = m.others.find(other.first)
-		return other.first, x, true
+	if other, some := m.others.MinKey(); some && (!ok || other.First < number) {
+		x, _ = m.others.find(other.First)
+		return other.First, x, true
 	}
 	return number, x, ok
 }
@@ -156,9 +158,9 @@ func (m *messages) max() (uint64, message, bool) {
 			number, x, ok = other, y, true
 		}
 	}
-	if other, some := m.others.maxKey(); some && (!ok || other.first > number) {
-		x, _ = m.others.find(other.first)
-		return other.first, x, true
+	if other, some := m.others.MaxKey(); some && (!ok || other.First > number) {
+		x, _ = m.others.find(other.First)
+		return other.First, x, true
 	}
 	return number, x, ok
 }
@@ -166,17 +168,17 @@ func (m *messages) max() (uint64, message, bool) {
 // ascend yields the messages whose numbers are at least from, in number order.
 func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 	var row messageRow
-	other := m.others.seek(rowKey{first: from})
-	group, more := other.next(&row)
+	other := m.others.Seek(table.Key{First: from})
+	group, more := other.Next(&row)
 	on := m.ascendUntouched(from, func(number uint64, x message) bool {
-		for ; more && row[0] < number; group, more = other.next(&row) {
+		for ; more && row[0] < number; group, more = other.Next(&row) {
 			if !yield(row[0], row.message(group)) {
 				return false
 			}
 		}
 		return yield(number, x)
 	})
-	for ; on && more; group, more = other.next(&row) {
+	for ; on && more; group, more = other.Next(&row) {
 		on = yield(row[0], row.message(group))
 	}
 }
@@ -201,8 +203,8 @@ func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint
 		m.ascend(from, yield)
 	case StateFailed:
 		var row [2]uint64
-		for failed := m.failed.seek(rowKey{second: from}); ; {
-			if _, more := failed.next(&row); !more {
+		for failed := m.failed.Seek(table.Key{Second: from}); ; {
+			if _, more := failed.Next(&row); !more {
 				return
 			}
 			if x, _ := m.others.find(row[1]); !yield(row[1], x) {

@@ -60,9 +60,9 @@ func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 	if len(numbers) > 0 {
 		t.Fatalf("message %d did not come, nor %d more", numbers[0], len(numbers)-1)
 	}
-	for _, e := range m.untouched.full.from(0) {
-		if k := e.value; k.len() == 0 || cap(k.numbers) > max(minCapacity, 4*k.len()+3) {
-			t.Fatalf("the chunk from %d on has %d messages, and room for %d", e.number, k.len(), cap(k.numbers))
+	for _, e := range m.untouched.full.From(0) {
+		if k := e.Value; k.len() == 0 || cap(k.numbers) > max(minCapacity, 4*k.len()+3) {
+			t.Fatalf("the chunk from %d on has %d messages, and room for %d", e.Number, k.len(), cap(k.numbers))
 		}
 	}
 }

@@ -1,16 +1,20 @@
 package fsm
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+)
 
 // touched holds those messages of a queue that have been delayed or received. The key of a row is the
 // message's sequence number in the queue.
 type touched struct {
-	table[messageRow, *Fingerprint]
+	table.Table[messageRow, *Fingerprint]
 }
 
-// messageRow encodes a message and its number as a row of a [table]. The encoding keeps each value small,
+// messageRow encodes a message and its number as a row of a [table.Table]. The encoding keeps each value small,
 // or close to the same value in neighboring rows, so that the rows compress well.
-type messageRow [maxColumns]uint64
+type messageRow [table.MaxColumns]uint64
 
 // since encodes the time atMs as its signed distance from the message's creation time. The distance is
 // zigzag-encoded and then increased by one, so that the result 0 can stand for an atMs of 0.
@@ -42,7 +46,7 @@ func (t *touched) put(number uint64, x *message) {
 	if x.sheltered {
 		retries++
 	}
-	t.set(&messageRow{
+	t.Set(&messageRow{
 		number, uint64(bits.RotateLeft32(x.payload.bytes, 2)), uint64(x.payload.saved)<<32 | uint64(x.payload.sum), uint64(x.createdAtMs),
 		since(x.createdAtMs, x.firstVisibleMs), since(x.createdAtMs, x.dueMs), since(x.createdAtMs, x.firstReceivedMs),
 		x.change, uint64(x.backoffMs), uint64(x.moves), retries, uint64(x.leaseMaxRetries), state,
@@ -62,7 +66,7 @@ func (r *messageRow) message(group *Fingerprint) message {
 
 func (t *touched) find(number uint64) (message, bool) {
 	var r messageRow
-	if group, ok := t.get(rowKey{first: number}, &r); ok {
+	if group, ok := t.Get(table.Key{First: number}, &r); ok {
 		return r.message(group), true
 	}
 	return message{}, false
@@ -71,8 +75,8 @@ func (t *touched) find(number uint64) (message, bool) {
 // ascend yields the messages whose numbers are at least from, in number order.
 func (t *touched) ascend(from uint64, yield func(uint64, message) bool) {
 	var r messageRow
-	for c := t.seek(rowKey{first: from}); ; {
-		if group, ok := c.next(&r); !ok || !yield(r[0], r.message(group)) {
+	for c := t.Seek(table.Key{First: from}); ; {
+		if group, ok := c.Next(&r); !ok || !yield(r[0], r.message(group)) {
 			return
 		}
 	}

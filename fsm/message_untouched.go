@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/ascending"
+
 // untouched holds the messages of a queue that were sent without a delay and have not changed since.
 // Nearly all messages of a backlog are untouched. Their creation times ascend with their message numbers,
 // and the rest of their state is identical. They are therefore stored in columns, sorted by number, and
@@ -10,8 +12,8 @@ package fsm
 type untouched struct {
 	epoch uint64
 	count int
-	full  ascending[chunk] // all chunks but the last, keyed by [chunk.number], the lowest message number that each can hold
-	last  *chunk           // the only chunk that can be empty
+	full  ascending.List[chunk] // all chunks but the last, keyed by [chunk.number], the lowest message number that each can hold
+	last  *chunk                // the only chunk that can be empty
 }
 
 func newUntouched(epoch uint64) untouched {
@@ -28,7 +30,7 @@ func (x *message) isUntouched() bool {
 // fork returns a copy that can change while u stays as it is.
 func (u *untouched) fork(epoch uint64) untouched {
 	c := *u
-	c.epoch, c.full = epoch, u.full.fork()
+	c.epoch, c.full = epoch, u.full.Fork()
 	return c
 }
 
@@ -40,7 +42,7 @@ func (u *untouched) push(number uint64, x *message) {
 	room := min(max(2*k.len(), minCapacity), chunkMessages)
 	if !k.takes(number, x) {
 		k = k.fitting(u.epoch)
-		u.full.set(k.number, k)
+		u.full.Set(k.number, k)
 		k = noChunk
 	}
 	u.last = k.withCapacity(u.epoch, room)
@@ -65,9 +67,9 @@ func (u *untouched) remove(number uint64) bool {
 	case was == u.last:
 		u.last = k
 	case k.len() == 0:
-		u.full.remove(k.number)
+		u.full.Remove(k.number)
 	case k != was:
-		u.full.set(k.number, k)
+		u.full.Set(k.number, k)
 	}
 	u.count--
 	return true
@@ -85,7 +87,7 @@ func (u *untouched) get(number uint64) (x message, ok bool) {
 // chunk returns the only chunk that can hold the message with this number.
 func (u *untouched) chunk(number uint64) *chunk {
 	if number < u.last.number || u.last.len() == 0 {
-		if k := u.full.floor(number); k != nil {
+		if k := u.full.Floor(number); k != nil {
 			return k
 		}
 	}
@@ -94,7 +96,7 @@ func (u *untouched) chunk(number uint64) *chunk {
 
 func (u *untouched) min() (number uint64, x message, ok bool) {
 	k := u.last
-	if first := u.full.first(); first != nil {
+	if first := u.full.First(); first != nil {
 		k = first
 	}
 	if k.len() == 0 {
@@ -107,7 +109,7 @@ func (u *untouched) min() (number uint64, x message, ok bool) {
 func (u *untouched) max() (number uint64, x message, ok bool) {
 	k := u.last
 	if k.len() == 0 {
-		if k = u.full.last(); k == nil {
+		if k = u.full.Last(); k == nil {
 			return 0, x, false
 		}
 	}
@@ -118,8 +120,8 @@ func (u *untouched) max() (number uint64, x message, ok bool) {
 // ascend yields the messages whose numbers are at least from, in number order. It reports whether it
 // reached the end.
 func (u *untouched) ascend(from uint64, yield func(uint64, message) bool) bool {
-	for _, e := range u.full.from(min(from, u.chunk(from).number)) {
-		if !e.value.ascend(from, yield) {
+	for _, e := range u.full.From(min(from, u.chunk(from).number)) {
+		if !e.Value.ascend(from, yield) {
 			return false
 		}
 	}

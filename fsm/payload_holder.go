@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // holder is what payloads are stored under: a [queue], by message number, or a topic's [pool], by publish
 // number. Queues and topics draw their numbers from one sequence, so a [MessageID] can name a payload of
 // either, and the code that spills, checks, repairs and compacts payloads need not tell them apart.
@@ -34,10 +36,10 @@ func (m *Machine) findPayload(id MessageID) (h holder, x stored, ok bool) {
 
 // holders yields the holders whose numbers are at least from, in order.
 func (m *Machine) holders(from uint64, yield func(uint64, holder) bool) {
-	pools, more := m.shared.pools.from(from), true
+	pools, more := m.shared.pools.From(from), true
 	poolsBefore := func(number uint64) bool {
-		for ; more && len(pools) > 0 && pools[0].number < number; pools = pools[1:] {
-			more = yield(pools[0].number, pools[0].value)
+		for ; more && len(pools) > 0 && pools[0].Number < number; pools = pools[1:] {
+			more = yield(pools[0].Number, pools[0].Value)
 		}
 		return more
 	}
@@ -126,7 +128,7 @@ func (p *pool) birthAt(id MessageID) Birth {
 
 func (p *pool) addedBefore(number uint64, ms int64) bool {
 	var r poolRow
-	rest := p.rows.seek(rowKey{first: number})
-	_, ok := rest.next(&r)
+	rest := p.rows.Seek(table.Key{First: number})
+	_, ok := rest.Next(&r)
 	return ok && int64(r[poolTime]) < ms
 }

@@ -1,6 +1,10 @@
 package fsm
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+)
 
 // Locator finds the messages of an [Image], a read-only copy of the state, by the ids that they got when
 // they were first sent. A message's id changes when it moves to another queue.
@@ -9,7 +13,7 @@ type Locator struct {
 	// moved indexes the messages that have been moved. It has one table for each queue that such messages were
 	// first sent to, keyed by queue number. Each row holds a message's original number and its current id.
 	// [Locator.Find] builds the index when it first needs it.
-	moved map[uint64]*table[[4]uint64, struct{}]
+	moved map[uint64]*table.Table[[4]uint64, struct{}]
 }
 
 // Locator returns a [Locator] for this copy of the state. The locator is not safe for concurrent use.
@@ -29,12 +33,12 @@ func (l *Locator) Find(born MessageID) (MessageID, bool) {
 	if t == nil {
 		return MessageID{}, false
 	}
-	_, ok := t.get(rowKey{first: born.Message}, &r)
+	_, ok := t.Get(table.Key{First: born.Message}, &r)
 	return MessageID{r[1], r[2]}, ok
 }
 
 func (l *Locator) index() {
-	l.moved = make(map[uint64]*table[[4]uint64, struct{}])
+	l.moved = make(map[uint64]*table.Table[[4]uint64, struct{}])
 	l.image.m.queues.Scan(func(_ uint64, q *queue) bool {
 		if q.origins.Len()+q.births.Len() == 0 {
 			return true
@@ -42,9 +46,9 @@ func (l *Locator) index() {
 		q.messages.ascend(0, func(number uint64, x message) bool {
 			if born := q.birth(number, &x).ID; born != (MessageID{q.number, number}) {
 				if l.moved[born.Queue] == nil {
-					l.moved[born.Queue] = new(table[[4]uint64, struct{}])
+					l.moved[born.Queue] = new(table.Table[[4]uint64, struct{}])
 				}
-				l.moved[born.Queue].set(&[4]uint64{born.Message, q.number, number}, struct{}{})
+				l.moved[born.Queue].Set(&[4]uint64{born.Message, q.number, number}, struct{}{})
 			}
 			return true
 		})

@@ -3,6 +3,8 @@ package fsm
 import (
 	"iter"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 // Seal returns a raw [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
@@ -14,7 +16,7 @@ func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 			return
 		}
 		if r == p.last {
-			p.full.set(r.first, r)
+			p.full.Set(r.first, r)
 			p.last = noRun
 		}
 		sealed = newRun(first.Queue, r)
@@ -28,8 +30,8 @@ func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 // A run with a payload that cannot be expanded is left out, and so stays in memory.
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
-		order := newTree(lessTimed)   // queues, ordered by the creation time of their next sequence of in-memory payloads
-		next := make(map[uint64]*run) // by the queue's number
+		order := tree.NewSet(lessTimed) // queues, ordered by the creation time of their next sequence of in-memory payloads
+		next := make(map[uint64]*run)   // by the queue's number
 		enter := func(number uint64, h holder, from uint64) {
 			if r := h.held().inMemory(from); r != nil {
 				next[number] = r
@@ -93,9 +95,9 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 // inMemory returns the first [run] (a sequence of consecutive payloads) that is in memory and starts at or
 // after the given message number. It returns nil if there is none.
 func (p *payloads) inMemory(from uint64) *run {
-	for _, e := range p.full.from(from) {
-		if e.value.place == nil {
-			return e.value
+	for _, e := range p.full.From(from) {
+		if e.Value.place == nil {
+			return e.Value
 		}
 	}
 	if p.last.left > 0 && p.last.first >= from {
@@ -123,7 +125,7 @@ func (p *payloads) move(r *Run, to Place, at int64) bool {
 	if !ok {
 		return false
 	}
-	p.full.set(was.first, &run{
+	p.full.Set(was.first, &run{
 		epoch: p.epoch, first: was.first, atMs: was.atMs, after: was.after, left: was.left, bytes: was.bytes, place: to, at: at, ends: ends,
 	})
 	if was == p.last {

@@ -5,6 +5,9 @@ import (
 	"iter"
 	"math"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/ascending"
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
 // shared holds the payloads that were published to several queues, from log version [SharedPayloads] on.
@@ -12,7 +15,7 @@ import (
 // locations of payloads, none of this is hashed.
 type shared struct {
 	epoch uint64
-	pools ascending[pool] // by topic number; none is empty
+	pools ascending.List[pool] // by topic number; none is empty
 	size  PayloadSizes
 	// dropped lists the copies of purged and deleted queues that still count as users of their payloads.
 	// Releasing them all at once would stall the machine.
@@ -22,7 +25,7 @@ type shared struct {
 // pool holds the shared payloads of one topic, which may have been deleted.
 type pool struct {
 	payloads payloads
-	rows     table[poolRow, struct{}]
+	rows     table.Table[poolRow, struct{}]
 }
 
 // poolRow holds a publish's number, its payload's length and checksum, its time, and its number of users.
@@ -42,15 +45,12 @@ const releaseStep = 4096
 
 // fork returns a copy that can change while s stays as it is.
 func (s *shared) fork(epoch uint64) shared {
-	return shared{epoch, s.pools.fork(), s.size, slices.Clone(s.dropped)}
+	return shared{epoch, s.pools.Fork(), s.size, slices.Clone(s.dropped)}
 }
 
 // pool returns a topic's pool for reading, or nil.
 func (s *shared) pool(topic uint64) *pool {
-	if i, ok := s.pools.find(topic); ok {
-		return s.pools.at(i)
-	}
-	return nil
+	return s.pools.Get(topic)
 }
 
 // change calls f with a version of a topic's pool that no [Image] shares.
@@ -60,22 +60,22 @@ func (s *shared) change(topic uint64, f func(*pool)) {
 		p = &pool{payloads: newPayloads(0)}
 	}
 	if p.payloads.epoch != s.epoch {
-		p = &pool{p.payloads.fork(s.epoch), p.rows.fork(s.epoch)}
-		s.pools.set(topic, p)
+		p = &pool{p.payloads.fork(s.epoch), p.rows.Fork(s.epoch)}
+		s.pools.Set(topic, p)
 	}
 	was := p.payloads.size
 	f(p)
 	s.size.InMemory += p.payloads.size.InMemory - was.InMemory
 	s.size.Placed += p.payloads.size.Placed - was.Placed
 	if p.rows.Len() == 0 {
-		s.pools.remove(topic)
+		s.pools.Remove(topic)
 	}
 }
 
 // add stores a payload without users. Its number must be the highest of its topic.
 func (s *shared) add(id MessageID, atMs int64, x stored, text string, placed *Placed) {
 	s.change(id.Queue, func(p *pool) {
-		p.rows.set(&poolRow{id.Message, uint64(x.text())<<32 | uint64(x.sum), uint64(atMs)}, struct{}{})
+		p.rows.Set(&poolRow{id.Message, uint64(x.text())<<32 | uint64(x.sum), uint64(atMs)}, struct{}{})
 		p.payloads.add(id.Message, atMs, text, placed)
 	})
 }
@@ -85,10 +85,10 @@ func (s *shared) use(id MessageID, users int) {
 	s.change(id.Queue, func(p *pool) {
 		r, _ := p.row(id.Message)
 		if r[poolUsers] += uint64(users); r[poolUsers] > 0 {
-			p.rows.set(&r, struct{}{})
+			p.rows.Set(&r, struct{}{})
 			return
 		}
-		p.rows.remove(rowKey{first: id.Message})
+		p.rows.Remove(table.Key{First: id.Message})
 		p.payloads.remove(id.Message, r.stored(), func(number uint64) bool {
 			_, ok := p.row(number)
 			return ok
@@ -102,8 +102,8 @@ func (s *shared) release(limit int) {
 		last := len(s.dropped) - 1
 		d := &s.dropped[last]
 		var r [4]uint64
-		rest := d.seek(rowKey{first: d.next})
-		if topic, ok := rest.next(&r); !ok {
+		rest := d.Seek(table.Key{First: d.next})
+		if topic, ok := rest.Next(&r); !ok {
 			s.dropped = slices.Delete(s.dropped, last, last+1)
 		} else if d.next = r[0] + 1; r[3]&copyShares != 0 {
 			s.use(copyIn(&r, topic).id, -1)
@@ -120,19 +120,19 @@ func (m *Machine) Releasing() bool { return len(m.shared.dropped) > 0 }
 func (m *Machine) Release() { m.shared.release(releaseStep) }
 
 func (p *pool) row(number uint64) (r poolRow, ok bool) {
-	_, ok = p.rows.get(rowKey{first: number}, &r)
+	_, ok = p.rows.Get(table.Key{First: number}, &r)
 	return r, ok
 }
 
 // all yields the rows of all pools in the order of their publish ids.
 func (s *shared) all(yield func(MessageID, poolRow) bool) {
-	for _, e := range s.pools.entries {
+	for _, e := range s.pools.From(0) {
 		var r poolRow
-		for rows := e.value.rows.seek(rowKey{}); ; {
-			if _, ok := rows.next(&r); !ok {
+		for rows := e.Value.rows.Seek(table.Key{}); ; {
+			if _, ok := rows.Next(&r); !ok {
 				break
 			}
-			if !yield(MessageID{e.number, r[0]}, r) {
+			if !yield(MessageID{e.Number, r[0]}, r) {
 				return
 			}
 		}

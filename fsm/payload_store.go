@@ -3,6 +3,8 @@ package fsm
 import (
 	"math"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/ascending"
 )
 
 // payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds
@@ -13,8 +15,8 @@ import (
 // before it changes.
 type payloads struct {
 	epoch uint64
-	full  ascending[run] // all runs except the last, keyed by the number of their first message
-	last  *run           // the newest run; always in memory, and the only one that can be empty
+	full  ascending.List[run] // all runs except the last, keyed by the number of their first message
+	last  *run                // the newest run; always in memory, and the only one that can be empty
 	size  PayloadSizes
 }
 
@@ -31,7 +33,7 @@ func newPayloads(epoch uint64) payloads {
 // fork returns a copy of p. Changes to the copy do not affect p.
 func (p *payloads) fork(epoch uint64) payloads {
 	c := *p
-	c.epoch, c.full = epoch, p.full.fork()
+	c.epoch, c.full = epoch, p.full.Fork()
 	return c
 }
 
@@ -51,7 +53,7 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	case r.left == 0:
 		r.first, r.atMs, r.after, r.texts = number, createdAtMs, r.after[:0], r.texts[:0]
 	case len(r.after) == runMessages, r.bytes+uint64(len(text)) > runBytes, number-r.first > math.MaxUint16:
-		p.full.set(r.first, r)
+		p.full.Set(r.first, r)
 		r = &run{epoch: p.epoch, first: number, atMs: createdAtMs}
 	}
 	r.after, r.texts = append(r.after, uint16(number-r.first)), append(r.texts, text)
@@ -65,14 +67,14 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 // file.
 func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	if p.last.left > 0 {
-		p.full.set(p.last.first, p.last)
+		p.full.Set(p.last.first, p.last)
 		p.last = noRun
 	}
-	r := p.full.last()
+	r := p.full.Last()
 	if r == nil || r.epoch != p.epoch || r.place != x.In || len(r.after) == runMessages || number-r.first > math.MaxUint16 ||
 		x.At < r.at+int64(r.ends[len(r.ends)-1]) || x.At+int64(x.Bytes)-r.at > math.MaxUint32 {
 		r = &run{epoch: p.epoch, first: number, atMs: createdAtMs, place: x.In, at: x.At}
-		p.full.set(number, r)
+		p.full.Set(number, r)
 	}
 	r.after, r.ends = append(r.after, uint16(number-r.first)), append(r.ends, uint32(x.At-r.at)+x.Bytes)
 	r.left++
@@ -97,12 +99,12 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 	case was == p.last:
 		p.last = r
 	case r.left == 0:
-		p.full.remove(r.first)
-	case r.left <= len(r.after)/4 && was != p.full.first():
+		p.full.Remove(r.first)
+	case r.left <= len(r.after)/4 && was != p.full.First():
 		// The oldest run of payloads is not compacted, because its messages are usually about to be consumed.
-		p.full.set(r.first, r.thinned(exists))
+		p.full.Set(r.first, r.thinned(exists))
 	case r != was:
-		p.full.set(r.first, r)
+		p.full.Set(r.first, r)
 	}
 }
 
@@ -124,7 +126,7 @@ func (p *payloads) own(r *run) *run {
 // number.
 func (p *payloads) run(number uint64) *run {
 	if p.last.left == 0 || number < p.last.first {
-		if r := p.full.floor(number); r != nil {
+		if r := p.full.Floor(number); r != nil {
 			return r
 		}
 	}

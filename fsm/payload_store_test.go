@@ -41,9 +41,9 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	if beside := p.size.InMemory + p.size.Placed - all; p.size.Placed != placedBytes || beside > textOverhead*uint64(len(plain)) {
 		t.Fatalf("the sizes are %+v for %d payloads of %d bytes", p.size, len(plain), all)
 	}
-	for _, e := range p.full.from(0) {
-		if e.value.left == 0 {
-			t.Fatalf("the run from %d on is there, and empty", e.number)
+	for _, e := range p.full.From(0) {
+		if e.Value.left == 0 {
+			t.Fatalf("the run from %d on is there, and empty", e.Number)
 		}
 	}
 }

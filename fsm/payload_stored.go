@@ -149,8 +149,8 @@ func (m *Machine) placedRuns(from MessageID, yield func(heldRun) bool) {
 		if number != from.Queue {
 			from.Message = 0
 		}
-		for _, e := range h.held().full.from(from.Message) {
-			if e.value.place != nil && !yield(heldRun{e.value, h, number}) {
+		for _, e := range h.held().full.From(from.Message) {
+			if e.Value.place != nil && !yield(heldRun{e.Value, h, number}) {
 				return false
 			}
 		}

@@ -112,7 +112,7 @@ func (s *search) scan() (copies []Found) {
 
 // formerIDs returns sequences of messages, each with an id that it had before a move.
 func (q *queue) formerIDs() [3]iter.Seq2[uint64, MessageID] {
-	return [...]iter.Seq2[uint64, MessageID]{q.origins.ids(2), q.births.ids(1), q.keptIDs.ids(1)}
+	return [...]iter.Seq2[uint64, MessageID]{idsIn(&q.origins, 2), idsIn(&q.births, 1), idsIn(&q.keptIDs, 1)}
 }
 
 func (s *search) scanFor(q *queue, formerIDs iter.Seq2[uint64, MessageID]) {
@@ -139,7 +139,7 @@ func (s *search) complete(i int, place Found) {
 }
 
 func (s *search) appendCopies(copies []Found, q *queue) []Found {
-	for number, publish := range q.copies.ids(1) {
+	for number, publish := range idsIn(&q.copies, 1) {
 		if s.publishes[publish] {
 			if f := q.found(number, s.nowMs); f.State != AnyState {
 				copies = append(copies, f)

@@ -1,5 +1,10 @@
 package fsm
 
+import (
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
+
 // queue holds a queue's settings, messages and indexes. Taking an [Image], a point-in-time copy of the
 // machine, starts a new epoch. A queue from an earlier epoch may be shared with an image, so the machine
 // copies it before changing it (see Machine.own). A [topic] is also stored as a queue.
@@ -41,7 +46,7 @@ type queue struct {
 	births  births
 	keptIDs keptIDs
 	copies  copies
-	reasons treeMap[uint64, string] // failure reasons by message number
+	reasons tree.Map[uint64, string] // failure reasons by message number
 	groups  groups
 	tenants tenants
 	keyed   keyedLeases
@@ -105,7 +110,7 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 		state:       QueueActive,
 		nextMessage: 1,
 		ids:         IDSpace{Offset: m.idOffset},
-		trail:       trail{rows: table[[8]uint64, struct{}]{epoch: m.epoch}},
+		trail:       trail{rows: table.New[[8]uint64, struct{}](m.epoch)},
 		counted:     queueCounts{dueMs: never},
 	}
 	q.clearMessages()
@@ -118,9 +123,9 @@ func (q *queue) clearMessages() {
 	q.messages, q.payloads = newMessages(q.epoch), newPayloads(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
-	q.keptIDs = keptIDs{epoch: q.epoch}
+	q.keptIDs = table.New[[4]uint64, struct{}](q.epoch)
 	q.dropCopies()
-	q.origins, q.births, q.reasons = origins{epoch: q.epoch}, births{epoch: q.epoch}, newTreeMap[uint64, string]()
+	q.origins, q.births, q.reasons = table.New[[8]uint64, *originText](q.epoch), table.New[[4]uint64, struct{}](q.epoch), tree.NewMap[uint64, string]()
 	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch, q.rules), newKeyedLeases()
 	q.sheltered = newTimeline(q.epoch)
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
@@ -138,10 +143,10 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.payloads = q.payloads.fork(epoch)
 	c.leases = q.leases.fork(epoch)
 	c.late, c.sheltered = q.late.fork(epoch), q.sheltered.fork(epoch)
-	c.origins, c.births, c.reasons = q.origins.fork(epoch), q.births.fork(epoch), q.reasons.Copy()
+	c.origins, c.births, c.reasons = q.origins.Fork(epoch), q.births.Fork(epoch), q.reasons.Copy()
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
-	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.fork(epoch)
-	c.copies, c.topic, c.trail = q.copies.fork(epoch), q.topic.fork(), q.trail.fork(epoch)
+	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.Fork(epoch)
+	c.copies, c.topic, c.trail = q.copies.Fork(epoch), q.topic.fork(), q.trail.fork(epoch)
 	c.groups, c.tenants, c.keyed = q.groups.fork(epoch), q.tenants.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+
 // groups tracks the ordered groups of a queue. The head of a group is its lowest-numbered message. Only a
 // head can start a delivery, so receives never examine the blocked messages behind it.
 type groups struct {
@@ -13,12 +15,12 @@ type groups struct {
 	// When a message is removed, the entry of the next message in its group becomes the maximum of three
 	// times: the removal time, the removed message's entry and the next message's own entry. Taking the
 	// maximum gives the same result in whatever order expired messages are removed.
-	unblocked treeMap[uint64, int64]
+	unblocked tree.Map[uint64, int64]
 	content   uint64 // sum of the digests of the entries in the unblocked map, for the machine's hash
 }
 
 func newGroups(epoch uint64) groups {
-	return groups{members: members{segments: newTree(lessSegment)}, ready: newTimeline(epoch), unblocked: newTreeMap[uint64, int64]()}
+	return groups{members: members{segments: tree.NewSet(lessSegment)}, ready: newTimeline(epoch), unblocked: tree.NewMap[uint64, int64]()}
 }
 
 // fork returns a copy that can change while g stays as it is.

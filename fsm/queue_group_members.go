@@ -4,13 +4,15 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 // members lists the message numbers of each ordered group, in about 5 bytes per message. An ordered group
 // is a set of messages that are delivered in the order in which they were sent. A group exists exactly as
 // long as it has a message.
 type members struct {
-	segments tree[segment]
+	segments tree.Set[segment]
 	groups   int
 	count    int // the number of messages
 }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 func TestReplacingTheLastMemberLeavesCopiesAlone(t *testing.T) {
@@ -16,7 +18,7 @@ func TestReplacingTheLastMemberLeavesCopiesAlone(t *testing.T) {
 	}
 	for _, count := range []uint64{1, 2, segmentMessages, segmentMessages + 1} {
 		for _, number := range []uint64{count + 1, count + math.MaxUint32 + 1} {
-			m := members{segments: newTree(lessSegment)}
+			m := members{segments: tree.NewSet(lessSegment)}
 			for i := range count {
 				m.add(group, i+1)
 			}

@@ -1,6 +1,10 @@
 package fsm
 
-import "regexp"
+import (
+	"regexp"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
 
 // MaxSpools is the maximum number of spools, including the default one. A spool is a namespace of queues
 // and topics, with its own quotas.
@@ -192,8 +196,8 @@ type spool struct {
 	name      string
 	caps      Caps
 	suspended bool
-	queues    treeMap[string, uint64] // queue numbers by name
-	topics    treeMap[string, uint64] // topic numbers by name
+	queues    tree.Map[string, uint64] // queue numbers by name
+	topics    tree.Map[string, uint64] // topic numbers by name
 
 	usage
 }
@@ -202,7 +206,7 @@ type spool struct {
 type usage struct{ messages, dataBytes, keys uint64 }
 
 func newSpool(epoch uint64, name string) *spool {
-	return &spool{epoch: epoch, name: name, queues: newTreeMap[string, uint64](), topics: newTreeMap[string, uint64]()}
+	return &spool{epoch: epoch, name: name, queues: tree.NewMap[string, uint64](), topics: tree.NewMap[string, uint64]()}
 }
 
 // SpoolState returns CodeOK, CodeSpoolNotFound or CodeSpoolSuspended.

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // Ending says how a message left a queue. The numeric values are part of the snapshot format.
 type Ending uint8
 
@@ -71,8 +73,8 @@ const (
 // Neighboring rows are always joined if they can be, so the rows do not depend on the order of the endings.
 // The progress of the sweep can change which rows have been dropped, but no command reads the trail.
 type trail struct {
-	rows    table[[8]uint64, struct{}] // by TrailRow.Last
-	content uint64                     // the sum of the rows' digests
+	rows    table.Table[[8]uint64, struct{}] // by TrailRow.Last
+	content uint64                           // the sum of the rows' digests
 
 	// since is the number of the first message that arrived after the cluster had adopted [Trails]. It is 0 in
 	// a queue that was created later.
@@ -83,35 +85,35 @@ type trail struct {
 
 func (t *trail) fork(epoch uint64) trail {
 	c := *t
-	c.rows = t.rows.fork(epoch)
+	c.rows = t.rows.Fork(epoch)
 	return c
 }
 
 // ceiling returns the row that has the number, or else the next row.
 func (t *trail) ceiling(number uint64) (TrailRow, bool) {
-	c := t.rows.seek(rowKey{first: number})
+	c := t.rows.Seek(table.Key{First: number})
 	return nextTrailRow(&c)
 }
 
-func nextTrailRow(c *cursor[[8]uint64, struct{}]) (TrailRow, bool) {
+func nextTrailRow(c *table.Cursor[[8]uint64, struct{}]) (TrailRow, bool) {
 	var r [8]uint64
-	_, ok := c.next(&r)
+	_, ok := c.Next(&r)
 	return TrailRow{First: r[0] - r[1], Last: r[0], How: Ending(r[2]), FromMs: int64(r[3] - r[4]), ToMs: int64(r[3]), To: MessageID{r[5], r[6]}}, ok
 }
 
 func (t *trail) add(r *TrailRow) {
-	t.rows.set(&[8]uint64{r.Last, r.Last - r.First, uint64(r.How), uint64(r.ToMs), uint64(r.ToMs - r.FromMs), r.To.Queue, r.To.Message}, struct{}{})
+	t.rows.Set(&[8]uint64{r.Last, r.Last - r.First, uint64(r.How), uint64(r.ToMs), uint64(r.ToMs - r.FromMs), r.To.Queue, r.To.Message}, struct{}{})
 	t.content += r.digest()
 }
 
 func (t *trail) drop(r *TrailRow) {
-	t.rows.remove(rowKey{first: r.Last})
+	t.rows.Remove(table.Key{First: r.Last})
 	t.content -= r.digest()
 }
 
 func (t *trail) record(number uint64, d departure) {
 	row := TrailRow{number, number, d.how, d.atMs, d.atMs, d.to}
-	neighbors := t.rows.seek(rowKey{first: number - 1})
+	neighbors := t.rows.Seek(table.Key{First: number - 1})
 	var before TrailRow
 	after, _ := nextTrailRow(&neighbors)
 	if after.Last < number {

@@ -1,13 +1,17 @@
 package fsm
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
 
 // keyedLeases indexes the leases that were granted under a receive key, an idempotency key that a client
 // sends with a receive so that a retry returns the same leases. A lease leaves the index when it ends.
 // After that, only the machine's record of recent requests (see [receipts]) shows that the key was used.
 type keyedLeases struct {
-	byKey    tree[keyedLease]
-	byNumber treeMap[uint64, keyedLease]
+	byKey    tree.Set[keyedLease]
+	byNumber tree.Map[uint64, keyedLease]
 	content  uint64 // sum of the digests
 }
 
@@ -34,7 +38,7 @@ func lessKeyedLease(a, b keyedLease) bool {
 }
 
 func newKeyedLeases() keyedLeases {
-	return keyedLeases{byKey: newTree(lessKeyedLease), byNumber: newTreeMap[uint64, keyedLease]()}
+	return keyedLeases{byKey: tree.NewSet(lessKeyedLease), byNumber: tree.NewMap[uint64, keyedLease]()}
 }
 
 func (k *keyedLeases) fork() keyedLeases {

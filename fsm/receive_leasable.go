@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // maxTenantsCounted bounds the work of [SavedQueue.Leasable].
 const maxTenantsCounted = 100
 
@@ -32,10 +34,10 @@ func (q *queue) withinTenantLimit(nowMs int64) (count int) {
 	}
 	turns, left := &q.tenants.turns, maxTenantsCounted
 	for first := range q.firstOfEachLoad(turns) {
-		eligible := turns.rank(rowKey{first: first.load, second: uint64(nowMs) + 1}) - turns.rank(first.key())
+		eligible := turns.Rank(table.Key{First: first.load, Second: uint64(nowMs) + 1}) - turns.Rank(first.key())
 		var row [3]uint64
-		for rows := turns.seek(first.key()); eligible > 0 && left > 0; eligible, left = eligible-1, left-1 {
-			rows.next(&row)
+		for rows := turns.Seek(first.key()); eligible > 0 && left > 0; eligible, left = eligible-1, left-1 {
+			rows.Next(&row)
 			x, _ := q.messages.get(row[2])
 			count += min(q.tenants.visible(x.tenant, nowMs), int(limit-first.load))
 		}

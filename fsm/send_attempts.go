@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+
 // Limits of [Command.Attempt], which numbers a client library's attempts at one send, starting from 1.
 const (
 	MaxAttempt = 16
@@ -31,12 +33,12 @@ type invocations struct {
 	//
 	// The sets change, so they cannot be stored in the claims field, which shares its memory with
 	// point-in-time copies of the machine (see [Image]).
-	seen    treeMap[uint64, attemptSet]
+	seen    tree.Map[uint64, attemptSet]
 	content uint64 // sum of the digests of all sets in the seen map
 }
 
 func newInvocations() invocations {
-	return invocations{claims: newClaims(), seen: newTreeMap[uint64, attemptSet]()}
+	return invocations{claims: newClaims(), seen: tree.NewMap[uint64, attemptSet]()}
 }
 
 // fork returns a copy of v. If image is true, the copy is for a read-only, point-in-time copy of the

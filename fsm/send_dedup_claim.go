@@ -3,6 +3,8 @@ package fsm
 import (
 	"slices"
 	"sort"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 // claim records the use of a deduplication key, with the number of the message and the time of the send.
@@ -35,7 +37,7 @@ type claims struct {
 }
 
 func newClaims() claims {
-	return claims{log: claimLog{chunks: newTreeMap[uint64, *claimChunk]()}, places: newPlaces(0)}
+	return claims{log: claimLog{chunks: tree.NewMap[uint64, *claimChunk]()}, places: newPlaces(0)}
 }
 
 // fork returns a copy whose log of deduplication keys can be changed without affecting the original. If

@@ -1,10 +1,12 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/tree"
+
 // claimLog is a FIFO list of claims, each of which records one use of a key. The claims are stored in
 // chunks, at 24 bytes each. Copies of a claimLog share its chunks. Sharing is safe because each copy reads
 // only up to its own tail, and only one copy may append.
 type claimLog struct {
-	chunks     treeMap[uint64, *claimChunk] // keyed by the log position of each chunk's first claim
+	chunks     tree.Map[uint64, *claimChunk] // keyed by the log position of each chunk's first claim
 	last       *claimChunk
 	head, tail uint64 // the positions of the oldest claim and of the next one to be added
 }

@@ -3,6 +3,8 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 const repeatWindowMs = RepeatWindowSeconds * 1000
@@ -16,8 +18,8 @@ const repeatWindowMs = RepeatWindowSeconds * 1000
 // the receipt for that ack must survive.
 type receipts struct {
 	claims  claims
-	sent    tree[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
-	content uint64            // sum of the digests of the entries in the sent tree
+	sent    tree.Set[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
+	content uint64                // sum of the digests of the entries in the sent tree
 
 	// unpaid estimates how much receipts have grown the machine's memory, counted in receipts. A new receipt
 	// adds one, unless it is for an ack or a discard, which frees a message. Each ack, discard or expired
@@ -36,7 +38,7 @@ func (s sentReceipt) digest() uint64 {
 }
 
 func newReceipts() receipts {
-	return receipts{claims: newClaims(), sent: newTree(func(a, b sentReceipt) bool { return string(a.key[:]) < string(b.key[:]) })}
+	return receipts{claims: newClaims(), sent: tree.NewSet(func(a, b sentReceipt) bool { return string(a.key[:]) < string(b.key[:]) })}
 }
 
 // image returns a copy of r for a snapshot. Later changes to r do not affect the copy.

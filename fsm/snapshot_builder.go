@@ -3,6 +3,8 @@ package fsm
 import (
 	"errors"
 	"fmt"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
 // Builder restores a machine from the records of a snapshot. They must come in this order:
@@ -25,7 +27,7 @@ type Builder struct {
 	queue      *queue // the queue that is being built, or nil
 	channel    *channel
 
-	topicNames treeMap[string, *string] // interns topic names, so that all messages from one topic share one string
+	topicNames tree.Map[string, *string] // interns topic names, so that all messages from one topic share one string
 
 	lastNumber      uint64 // the number of the queue's latest message
 	lastCreatedAtMs int64
@@ -36,13 +38,13 @@ var errNoQueue = errors.New("a message or deduplication key comes before the fir
 // NewBuilder returns a builder for a machine with the given header.
 func NewBuilder(h HeaderRecord) *Builder {
 	m := New()
-	m.spools = newTreeMap[string, *spool]()
+	m.spools = tree.NewMap[string, *spool]()
 	m.index, m.nowMs, m.nextQueue, m.secret, m.clusterID = h.Index, h.NowMs, h.NextQueue, h.Secret, h.ClusterID
 	m.revision, m.idOffset = h.Revision, h.IDOffset
 	if h.Rules > 0 {
 		m.rules, m.defaults = h.Rules, h.Defaults
 	}
-	return &Builder{m: m, hash: h.Hash, topicNames: newTreeMap[string, *string]()}
+	return &Builder{m: m, hash: h.Hash, topicNames: tree.NewMap[string, *string]()}
 }
 
 // AddSpool adds a spool. Spools must be added in ascending order of name.

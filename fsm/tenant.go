@@ -1,6 +1,11 @@
 package fsm
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+	"github.com/spoolraft/spoolraft/fsm/internal/tree"
+)
 
 // tenantID identifies a named tenant in one queue of one machine. The id 0 stands for the unnamed tenant,
 // which owns all messages without a tenant. Ids are neither saved nor hashed, so they differ between nodes
@@ -26,16 +31,16 @@ func (t *tenant) turn() turn { return turn{t.pending, t.turnMs, t.candidate.numb
 // tenants tracks the tenants of a queue. It does not track the messages without a tenant name, which
 // together count as one unnamed tenant.
 type tenants struct {
-	ids     treeMap[string, tenantID]
+	ids     tree.Map[string, tenantID]
 	lastID  tenantID
-	records table[tenantRow, string]
-	waiting table[[3]uint64, struct{}] // waiting (visible or delayed) messages, ordered by tenant, visibility time and message number
-	turns   table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
+	records table.Table[tenantRow, string]
+	waiting table.Table[[3]uint64, struct{}] // waiting (visible or delayed) messages, ordered by tenant, visibility time and message number
+	turns   table.Table[[3]uint64, struct{}] // the tenants that have a waiting message, ordered by number of leases and then by [tenant.turnMs]
 
 	// Each tenant in turns is also in one of these two; see [Share.inLine].
-	line     table[[3]uint64, struct{}] // ordered by number of leases and then by [Share.rank]
-	arrivals timeline                   // the next messages of the tenants that are not in line
-	rules    Version                    // decides the order of the line
+	line     table.Table[[3]uint64, struct{}] // ordered by number of leases and then by [Share.rank]
+	arrivals timeline                         // the next messages of the tenants that are not in line
+	rules    Version                          // decides the order of the line
 
 	messages int    // the number of messages in any state
 	pending  uint64 // the number of leased messages
@@ -43,17 +48,18 @@ type tenants struct {
 }
 
 func newTenants(epoch uint64, rules Version) tenants {
-	s := tenants{ids: newTreeMap[string, tenantID](), rules: rules}
-	s.records.epoch, s.waiting.epoch, s.turns.epoch = epoch, epoch, epoch
-	s.line.epoch, s.arrivals = epoch, newTimeline(epoch)
+	s := tenants{ids: tree.NewMap[string, tenantID](), rules: rules}
+	s.records, s.arrivals = table.New[tenantRow, string](epoch), newTimeline(epoch)
+	empty := table.New[[3]uint64, struct{}](epoch)
+	s.waiting, s.turns, s.line = empty, empty, empty
 	return s
 }
 
 // fork returns a copy that can change while s stays as it is.
 func (s *tenants) fork(epoch uint64) tenants {
 	c := *s
-	c.ids, c.records, c.waiting, c.turns = s.ids.Copy(), s.records.fork(epoch), s.waiting.fork(epoch), s.turns.fork(epoch)
-	c.line, c.arrivals = s.line.fork(epoch), s.arrivals.fork(epoch)
+	c.ids, c.records, c.waiting, c.turns = s.ids.Copy(), s.records.Fork(epoch), s.waiting.Fork(epoch), s.turns.Fork(epoch)
+	c.line, c.arrivals = s.line.Fork(epoch), s.arrivals.fork(epoch)
 	return c
 }
 
@@ -63,7 +69,7 @@ func (s *tenants) len() int { return s.records.Len() }
 // tenant, which stands for all messages without a tenant, it returns the zero value.
 func (s *tenants) get(id tenantID) tenant {
 	var r tenantRow
-	name, _ := s.records.get(rowKey{first: uint64(id)}, &r)
+	name, _ := s.records.Get(table.Key{First: uint64(id)}, &r)
 	return tenantFrom(&r, name)
 }
 
@@ -178,7 +184,7 @@ func (s *tenants) enter(t *tenant, number uint64, x *message) {
 	case StateFailed:
 		t.failed++
 	default:
-		s.waiting.set(&[3]uint64{uint64(t.id), uint64(x.dueMs), number}, struct{}{})
+		s.waiting.Set(&[3]uint64{uint64(t.id), uint64(x.dueMs), number}, struct{}{})
 		if at := (timed{x.dueMs, number}); t.waiting == 0 || lessTimed(at, t.candidate) {
 			t.candidate, t.turnMs = at, at.atMs
 		}
@@ -194,12 +200,12 @@ func (s *tenants) leave(t *tenant, number uint64, x *message) {
 	case StateFailed:
 		t.failed--
 	default:
-		s.waiting.remove(rowKey{uint64(t.id), uint64(x.dueMs), number})
+		s.waiting.Remove(table.Key{First: uint64(t.id), Second: uint64(x.dueMs), Third: number})
 		if t.waiting--; t.waiting == 0 {
 			t.candidate, t.turnMs = timed{}, 0
 		} else if number == t.candidate.number {
-			next, _ := s.waiting.ceiling(rowKey{first: uint64(t.id)})
-			t.candidate = timed{int64(next.second), next.third}
+			next, _ := s.waiting.Ceiling(table.Key{First: uint64(t.id)})
+			t.candidate = timed{int64(next.Second), next.Third}
 			t.turnMs = max(t.turnMs, t.candidate.atMs)
 		}
 	}
@@ -211,11 +217,11 @@ func (s *tenants) store(was, t *tenant) {
 	s.pending += t.pending - was.pending
 	if old, now := was.turn(), t.turn(); old != now {
 		if was.waiting > 0 {
-			s.turns.remove(old.key())
+			s.turns.Remove(old.key())
 			s.content -= old.digest()
 		}
 		if t.waiting > 0 {
-			s.turns.set(&[3]uint64{now.load, uint64(now.atMs), now.number}, struct{}{})
+			s.turns.Set(&[3]uint64{now.load, uint64(now.atMs), now.number}, struct{}{})
 			s.content += now.digest()
 		}
 	}
@@ -225,11 +231,11 @@ func (s *tenants) store(was, t *tenant) {
 	}
 	if t.waiting+t.pending+t.failed == 0 {
 		s.content -= t.share.digest(t.name)
-		s.records.remove(rowKey{first: uint64(t.id)})
+		s.records.Remove(table.Key{First: uint64(t.id)})
 		s.ids.Delete(t.name)
 		return
 	}
-	s.records.set(&tenantRow{
+	s.records.Set(&tenantRow{
 		uint64(t.id), t.waiting, t.pending, t.failed, uint64(t.candidate.atMs), t.candidate.number, uint64(t.turnMs - t.candidate.atMs),
 		since(0, t.share.ServiceMs), uint64(t.share.JobMs), uint64(t.share.JoinedMs), t.share.Unanswered,
 	}, t.name)
@@ -243,14 +249,14 @@ func (s *tenants) moveInLine(was, t *tenant) {
 	switch {
 	case was.waiting == 0:
 	case was.share.inLine(was.candidate.atMs):
-		s.line.remove(rowKey{was.turn().load, uint64(was.share.rank(was.pending, s.rules)), was.candidate.number})
+		s.line.Remove(table.Key{First: was.turn().load, Second: uint64(was.share.rank(was.pending, s.rules)), Third: was.candidate.number})
 	default:
 		s.arrivals.Delete(was.candidate)
 	}
 	switch {
 	case t.waiting == 0:
 	case t.share.inLine(t.candidate.atMs):
-		s.line.set(&[3]uint64{t.turn().load, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number}, struct{}{})
+		s.line.Set(&[3]uint64{t.turn().load, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number}, struct{}{})
 	default:
 		s.arrivals.Set(t.candidate)
 	}
@@ -259,11 +265,11 @@ func (s *tenants) moveInLine(was, t *tenant) {
 // adoptRules puts the line into the order of a log version.
 func (s *tenants) adoptRules(rules Version) {
 	var r tenantRow
-	records := s.records.seek(rowKey{})
-	for name, ok := records.next(&r); ok; name, ok = records.next(&r) {
+	records := s.records.Seek(table.Key{})
+	for name, ok := records.Next(&r); ok; name, ok = records.Next(&r) {
 		if t := tenantFrom(&r, name); t.pending > 0 && t.waiting > 0 && t.share.inLine(t.candidate.atMs) {
-			s.line.remove(rowKey{t.pending, uint64(t.share.rank(t.pending, s.rules)), t.candidate.number})
-			s.line.set(&[3]uint64{t.pending, uint64(t.share.rank(t.pending, rules)), t.candidate.number}, struct{}{})
+			s.line.Remove(table.Key{First: t.pending, Second: uint64(t.share.rank(t.pending, s.rules)), Third: t.candidate.number})
+			s.line.Set(&[3]uint64{t.pending, uint64(t.share.rank(t.pending, rules)), t.candidate.number}, struct{}{})
 		}
 	}
 	s.rules = rules
@@ -271,14 +277,14 @@ func (s *tenants) adoptRules(rules Version) {
 
 // visible counts a tenant's visible messages.
 func (s *tenants) visible(id tenantID, nowMs int64) int {
-	return s.waiting.rank(rowKey{first: uint64(id), second: uint64(nowMs) + 1}) - s.waiting.rank(rowKey{first: uint64(id)})
+	return s.waiting.Rank(table.Key{First: uint64(id), Second: uint64(nowMs) + 1}) - s.waiting.Rank(table.Key{First: uint64(id)})
 }
 
 // bytes returns the memory size of the tables that track the queue's tenants. The size can grow even if no
 // message is added, because a message gets a row in s.waiting whenever it becomes visible or delayed
 // again.
 func (s *tenants) bytes() int {
-	return s.records.bytes + s.waiting.bytes + s.turns.bytes + s.line.bytes + s.arrivals.bytes
+	return s.records.Bytes() + s.waiting.Bytes() + s.turns.Bytes() + s.line.Bytes() + s.arrivals.Bytes()
 }
 
 func tenantDigest(number uint64, name string) uint64 {

@@ -3,6 +3,8 @@ package fsm
 import (
 	"cmp"
 	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
 // TenantInfo describes one tenant of a queue. Messages without a tenant have no TenantInfo.
@@ -52,8 +54,8 @@ func (q *queue) largestTenants(query *Query, nowMs int64) (largest []TenantInfo)
 	}
 	var r tenantRow
 	var last *TenantInfo
-	records := q.tenants.records.seek(rowKey{})
-	for name, ok := records.next(&r); ok; name, ok = records.next(&r) {
+	records := q.tenants.records.Seek(table.Key{})
+	for name, ok := records.Next(&r); ok; name, ok = records.Next(&r) {
 		t := tenantFrom(&r, name)
 		if last != nil && (t.waiting < last.Waiting || t.waiting == last.Waiting && t.name > last.Name) {
 			continue

@@ -125,7 +125,7 @@ func (q *queue) leastServed(maxLoad uint64) (best turn, found bool) {
 		if t.load > maxLoad {
 			continue
 		}
-		if !found || t.key().less(first.key()) {
+		if !found || t.key().Less(first.key()) {
 			first, found = t, true
 		}
 		if t.atMs < stalledRank && (!running || t.before(firstRunning)) {
@@ -140,7 +140,7 @@ func (q *queue) leastServed(maxLoad uint64) (best turn, found bool) {
 
 // before orders turns by their time, then by the number of leases, and then by message.
 func (t turn) before(other turn) bool {
-	return t.atMs < other.atMs || t.atMs == other.atMs && t.key().less(other.key())
+	return t.atMs < other.atMs || t.atMs == other.atMs && t.key().Less(other.key())
 }
 
 // longestWaiting returns the eligible tenant with at most maxLoad leases that has gone longest without a grant.

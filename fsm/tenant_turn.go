@@ -1,6 +1,10 @@
 package fsm
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+)
 
 // This file finds the tenants that a receive may serve: those that have a visible message and are below
 // the lease limit. The scheduler in tenant_scheduler.go chooses among them.
@@ -13,7 +17,9 @@ type turn struct {
 	number uint64 // the number of the message that the tenant would be given next
 }
 
-func (t turn) key() rowKey { return rowKey{t.load, uint64(t.atMs), t.number} }
+func (t turn) key() table.Key {
+	return table.Key{First: t.load, Second: uint64(t.atMs), Third: t.number}
+}
 
 func (t turn) digest() uint64 {
 	return uint64(digest(51).word(t.load).word(uint64(t.atMs)).word(t.number))
@@ -49,10 +55,10 @@ func (q *queue) unnamedTurn() (turn, bool) {
 // starts with the fewest leases, and stops at the first group that has reached the lease limit.
 //
 // The loop is short: with n leases in total, there are at most √(2n) + 1 groups.
-func (q *queue) firstOfEachLoad(turns *table[[3]uint64, struct{}]) iter.Seq[turn] {
+func (q *queue) firstOfEachLoad(turns *table.Table[[3]uint64, struct{}]) iter.Seq[turn] {
 	return func(yield func(turn) bool) {
-		for k, ok := turns.minKey(); ok && !q.limited(k.first) && yield(turn{k.first, int64(k.second), k.third}); {
-			k, ok = turns.ceiling(rowKey{first: k.first + 1})
+		for k, ok := turns.MinKey(); ok && !q.limited(k.First) && yield(turn{k.First, int64(k.Second), k.Third}); {
+			k, ok = turns.Ceiling(table.Key{First: k.First + 1})
 		}
 	}
 }
@@ -111,7 +117,7 @@ func (q *queue) grantable(nowMs int64) (count int, firstMs int64) {
 	for t := range q.firstOfEachLoad(turns) {
 		if firstMs = min(firstMs, t.atMs); t.atMs <= nowMs {
 			x, _ := q.messages.get(t.number)
-			others := turns.rank(rowKey{first: t.load, second: uint64(nowMs) + 1}) - turns.rank(t.key()) - 1
+			others := turns.Rank(table.Key{First: t.load, Second: uint64(nowMs) + 1}) - turns.Rank(t.key()) - 1
 			count += min(q.tenants.visible(x.tenant, nowMs), int(limit-t.load)) + others
 		}
 	}

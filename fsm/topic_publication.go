@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // Publication identifies the publish to a topic that created a message. The message keeps its Publication
 // when it is moved.
 //
@@ -57,7 +59,7 @@ func (p *Publication) GroupOf(e Envelope) string {
 // copies is a table of the messages that a queue received from topics. Each row records the [Publication]
 // that created one message. Its four columns are the message's number, the two parts of the publish id,
 // and twice the form plus the flag below. Each row also points to the topic's name.
-type copies = table[[4]uint64, *string]
+type copies = table.Table[[4]uint64, *string]
 
 const copyShares = 1
 
@@ -82,7 +84,7 @@ func (q *queue) copyOf(number uint64) (copyOf, bool) {
 		return copyOf{}, false
 	}
 	var r [4]uint64
-	topic, ok := q.copies.get(rowKey{first: number}, &r)
+	topic, ok := q.copies.Get(table.Key{First: number}, &r)
 	return copyIn(&r, topic), ok
 }
 
@@ -93,7 +95,7 @@ func (q *queue) addCopy(number uint64, c copyOf) {
 		q.shared.use(c.id, 1)
 	}
 	q.topicNameBytes += int64(len(*c.topic))
-	q.copies.set(&row, c.topic)
+	q.copies.Set(&row, c.topic)
 	q.content += c.digest(number)
 }
 
@@ -101,7 +103,7 @@ func (q *queue) addCopy(number uint64, c copyOf) {
 func (q *queue) removeCopy(number uint64) copyOf {
 	c, ok := q.copyOf(number)
 	if ok {
-		q.copies.remove(rowKey{first: number})
+		q.copies.Remove(table.Key{First: number})
 		q.content -= c.digest(number)
 		q.topicNameBytes -= int64(len(*c.topic))
 	}
@@ -116,7 +118,7 @@ func (q *queue) dropCopies() {
 	if q.copies.Len() > 0 {
 		q.shared.dropped = append(q.shared.dropped, droppedCopies{copies: q.copies})
 	}
-	q.copies, q.topicNameBytes = copies{epoch: q.epoch}, 0
+	q.copies, q.topicNameBytes = table.New[[4]uint64, *string](q.epoch), 0
 }
 
 // copyRecordBytes is the most that a snapshot needs for a new copy, without its payload and its names.

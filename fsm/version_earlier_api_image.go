@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/spoolraft/spoolraft/fsm/internal/table"
+
 // Listed takes a payload of the [Image.Raw] view, and returns the first item that [Image.Stored] has for it.
 func (i *Image) Listed(raw Stored) Stored {
 	if i.raw {
@@ -41,8 +43,8 @@ func (m *Machine) sharers() map[MessageID][]MessageID {
 	all := make(map[MessageID][]MessageID)
 	m.queues.Scan(func(_ uint64, q *queue) bool {
 		var r [4]uint64
-		rows := q.copies.seek(rowKey{})
-		for topic, ok := rows.next(&r); ok; topic, ok = rows.next(&r) {
+		rows := q.copies.Seek(table.Key{})
+		for topic, ok := rows.Next(&r); ok; topic, ok = rows.Next(&r) {
 			if c := copyIn(&r, topic); c.shares {
 				all[c.id] = append(all[c.id], MessageID{q.number, r[0]})
 			}
@@ -72,7 +74,7 @@ func (m *Machine) placedMessages(from MessageID, yield func(Stored, *run) bool) 
 }
 
 // shares reports whether any payload is shared. If none is, the runs list every message in order.
-func (m *Machine) shares() bool { return len(m.shared.pools.entries) > 0 }
+func (m *Machine) shares() bool { return m.shared.pools.First() != nil }
 
 // byMessage reports whether the image must list payloads with [Machine.placedMessages].
 func (i *Image) byMessage() bool { return !i.raw && i.m.shares() }

@@ -20,7 +20,7 @@ func (q *queue) leastPenalized(nowMs int64) (best turn, found bool) {
 			best, found = t, true
 			continue
 		}
-		if t.key().less(best.key()) {
+		if t.key().Less(best.key()) {
 			best, t = t, best
 		}
 		// Only the penalty of t counts, which has at least as many leases. Otherwise a tenant with quick jobs
@@ -41,7 +41,7 @@ func (q *queue) leastLoaded(nowMs int64) (turn, bool) {
 		if named.atMs > nowMs {
 			continue
 		}
-		if !ok || named.key().less(unnamed.key()) {
+		if !ok || named.key().Less(unnamed.key()) {
 			return named, true
 		}
 		break

@@ -68,7 +68,7 @@ var MachineBugs = []Bug{
 	{Name: "gap-reported-as-gone", Test: "TestIDsInAGapAreNotReportedAsGone", Says: "found", Edits: []Edit{{"fsm/snapshot_succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"}}},
 
 	// These bugs break the rules of fsm/TENANTS.md.
-	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "!ok || named.key().less(unnamed.key())", enabled}}},
+	{Name: "busier-tenant-served-first", Test: tenants, Says: "tenant rule 1:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "!ok || named.key().Less(unnamed.key())", enabled}}},
 	{Name: "group-run-exceeds-the-limit", Test: tenants, Says: "tenant rule 2:", Edits: []Edit{{"fsm/receive.go", "!q.limited(q.load(0))", "(BUG || OLD)"}}},
 	{Name: "late-renewal-exceeds-the-limit", Test: "TestALateRenewalNeedsAFreeSlot", Says: "code 0, want 20", Edits: []Edit{{"fsm/settle.go", "m.hasFreeSlot(sp, q, x.tenant)", enabled}}},
 	{Name: "delayed-tenant-hides-others", Test: tenants, Says: "tenant rule 3:", Edits: []Edit{{"fsm/version_earlier_rules_tenant.go", "if named.atMs > nowMs {", "OLD if BUG && !ok { break }"}}},

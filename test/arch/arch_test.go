@@ -212,12 +212,16 @@ var pure = []string{
 	"cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
+	module + "/fsm/internal/ascending", module + "/fsm/internal/table", module + "/fsm/internal/tree",
 	module + "/internal/compress", // Applying a command only expands payloads, which has one possible result.
 	module + "/internal/mac",      // It reuses hashers, but the sum depends only on the arguments.
 }
 
 // inMachine reports whether the package is part of the state machine.
-func (p *pkg) inMachine() bool { return p.name() == "fsm" || p.name() == "internal/decode" }
+func (p *pkg) inMachine() bool {
+	isContainer := strings.HasPrefix(p.name(), "fsm/internal/") && p.name() != "fsm/internal/planted"
+	return p.name() == "fsm" || p.name() == "internal/decode" || isContainer
+}
 
 func TestMachineIsPure(t *testing.T) {
 	for _, p := range list(t) {

@@ -1,9 +1,7 @@
-package fsm
+// Package table provides a sorted set of rows of numbers that is compressed and copy-on-write.
+package table
 
-import (
-	"iter"
-	"slices"
-)
+import "slices"
 
 const (
 	pageLeaves = 128
@@ -12,15 +10,15 @@ const (
 	mergeAt = 96
 )
 
-// table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference.
+// Table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference.
 // The table is a B-tree with two levels: it holds pages, and each page holds leaves. Leaves are
 // compressed: neighboring rows are similar, so most fields take two bytes or fewer. The zero value is an
 // empty table.
 //
 // The table is copy-on-write. The epoch is a counter that increases with each copy. A page or leaf whose
-// epoch is older than the table's may be shared with an [Image], which is a point-in-time copy of the
-// machine, so the table copies it before changing it.
-type table[R row, V comparable] struct {
+// epoch is older than the table's may be shared with the table from which it was forked,
+// so the table copies it before changing it.
+type Table[R Row, V comparable] struct {
 	epoch  uint64
 	shared bool // whether the pages slice is shared with a point-in-time copy of the table
 	pages  []part[page[R, V]]
@@ -28,7 +26,7 @@ type table[R row, V comparable] struct {
 	bytes  int // the size of all leaves
 }
 
-type page[R row, V comparable] struct {
+type page[R Row, V comparable] struct {
 	epoch  uint64
 	leaves []part[leaf[R, V]]
 }
@@ -36,69 +34,63 @@ type page[R row, V comparable] struct {
 // part is the entry for a page in a table, or for a leaf in a page. No part is empty, except for the last leaf
 // of an empty table.
 type part[T any] struct {
-	from rowKey // a lower bound of the part's keys; not meaningful for a table's first page or a page's first leaf
+	from Key // a lower bound of the part's keys; not meaningful for a table's first page or a page's first leaf
 	rows int
 	to   *T
 }
 
+// New returns an empty table with the given epoch.
+func New[R Row, V comparable](epoch uint64) Table[R, V] { return Table[R, V]{epoch: epoch} }
+
 // partFor returns the index of the part that a key belongs in.
-func partFor[T any](parts []part[T], k rowKey) (i int) {
+func partFor[T any](parts []part[T], k Key) (i int) {
 	for span := len(parts); span > 1; span -= span / 2 {
 		i += span / 2 * (1 - k.below(parts[i+span/2].from))
 	}
 	return i
 }
 
-// firstColumn yields the first field of each row, in order.
-func (t *table[R, V]) firstColumn(yield func(uint64) bool) {
+// FirstColumn yields the first field of each row, in order.
+func (t *Table[R, V]) FirstColumn(yield func(uint64) bool) {
 	var r R
-	for c := t.seek(rowKey{}); ; {
-		if _, ok := c.next(&r); !ok || !yield(r[0]) {
+	for c := t.Seek(Key{}); ; {
+		if _, ok := c.Next(&r); !ok || !yield(r[0]) {
 			return
 		}
 	}
 }
 
-// ids yields the first field of each row, and the id that starts in the given column.
-func (t *table[R, V]) ids(column int) iter.Seq2[uint64, MessageID] {
-	return func(yield func(uint64, MessageID) bool) {
-		var r R
-		for c := t.seek(rowKey{}); ; {
-			if _, ok := c.next(&r); !ok || !yield(r[0], MessageID{r[column], r[column+1]}) {
-				return
-			}
-		}
-	}
-}
-
-// fork returns a copy that can change while t stays as it is.
-func (t *table[R, V]) fork(epoch uint64) table[R, V] {
+// Fork returns a copy that can change while t stays as it is. The epoch must differ from all that t has had.
+func (t *Table[R, V]) Fork(epoch uint64) Table[R, V] {
 	c := *t
 	c.epoch, c.shared = epoch, true
 	return c
 }
 
 // Len returns the number of rows.
-func (t *table[R, V]) Len() int { return t.rows }
+func (t *Table[R, V]) Len() int { return t.rows }
+
+// Bytes estimates how much of the heap the rows take.
+func (t *Table[R, V]) Bytes() int { return t.bytes }
 
 // locate returns the page, the leaf and the index of the row with key k. If there is no such row, it
 // returns the position at which to insert it. The table must have at least one page.
-func (t *table[R, V]) locate(k rowKey) (p, l, i int, found bool) {
+func (t *Table[R, V]) locate(k Key) (p, l, i int, found bool) {
 	p = partFor(t.pages, k)
 	l = partFor(t.pages[p].to.leaves, k)
 	i, found = t.leaf(p, l).search(k)
 	return p, l, i, found
 }
 
-func (t *table[R, V]) leaf(p, l int) *leaf[R, V] { return t.pages[p].to.leaves[l].to }
+func (t *Table[R, V]) leaf(p, l int) *leaf[R, V] { return t.pages[p].to.leaves[l].to }
 
-func (t *table[R, V]) lastLeaf() *leaf[R, V] {
+func (t *Table[R, V]) lastLeaf() *leaf[R, V] {
 	leaves := t.pages[len(t.pages)-1].to.leaves
 	return leaves[len(leaves)-1].to
 }
 
-// get reads the row with key k into r.
-func (t *table[R, V]) get(k rowKey, r *R) (ref V, ok bool) {
+// Get reads the row with key k into r.
+func (t *Table[R, V]) Get(k Key, r *R) (ref V, ok bool) {
 	if t.rows == 0 {
 		return ref, false
 	}
@@ -109,31 +101,33 @@ func (t *table[R, V]) get(k rowKey, r *R) (ref V, ok bool) {
 	return t.leaf(p, l).read(i, r), true
 }
 
-func (t *table[R, V]) minKey() (rowKey, bool) {
+// MinKey returns the key of the first row.
+func (t *Table[R, V]) MinKey() (Key, bool) {
 	if t.rows == 0 {
-		return rowKey{}, false
+		return Key{}, false
 	}
 	return t.leaf(0, 0).key(0), true
 }
 
-func (t *table[R, V]) maxKey() (rowKey, bool) {
+// MaxKey returns the key of the last row.
+func (t *Table[R, V]) MaxKey() (Key, bool) {
 	if t.rows == 0 {
-		return rowKey{}, false
+		return Key{}, false
 	}
 	last := t.lastLeaf()
 	return last.key(last.len() - 1), true
 }
 
-// ceiling returns the first key that is not below k.
-func (t *table[R, V]) ceiling(k rowKey) (rowKey, bool) {
+// Ceiling returns the first key that is not below k.
+func (t *Table[R, V]) Ceiling(k Key) (Key, bool) {
 	var r R
-	c := t.seek(k)
-	_, ok := c.next(&r)
+	c := t.Seek(k)
+	_, ok := c.Next(&r)
 	return keyOf(&r), ok
 }
 
-// rank returns the number of rows whose key is below k.
-func (t *table[R, V]) rank(k rowKey) int {
+// Rank returns the number of rows whose key is below k.
+func (t *Table[R, V]) Rank(k Key) int {
 	if t.rows == 0 {
 		return 0
 	}
@@ -148,23 +142,23 @@ func rowsIn[T any](parts []part[T]) (rows int) {
 	return rows
 }
 
-// cursor walks the rows of a table that does not change meanwhile.
-type cursor[R row, V comparable] struct {
-	t       *table[R, V]
+// Cursor walks the rows of a table that does not change meanwhile.
+type Cursor[R Row, V comparable] struct {
+	t       *Table[R, V]
 	p, l, i int
 }
 
-// seek returns a cursor before the first row whose key is not below k.
-func (t *table[R, V]) seek(k rowKey) cursor[R, V] {
-	c := cursor[R, V]{t: t}
+// Seek returns a cursor before the first row whose key is not below k.
+func (t *Table[R, V]) Seek(k Key) Cursor[R, V] {
+	c := Cursor[R, V]{t: t}
 	if t.rows > 0 {
 		c.p, c.l, c.i, _ = t.locate(k)
 	}
 	return c
 }
 
-// next reads the next row into r. It reports false at the end.
-func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
+// Next reads the next row into r. It reports false at the end.
+func (c *Cursor[R, V]) Next(r *R) (ref V, ok bool) {
 	for ; c.p < len(c.t.pages); c.p, c.l = c.p+1, 0 {
 		for leaves := c.t.pages[c.p].to.leaves; c.l < len(leaves); c.l, c.i = c.l+1, 0 {
 			if l := leaves[c.l].to; c.i < l.len() {
@@ -177,8 +171,8 @@ func (c *cursor[R, V]) next(r *R) (ref V, ok bool) {
 }
 
 // own returns a leaf that may be changed. It first copies the leaf and its page if a point-in-time copy of
-// the state (an [Image]) may share them.
-func (t *table[R, V]) own(p, l int) *leaf[R, V] {
+// the table may share them.
+func (t *Table[R, V]) own(p, l int) *leaf[R, V] {
 	at := &t.ownPage(p).leaves[l]
 	if at.to.epoch != t.epoch {
 		t.bytes -= at.to.bytes()
@@ -188,7 +182,7 @@ func (t *table[R, V]) own(p, l int) *leaf[R, V] {
 	return at.to
 }
 
-func (t *table[R, V]) ownPage(p int) *page[R, V] {
+func (t *Table[R, V]) ownPage(p int) *page[R, V] {
 	if t.shared {
 		t.pages, t.shared = slices.Clone(t.pages), false
 	}
@@ -199,14 +193,14 @@ func (t *table[R, V]) ownPage(p int) *page[R, V] {
 	return at.to
 }
 
-func (t *table[R, V]) count(p, l, rows int) {
+func (t *Table[R, V]) count(p, l, rows int) {
 	t.rows += rows
 	t.pages[p].rows += rows
 	t.pages[p].to.leaves[l].rows += rows
 }
 
-// set adds a row, or replaces the row that has the same key.
-func (t *table[R, V]) set(r *R, ref V) {
+// Set adds a row, or replaces the row that has the same key.
+func (t *Table[R, V]) Set(r *R, ref V) {
 	if t.pages == nil {
 		first := &leaf[R, V]{epoch: t.epoch}
 		t.pages, t.bytes = []part[page[R, V]]{{to: &page[R, V]{t.epoch, []part[leaf[R, V]]{{to: first}}}}}, first.bytes()
@@ -232,9 +226,9 @@ func (t *table[R, V]) set(r *R, ref V) {
 	t.bytes += into.bytes()
 }
 
-// repack is like [table.set], for a row that does not fit into its leaf because the columns are too narrow
+// repack is like [Table.Set], for a row that does not fit into its leaf because the columns are too narrow
 // or the leaf is full. It encodes the leaf's rows again, and splits the leaf if necessary.
-func (t *table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
+func (t *Table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
 	left := t.leaf(p, l)
 	var u unpacked[R, V]
 	u.add(left, 0, i)
@@ -266,15 +260,15 @@ func (t *table[R, V]) repack(p, l, i int, found bool, r *R, ref V) {
 	}
 }
 
-func (t *table[R, V]) splitPage(p int) {
+func (t *Table[R, V]) splitPage(p int) {
 	in := t.pages[p].to
 	left, right := slices.Clone(in.leaves[:pageLeaves/2]), slices.Clone(in.leaves[pageLeaves/2:])
 	in.leaves, t.pages[p].rows = left, rowsIn(left)
 	t.pages = slices.Insert(t.pages, p+1, part[page[R, V]]{right[0].from, rowsIn(right), &page[R, V]{t.epoch, right}})
 }
 
-// remove deletes the row with key k, if there is one.
-func (t *table[R, V]) remove(k rowKey) {
+// Remove deletes the row with key k, if there is one.
+func (t *Table[R, V]) Remove(k Key) {
 	if t.rows == 0 {
 		return
 	}
@@ -305,7 +299,7 @@ func (t *table[R, V]) remove(k rowKey) {
 }
 
 // mergeLeaves joins a leaf and the next one.
-func (t *table[R, V]) mergeLeaves(p, l int) {
+func (t *Table[R, V]) mergeLeaves(p, l int) {
 	left, right, both := t.leaf(p, l), t.leaf(p, l+1), &leaf[R, V]{epoch: t.epoch}
 	var u unpacked[R, V]
 	u.add(left, 0, left.len())
@@ -318,8 +312,8 @@ func (t *table[R, V]) mergeLeaves(p, l int) {
 }
 
 // dropLeaf takes a leaf out of its page. It changes the page in place, so the page must not be shared with
-// a read-only copy of the state (an [Image]).
-func (t *table[R, V]) dropLeaf(p, l int) {
+// a read-only copy of the table.
+func (t *Table[R, V]) dropLeaf(p, l int) {
 	in := t.pages[p].to
 	in.leaves = slices.Delete(in.leaves, l, l+1)
 	switch {
@@ -333,7 +327,7 @@ func (t *table[R, V]) dropLeaf(p, l int) {
 }
 
 // mergePages joins a page and the next one.
-func (t *table[R, V]) mergePages(p int) {
+func (t *Table[R, V]) mergePages(p int) {
 	left, right := t.ownPage(p), t.pages[p+1]
 	seam := len(left.leaves)
 	left.leaves = slices.Concat(left.leaves, right.to.leaves)

@@ -1,4 +1,4 @@
-package fsm
+package table
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ type testRow struct {
 
 // plainTable pairs a table with the sorted rows that it must hold.
 type plainTable struct {
-	table[[8]uint64, int]
+	Table[[8]uint64, int]
 	want []testRow
 }
 
@@ -23,7 +23,7 @@ func (p *plainTable) index(key uint64) (int, bool) {
 }
 
 func (p *plainTable) put(r testRow) {
-	p.set(&r.row, r.ref)
+	p.Set(&r.row, r.ref)
 	if i, found := p.index(r.row[0]); found {
 		p.want[i] = r
 	} else {
@@ -34,13 +34,13 @@ func (p *plainTable) put(r testRow) {
 func (p *plainTable) check(t *testing.T, random *rand.Rand) {
 	t.Helper()
 	var got testRow
-	all := p.seek(rowKey{})
+	all := p.Seek(Key{})
 	for i, want := range p.want {
-		if got.ref, _ = all.next(&got.row); got != want {
+		if got.ref, _ = all.Next(&got.row); got != want {
 			t.Fatalf("row %d is %v, want %v", i, got, want)
 		}
 	}
-	if _, more := all.next(&got.row); more || p.Len() != len(p.want) {
+	if _, more := all.Next(&got.row); more || p.Len() != len(p.want) {
 		t.Fatalf("%d rows, want %d", p.Len(), len(p.want))
 	}
 	bytes := 0
@@ -55,23 +55,22 @@ func (p *plainTable) check(t *testing.T, random *rand.Rand) {
 	if len(p.want) == 0 {
 		return
 	}
-	first, _ := p.minKey()
-	if last, _ := p.maxKey(); first.first != p.want[0].row[0] || last.first != p.want[len(p.want)-1].row[0] {
+	first, _ := p.MinKey()
+	if last, _ := p.MaxKey(); first.First != p.want[0].row[0] || last.First != p.want[len(p.want)-1].row[0] {
 		t.Fatalf("the keys range from %v to %v", first, last)
 	}
 	for range 200 {
 		key := p.want[random.IntN(len(p.want))].row[0] + random.Uint64N(2)
 		i, want := p.index(key)
-		ref, found := p.get(rowKey{first: key}, &got.row)
-		if rank := p.rank(rowKey{first: key}); rank != i || found != want || found && (testRow{got.row, ref}) != p.want[i] {
+		ref, found := p.Get(Key{First: key}, &got.row)
+		if rank := p.Rank(Key{First: key}); rank != i || found != want || found && (testRow{got.row, ref}) != p.want[i] {
 			t.Fatalf("key %d has rank %d and row %v (%t), want rank %d (%t)", key, rank, got.row, found, i, want)
 		}
 	}
 }
 
 // TestTableIsLikeASortedSlice grows a table to several pages and shrinks it again, with values of every
-// width. These changes must not affect earlier copy-on-write copies of the table, such as an [Image]
-// holds.
+// width. These changes must not affect earlier copy-on-write copies of the table.
 func TestTableIsLikeASortedSlice(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var now plainTable
@@ -80,8 +79,8 @@ func TestTableIsLikeASortedSlice(t *testing.T) {
 		switch growing := round%20 < 12; {
 		case growing:
 			key, step := random.Uint64N(1<<20), uint64(1+round%3)
-			if last, _ := now.maxKey(); round%2 == 0 {
-				key = last.first + 1
+			if last, _ := now.MaxKey(); round%2 == 0 {
+				key = last.First + 1
 			}
 			for range 3_000 {
 				key += step
@@ -97,7 +96,7 @@ func TestTableIsLikeASortedSlice(t *testing.T) {
 			rest := now.want[from:]
 			gone := random.Perm(len(rest))[:len(rest)*share/100]
 			for _, i := range gone {
-				now.remove(rowKey{first: rest[i].row[0]})
+				now.Remove(Key{First: rest[i].row[0]})
 				rest[i].ref = -1
 			}
 			now.want = slices.DeleteFunc(now.want, func(r testRow) bool { return r.ref < 0 })
@@ -107,8 +106,8 @@ func TestTableIsLikeASortedSlice(t *testing.T) {
 			t.Fatalf("the table has only %d pages", len(now.pages))
 		}
 		if round%3 == 0 {
-			images = append(images, plainTable{now.table, slices.Clone(now.want)})
-			now.table = now.fork(now.epoch + 1)
+			images = append(images, plainTable{now.Table, slices.Clone(now.want)})
+			now.Table = now.Fork(now.epoch + 1)
 		}
 	}
 	for i := range images {

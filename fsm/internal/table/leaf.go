@@ -1,4 +1,4 @@
-package fsm
+package table
 
 import (
 	"encoding/binary"
@@ -6,50 +6,54 @@ import (
 	"slices"
 )
 
+// MaxColumns is the length of the longest [Row].
+const MaxColumns = 13
+
 const (
-	leafRows   = 128
-	maxColumns = 13
-	leafBytes  = 136 // the size of a leaf's struct without the base array, plus its entry in the parent [page]
-	wordBytes  = 8   // Every field is read as a whole word, so this much padding follows the last row.
+	leafRows  = 128
+	leafBytes = 136 // the size of a leaf's struct without the base array, plus its entry in the parent [page]
+	wordBytes = 8   // Every field is read as a whole word, so this much padding follows the last row.
 )
 
-// row is a row of a [table]. If rows have two or three columns, all columns form the sort key. If they
+// Row is a row of a [Table]. If rows have two or three columns, all columns form the sort key. If they
 // have more, only the first column does.
-type row interface {
-	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[11]uint64 | ~[maxColumns]uint64
+type Row interface {
+	~[2]uint64 | ~[3]uint64 | ~[4]uint64 | ~[8]uint64 | ~[11]uint64 | ~[MaxColumns]uint64
 }
 
-type rowKey struct{ first, second, third uint64 }
+// Key holds the columns by which a [Row] is sorted. The others are zero.
+type Key struct{ First, Second, Third uint64 }
 
-func (k rowKey) less(o rowKey) bool { return k.below(o) == 1 }
+// Less reports whether k sorts before o.
+func (k Key) Less(o Key) bool { return k.below(o) == 1 }
 
 // below returns 1 if k is less than o, and otherwise 0. A binary search computes with it, because a processor
 // would mispredict half of its branches.
-func (k rowKey) below(o rowKey) int {
-	_, borrow := bits.Sub64(k.third, o.third, 0)
-	_, borrow = bits.Sub64(k.second, o.second, borrow)
-	_, borrow = bits.Sub64(k.first, o.first, borrow)
+func (k Key) below(o Key) int {
+	_, borrow := bits.Sub64(k.Third, o.Third, 0)
+	_, borrow = bits.Sub64(k.Second, o.Second, borrow)
+	_, borrow = bits.Sub64(k.First, o.First, borrow)
 	return int(borrow)
 }
 
-func keyOf[R row](r *R) rowKey {
+func keyOf[R Row](r *R) Key {
 	switch last := len(*r) - 1; last {
 	case 1:
-		return rowKey{first: (*r)[0], second: (*r)[1]}
+		return Key{First: (*r)[0], Second: (*r)[1]}
 	case 2:
-		return rowKey{(*r)[0], (*r)[1], (*r)[last]}
+		return Key{(*r)[0], (*r)[1], (*r)[last]}
 	}
-	return rowKey{first: (*r)[0]}
+	return Key{First: (*r)[0]}
 }
 
-// leaf holds consecutive rows of a [table]. A row consists of numeric fields and one value of type V,
+// leaf holds consecutive rows of a [Table]. A row consists of numeric fields and one value of type V,
 // called its reference. Each field is stored as its difference from the column's base value. Each column
 // uses only as many bytes per row as its values in this leaf need. A column whose values are all equal
 // needs no bytes.
-type leaf[R row, V comparable] struct {
+type leaf[R Row, V comparable] struct {
 	epoch  uint64
 	base   R
-	widths [maxColumns]uint8
+	widths [MaxColumns]uint8
 	stride uint8  // the sum of the widths
 	rows   uint8  // at most leafRows
 	start  int    // the offset of the first row in data
@@ -78,14 +82,14 @@ func (l *leaf[R, V]) field(offset, column int) uint64 {
 	return l.base[column] + binary.LittleEndian.Uint64(l.data[offset:])&widthMask(l.widths[column])
 }
 
-func (l *leaf[R, V]) key(i int) rowKey {
+func (l *leaf[R, V]) key(i int) Key {
 	offset := l.offset(i)
-	k := rowKey{first: l.field(offset, 0)}
+	k := Key{First: l.field(offset, 0)}
 	if len(l.base) <= 3 {
-		k.second = l.field(offset+int(l.widths[0]), 1)
+		k.Second = l.field(offset+int(l.widths[0]), 1)
 	}
 	if len(l.base) == 3 {
-		k.third = l.field(offset+int(l.widths[0]+l.widths[1]), 2)
+		k.Third = l.field(offset+int(l.widths[0]+l.widths[1]), 2)
 	}
 	return k
 }
@@ -105,11 +109,11 @@ func (l *leaf[R, V]) read(i int, r *R) V {
 
 // search returns the index of the first row whose key is not below k, and reports whether that row's key
 // equals k.
-func (l *leaf[R, V]) search(k rowKey) (i int, found bool) {
-	if l.rows == 0 || l.key(l.len()-1).less(k) {
+func (l *leaf[R, V]) search(k Key) (i int, found bool) {
+	if l.rows == 0 || l.key(l.len()-1).Less(k) {
 		return l.len(), false
 	}
-	if first := l.key(0); !first.less(k) {
+	if first := l.key(0); !first.Less(k) {
 		return 0, first == k
 	}
 	for span := l.len() - 1; span > 1; span -= span / 2 { // Row i is below k, and row i+span is not.
@@ -129,7 +133,7 @@ func (l *leaf[R, V]) fits(r *R) bool {
 
 // write stores a row at index i. The row's values must fit into the leaf's column widths.
 func (l *leaf[R, V]) write(i int, r *R, ref V) {
-	var encoded [maxColumns * wordBytes]byte
+	var encoded [MaxColumns * wordBytes]byte
 	n := 0
 	for c := range len(*r) {
 		binary.LittleEndian.PutUint64(encoded[n:], (*r)[c]-l.base[c])
@@ -212,7 +216,7 @@ func (l *leaf[R, V]) clone(epoch uint64) *leaf[R, V] {
 }
 
 // unpacked holds the decoded rows of a leaf while the leaf is repacked. It has space for one extra row.
-type unpacked[R row, V comparable] struct {
+type unpacked[R Row, V comparable] struct {
 	n    int
 	rows [leafRows + 1]R
 	refs [leafRows + 1]V

@@ -1,4 +1,5 @@
-package fsm
+// Package tree provides sorted sets and maps that can be copied in constant time.
+package tree
 
 import (
 	"cmp"
@@ -6,15 +7,15 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// The machine holds its B-trees through interfaces to keep builds fast. If a field had one of the generic
-// types of package btree, every package that mentions a Machine would compile all methods of all these
+// The B-trees are held through interfaces to keep builds fast. If a field had one of the generic
+// types of package btree, every package that mentions the field's struct would compile all methods of all these
 // types again, which takes about five seconds per package.
 //
 // Passing a closure to Scan or Ascend allocates the closure on the heap, so frequent lookups use Floor and
 // Ceiling instead.
 
-// tree is a sorted set. Copy takes constant time, and the copies share their items.
-type tree[T any] interface {
+// Set is a sorted set. Copy takes constant time, and the copies share their items.
+type Set[T any] interface {
 	Get(key T) (T, bool)
 	Set(item T) (previous T, replaced bool)
 	Delete(key T) (T, bool)
@@ -25,12 +26,12 @@ type tree[T any] interface {
 	Ceiling(key T) (T, bool) // the first item at or after key
 	Scan(yield func(T) bool)
 	Ascend(from T, yield func(T) bool)
-	Copy() tree[T]
+	Copy() Set[T]
 }
 
-// treeMap is a map that is sorted by key. Copy takes constant time, and the copies share their
+// Map is a map that is sorted by key. Copy takes constant time, and the copies share their
 // values.
-type treeMap[K cmp.Ordered, V any] interface {
+type Map[K cmp.Ordered, V any] interface {
 	Get(key K) (V, bool)
 	Set(key K, value V) (previous V, replaced bool)
 	Delete(key K) (V, bool)
@@ -44,22 +45,24 @@ type treeMap[K cmp.Ordered, V any] interface {
 	Values() []V
 	Scan(yield func(K, V) bool)
 	Ascend(from K, yield func(K, V) bool)
-	Copy() treeMap[K, V]
+	Copy() Map[K, V]
 }
 
-func newTree[T any](less func(a, b T) bool) tree[T] {
-	return libraryTree[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+// NewSet returns an empty set that is ordered by less.
+func NewSet[T any](less func(a, b T) bool) Set[T] {
+	return librarySet[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
-func newTreeMap[K cmp.Ordered, V any]() treeMap[K, V] {
+// NewMap returns an empty map.
+func NewMap[K cmp.Ordered, V any]() Map[K, V] {
 	return libraryMap[K, V]{new(btree.Map[K, V])}
 }
 
-type libraryTree[T any] struct{ *btree.BTreeG[T] }
+type librarySet[T any] struct{ *btree.BTreeG[T] }
 
-func (t libraryTree[T]) Copy() tree[T] { return libraryTree[T]{t.BTreeG.Copy()} }
+func (t librarySet[T]) Copy() Set[T] { return librarySet[T]{t.BTreeG.Copy()} }
 
-func (t libraryTree[T]) Floor(key T) (found T, ok bool) {
+func (t librarySet[T]) Floor(key T) (found T, ok bool) {
 	t.Descend(key, func(item T) bool {
 		found, ok = item, true
 		return false
@@ -67,7 +70,7 @@ func (t libraryTree[T]) Floor(key T) (found T, ok bool) {
 	return found, ok
 }
 
-func (t libraryTree[T]) Ceiling(key T) (found T, ok bool) {
+func (t librarySet[T]) Ceiling(key T) (found T, ok bool) {
 	t.Ascend(key, func(item T) bool {
 		found, ok = item, true
 		return false
@@ -77,7 +80,7 @@ func (t libraryTree[T]) Ceiling(key T) (found T, ok bool) {
 
 type libraryMap[K cmp.Ordered, V any] struct{ *btree.Map[K, V] }
 
-func (m libraryMap[K, V]) Copy() treeMap[K, V] { return libraryMap[K, V]{m.Map.Copy()} }
+func (m libraryMap[K, V]) Copy() Map[K, V] { return libraryMap[K, V]{m.Map.Copy()} }
 
 func (m libraryMap[K, V]) Floor(key K) (found K, value V, ok bool) {
 	m.Descend(key, func(k K, v V) bool {

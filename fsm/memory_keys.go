@@ -69,7 +69,7 @@ func (im *Image) ProjectedKeyBytes(nowMs int64) (bytes float64) {
 }
 
 // projected returns the recent rate of new keys times the window.
-func (c *claims) projected(nowMs, windowMs int64) float64 {
+func (c *dedupClaims) projected(nowMs, windowMs int64) float64 {
 	if windowMs <= keyRateMs {
 		return float64(c.len())
 	}

@@ -2,7 +2,7 @@ package fsm
 
 // message is a stored message. It is an immutable value.
 type message struct {
-	payload         stored
+	payload         payloadLayout
 	createdAtMs     int64
 	firstVisibleMs  int64        // the start of retention (see [message.firstVisible]); 0 if stored before log version [VisibleFirst]
 	dueMs           int64        // when it becomes visible, when its lease expires (0: never), or when it failed (0: unknown)

@@ -21,8 +21,8 @@ type chunk struct {
 	createdAtMs    int64       // the base for the offsets in the createdAfterMs column
 	dated          bool        // whether the messages have a firstVisibleMs, the time from which their retention counts
 	gone           int         // how many messages at the front have been removed
-	payloads       [][2]uint32 // stored.bytes and stored.sum
-	saved          []uint32    // stored.saved; nil until the chunk gets a compressed payload
+	payloads       [][2]uint32 // payloadLayout.bytes and payloadLayout.sum
+	saved          []uint32    // payloadLayout.saved; nil until the chunk gets a compressed payload
 	numbers        []uint16
 	createdAfterMs []uint32
 	groups         []*Fingerprint // nil in a chunk of ungrouped messages
@@ -156,7 +156,7 @@ func (k *chunk) find(number uint64) (i int, ok bool) {
 func (k *chunk) at(i int) (uint64, message) {
 	i += k.gone
 	atMs := k.createdAtMs + int64(k.createdAfterMs[i])
-	x := message{payload: stored{bytes: k.payloads[i][0], sum: k.payloads[i][1]}, createdAtMs: atMs, dueMs: atMs, state: StateVisible}
+	x := message{payload: payloadLayout{bytes: k.payloads[i][0], sum: k.payloads[i][1]}, createdAtMs: atMs, dueMs: atMs, state: StateVisible}
 	if k.saved != nil {
 		x.payload.saved = k.saved[i]
 	}

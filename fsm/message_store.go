@@ -2,11 +2,11 @@ package fsm
 
 import "github.com/spoolraft/spoolraft/fsm/internal/table"
 
-// messages holds the messages of a queue by number. A message is "untouched" if it was sent without a
+// messageStore holds the messages of a queue by number. A message is "untouched" if it was sent without a
 // delay and has not changed since, and such messages are stored more compactly. A message is "waiting" if
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
-type messages struct {
+type messageStore struct {
 	untouched  untouched // the untouched messages that have no group or tenant
 	grouped    untouched // the untouched messages that have a group
 	named      untouched // the untouched messages that have a tenant
@@ -17,8 +17,8 @@ type messages struct {
 	failed     timeline // the failed messages, all at time 0 and thus ordered by number
 }
 
-func newMessages(epoch uint64) messages {
-	return messages{
+func newMessageStore(epoch uint64) messageStore {
+	return messageStore{
 		untouched: newUntouched(epoch), grouped: newUntouched(epoch), named: newUntouched(epoch),
 		others: touched{table.New[messageRow, *Fingerprint](epoch)},
 		ready:  newTimeline(epoch), queued: newTimeline(epoch), namedReady: newTimeline(epoch), failed: newTimeline(epoch),
@@ -26,20 +26,20 @@ func newMessages(epoch uint64) messages {
 }
 
 // fork returns a copy that can change while m stays as it is.
-func (m *messages) fork(epoch uint64) messages {
-	return messages{
+func (m *messageStore) fork(epoch uint64) messageStore {
+	return messageStore{
 		untouched: m.untouched.fork(epoch), grouped: m.grouped.fork(epoch), named: m.named.fork(epoch), others: touched{m.others.Fork(epoch)},
 		ready: m.ready.fork(epoch), queued: m.queued.fork(epoch), namedReady: m.namedReady.fork(epoch), failed: m.failed.fork(epoch),
 	}
 }
 
-func (m *messages) len() int {
+func (m *messageStore) len() int {
 	return m.untouched.count + m.grouped.count + m.named.count + m.others.Len()
 }
 
 // columnsOf returns the column store that holds x while x is untouched, which means that x was sent
 // without a delay and has not changed since (see [message.isUntouched]).
-func (m *messages) columnsOf(x *message) *untouched {
+func (m *messageStore) columnsOf(x *message) *untouched {
 	switch {
 	case x.group != nil:
 		return &m.grouped
@@ -51,7 +51,7 @@ func (m *messages) columnsOf(x *message) *untouched {
 
 // waitingOf returns the index that lists x while x is visible or delayed. The index omits a message that
 // was sent without a delay and has not changed since (see [message.isUntouched]).
-func (m *messages) waitingOf(x *message) *timeline {
+func (m *messageStore) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
 		return &m.queued
@@ -62,7 +62,7 @@ func (m *messages) waitingOf(x *message) *timeline {
 }
 
 // add adds a message whose number is higher than all earlier ones.
-func (m *messages) add(number uint64, x message) {
+func (m *messageStore) add(number uint64, x message) {
 	if x.isUntouched() {
 		m.columnsOf(&x).push(number, &x)
 		return
@@ -73,7 +73,7 @@ func (m *messages) add(number uint64, x message) {
 
 // replace overwrites a stored message. The "was" argument is the message's previous value, and x is its
 // new value.
-func (m *messages) replace(number uint64, was, x message) {
+func (m *messageStore) replace(number uint64, was, x message) {
 	if !was.isUntouched() || !m.columnsOf(&was).remove(number) {
 		m.unindex(number, &was)
 	}
@@ -81,7 +81,7 @@ func (m *messages) replace(number uint64, was, x message) {
 	m.index(number, &x)
 }
 
-func (m *messages) remove(number uint64, x message) {
+func (m *messageStore) remove(number uint64, x message) {
 	if x.isUntouched() && m.columnsOf(&x).remove(number) {
 		return
 	}
@@ -89,7 +89,7 @@ func (m *messages) remove(number uint64, x message) {
 	m.unindex(number, &x)
 }
 
-func (m *messages) index(number uint64, x *message) {
+func (m *messageStore) index(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
 		m.waitingOf(x).Set(timed{x.dueMs, number})
@@ -98,7 +98,7 @@ func (m *messages) index(number uint64, x *message) {
 	}
 }
 
-func (m *messages) unindex(number uint64, x *message) {
+func (m *messageStore) unindex(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
 		m.waitingOf(x).Delete(timed{x.dueMs, number})
@@ -107,7 +107,7 @@ func (m *messages) unindex(number uint64, x *message) {
 	}
 }
 
-func (m *messages) get(number uint64) (message, bool) {
+func (m *messageStore) get(number uint64) (message, bool) {
 	if x, ok := m.others.find(number); ok {
 		return x, true
 	}
@@ -122,7 +122,7 @@ func (m *messages) get(number uint64) (message, bool) {
 	return m.grouped.get(number)
 }
 
-func (m *messages) has(number uint64) bool {
+func (m *messageStore) has(number uint64) bool {
 	_, ok := m.get(number)
 	return ok
 }
@@ -130,7 +130,7 @@ func (m *messages) has(number uint64) bool {
 // minUntouched returns the lowest-numbered message among those that are unchanged since they were sent and
 // had no delay (see [message.isUntouched]). Three stores hold such messages: one for those with a group,
 // one for those with a tenant, and one for the rest.
-func (m *messages) minUntouched() (number uint64, x message, ok bool) {
+func (m *messageStore) minUntouched() (number uint64, x message, ok bool) {
 	number, x, ok = m.untouched.min()
 	for _, u := range [...]*untouched{&m.grouped, &m.named} {
 		if u.count > 0 {
@@ -142,7 +142,7 @@ func (m *messages) minUntouched() (number uint64, x message, ok bool) {
 	return number, x, ok
 }
 
-func (m *messages) min() (uint64, message, bool) {
+func (m *messageStore) min() (uint64, message, bool) {
 	number, x, ok := m.minUntouched()
 	if other, some := m.others.MinKey(); some && (!ok || other.First < number) {
 		x, _ = m.others.find(other.First)
@@ -151,7 +151,7 @@ func (m *messages) min() (uint64, message, bool) {
 	return number, x, ok
 }
 
-func (m *messages) max() (uint64, message, bool) {
+func (m *messageStore) max() (uint64, message, bool) {
 	number, x, ok := m.untouched.max()
 	for _, u := range [...]*untouched{&m.grouped, &m.named} {
 		if other, y, some := u.max(); some && (!ok || other > number) {
@@ -166,7 +166,7 @@ func (m *messages) max() (uint64, message, bool) {
 }
 
 // ascend yields the messages whose numbers are at least from, in number order.
-func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
+func (m *messageStore) ascend(from uint64, yield func(uint64, message) bool) {
 	var row messageRow
 	other := m.others.Seek(table.Key{First: from})
 	group, more := other.Next(&row)
@@ -186,7 +186,7 @@ func (m *messages) ascend(from uint64, yield func(uint64, message) bool) {
 // ascendUntouched yields the messages that were sent without a delay and have not changed since, in order
 // of message number. It merges m.named, m.grouped and m.untouched, which each hold some of them, and
 // reports whether it reached the end.
-func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
+func (m *messageStore) ascendUntouched(from uint64, yield func(uint64, message) bool) bool {
 	return m.named.merge(from, yield, func(yield func(uint64, message) bool) bool {
 		return m.grouped.merge(from, yield, func(yield func(uint64, message) bool) bool {
 			return m.untouched.ascend(from, yield)
@@ -194,10 +194,10 @@ func (m *messages) ascendUntouched(from uint64, yield func(uint64, message) bool
 	})
 }
 
-// ascendLikely is like [messages.ascend], but yields only the candidates for the given state. These
+// ascendLikely is like [messageStore.ascend], but yields only the candidates for the given state. These
 // include every message in that state, and may include others, so the caller must still check each state.
 // Listing a few failed or leased messages therefore does not scan the whole backlog.
-func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
+func (m *messageStore) ascendLikely(state MessageState, from uint64, yield func(uint64, message) bool) {
 	switch state {
 	case AnyState, StateVisible:
 		m.ascend(from, yield)
@@ -217,31 +217,33 @@ func (m *messages) ascendLikely(state MessageState, from uint64, yield func(uint
 }
 
 // waiting returns the number of visible and delayed messages.
-func (m *messages) waiting() int {
+func (m *messageStore) waiting() int {
 	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len() + m.named.count + m.namedReady.Len()
 }
 
 // visible returns the number of messages that are visible at nowMs, which must not be before the machine's
 // current time.
-func (m *messages) visible(nowMs int64) int {
+func (m *messageStore) visible(nowMs int64) int {
 	return m.visiblePlain(nowMs) + m.visibleNamed(nowMs) + m.grouped.count + m.queued.dueBy(nowMs)
 }
 
 // visiblePlain counts the visible messages that have neither a group nor a tenant.
-func (m *messages) visiblePlain(nowMs int64) int { return m.untouched.count + m.ready.dueBy(nowMs) }
+func (m *messageStore) visiblePlain(nowMs int64) int { return m.untouched.count + m.ready.dueBy(nowMs) }
 
 // visibleNamed counts the visible messages that have a tenant.
-func (m *messages) visibleNamed(nowMs int64) int { return m.named.count + m.namedReady.dueBy(nowMs) }
+func (m *messageStore) visibleNamed(nowMs int64) int {
+	return m.named.count + m.namedReady.dueBy(nowMs)
+}
 
 // firstWaiting returns the message that becomes visible first among those without a group or a tenant.
-func (m *messages) firstWaiting() (timed, bool) { return firstOf(&m.untouched, &m.ready) }
+func (m *messageStore) firstWaiting() (timed, bool) { return firstOf(&m.untouched, &m.ready) }
 
 // firstQueued returns the grouped message that becomes visible first, even if an earlier message of its
 // group blocks its delivery.
-func (m *messages) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
+func (m *messageStore) firstQueued() (timed, bool) { return firstOf(&m.grouped, &m.queued) }
 
 // firstNamed returns the message that becomes visible first among those that have a tenant.
-func (m *messages) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
+func (m *messageStore) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
 
 func firstOf(u *untouched, others *timeline) (timed, bool) {
 	number, x, ok := u.min()

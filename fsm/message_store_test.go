@@ -8,11 +8,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plainMessages is a simple reference implementation of [messages].
+// plainMessages is a simple reference implementation of [messageStore].
 type plainMessages map[uint64]message
 
 // differ compares m with the reference.
-func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
+func (p plainMessages) differ(t *rapid.T, m *messageStore, nowMs int64) {
 	t.Helper()
 	numbers := slices.Sorted(maps.Keys(p))
 	var waiting []timed
@@ -68,7 +68,7 @@ func (p plainMessages) differ(t *rapid.T, m *messages, nowMs int64) {
 }
 
 // change picks every nth message of a random range, and removes it, leases it or returns it to the queue.
-func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
+func (p plainMessages) change(t *rapid.T, m *messageStore, nowMs int64) {
 	numbers := slices.Sorted(maps.Keys(p))
 	if len(numbers) == 0 {
 		return
@@ -93,17 +93,17 @@ func (p plainMessages) change(t *rapid.T, m *messages, nowMs int64) {
 	}
 }
 
-// This test compares the [messages] type with a map. It also makes copy-on-write copies of the messages,
+// This test compares the [messageStore] type with a map. It also makes copy-on-write copies of the messages,
 // as creating an [Image] does. It checks those copies, and changes them too.
 func TestMessagesAreLikeAMap(t *testing.T) {
 	type pair struct {
-		messages
+		messageStore
 		plain plainMessages
 		nowMs int64
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		epoch, number := uint64(1), uint64(0)
-		now := pair{newMessages(epoch), plainMessages{}, 1}
+		now := pair{newMessageStore(epoch), plainMessages{}, 1}
 		var images []pair
 		t.Repeat(map[string]func(*rapid.T){
 			"send": func(t *rapid.T) {
@@ -112,7 +112,7 @@ func TestMessagesAreLikeAMap(t *testing.T) {
 				dated, delayed := rapid.Bool().Draw(t, "dated"), rapid.IntRange(2, 300).Draw(t, "delayed")
 				for many := rapid.IntRange(1, 3*chunkMessages).Draw(t, "many"); many > 0; many-- {
 					number++
-					x := message{payload: stored{sum: uint32(number)}, createdAtMs: now.nowMs, dueMs: now.nowMs, state: StateVisible}
+					x := message{payload: payloadLayout{sum: uint32(number)}, createdAtMs: now.nowMs, dueMs: now.nowMs, state: StateVisible}
 					if many%delayed == 0 {
 						x.dueMs += int64(delayed)
 					}
@@ -124,23 +124,23 @@ func TestMessagesAreLikeAMap(t *testing.T) {
 					now.nowMs += int64(many % 2)
 				}
 			},
-			"change": func(t *rapid.T) { now.plain.change(t, &now.messages, now.nowMs) },
+			"change": func(t *rapid.T) { now.plain.change(t, &now.messageStore, now.nowMs) },
 			"image": func(t *rapid.T) {
-				images = append(images, pair{now.messages, maps.Clone(now.plain), now.nowMs})
+				images = append(images, pair{now.messageStore, maps.Clone(now.plain), now.nowMs})
 				epoch++
-				now.messages = now.fork(epoch)
+				now.messageStore = now.fork(epoch)
 			},
 			"change an image": func(t *rapid.T) {
 				if len(images) > 0 {
 					i := &images[len(images)-1]
-					i.messages = i.fork(imageEpoch)
-					i.plain.change(t, &i.messages, i.nowMs)
+					i.messageStore = i.fork(imageEpoch)
+					i.plain.change(t, &i.messageStore, i.nowMs)
 				}
 			},
-			"": func(t *rapid.T) { now.plain.differ(t, &now.messages, now.nowMs) },
+			"": func(t *rapid.T) { now.plain.differ(t, &now.messageStore, now.nowMs) },
 		})
 		for _, i := range images {
-			i.plain.differ(t, &i.messages, i.nowMs)
+			i.plain.differ(t, &i.messageStore, i.nowMs)
 		}
 	})
 }

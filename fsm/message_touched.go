@@ -56,7 +56,7 @@ func (t *touched) put(number uint64, x *message) {
 func (r *messageRow) message(group *Fingerprint) message {
 	createdAtMs := int64(r[3])
 	return message{
-		payload: stored{bits.RotateLeft32(uint32(r[1]), -2), uint32(r[2]), uint32(r[2] >> 32)}, createdAtMs: createdAtMs, group: group,
+		payload: payloadLayout{bits.RotateLeft32(uint32(r[1]), -2), uint32(r[2]), uint32(r[2] >> 32)}, createdAtMs: createdAtMs, group: group,
 		firstVisibleMs: timeSince(createdAtMs, r[4]), dueMs: timeSince(createdAtMs, r[5]), firstReceivedMs: timeSince(createdAtMs, r[6]),
 		change: r[7], backoffMs: uint32(r[8]), moves: uint32(r[9]), retries: uint16(r[10] >> 6), leaseMaxRetries: uint16(r[11]),
 		tenant: tenantID(r[12] >> 4), state: MessageState(r[12] >> 1 & 7), unlimitedRetries: r[12]&1 != 0,

@@ -51,7 +51,7 @@ func expand(payload string, saved uint32) (string, bool) {
 }
 
 // expand returns a stored text with its payload as it was sent.
-func (x stored) expand(text string) (string, error) {
+func (x payloadLayout) expand(text string) (string, error) {
 	if x.saved == 0 {
 		return text, nil
 	}
@@ -131,7 +131,7 @@ func (c *Command) sentBytes() int {
 
 // outgrows reports whether the command's message needs more room than the one that it replaces. A message that
 // was sent no larger has a margin, because an edit can make it compress a little worse, or too short to be compressed.
-func (c *Command) outgrows(was stored) bool {
+func (c *Command) outgrows(was payloadLayout) bool {
 	room := was.held()
 	if c.sentBytes() <= int(was.size()) {
 		room = max(room+room/8, compress.MinBytes+uint32(c.Envelope.Len()))

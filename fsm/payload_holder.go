@@ -6,10 +6,10 @@ import "github.com/spoolraft/spoolraft/fsm/internal/table"
 // number. Queues and topics draw their numbers from one sequence, so a [MessageID] can name a payload of
 // either, and the code that spills, checks, repairs and compacts payloads need not tell them apart.
 type holder interface {
-	held() *payloads
-	storedAt(number uint64) (stored, bool)
+	held() *payloadStore
+	storedAt(number uint64) (payloadLayout, bool)
 	// walk yields each payload of r that exists, with its index in r and the time at which it was added.
-	walk(r *run, yield func(i int, x stored, addedMs int64) bool) bool
+	walk(r *run, yield func(i int, x payloadLayout, addedMs int64) bool) bool
 	// bornHere reports whether every payload was first sent when it was added.
 	bornHere() bool
 	// birthAt returns the birth of a payload that exists.
@@ -27,7 +27,7 @@ func (m *Machine) holder(number uint64) (holder, bool) {
 }
 
 // findPayload returns the holder, length and checksum of the payload of a message or a publish.
-func (m *Machine) findPayload(id MessageID) (h holder, x stored, ok bool) {
+func (m *Machine) findPayload(id MessageID) (h holder, x payloadLayout, ok bool) {
 	if h, ok = m.holder(id.Queue); ok {
 		x, ok = h.storedAt(id.Message)
 	}
@@ -51,7 +51,7 @@ func (m *Machine) holders(from uint64, yield func(uint64, holder) bool) {
 }
 
 // changePayloads calls change with the payloads of a holder, if that exists.
-func (m *Machine) changePayloads(number uint64, change func(*payloads)) {
+func (m *Machine) changePayloads(number uint64, change func(*payloadStore)) {
 	if m.shared.pool(number) != nil {
 		m.shared.change(number, func(p *pool) { change(&p.payloads) })
 	} else if q, ok := m.queues.Get(number); ok {
@@ -62,14 +62,14 @@ func (m *Machine) changePayloads(number uint64, change func(*payloads)) {
 	}
 }
 
-func (q *queue) held() *payloads { return &q.payloads }
+func (q *queue) held() *payloadStore { return &q.payloads }
 
-func (q *queue) storedAt(number uint64) (stored, bool) {
+func (q *queue) storedAt(number uint64) (payloadLayout, bool) {
 	x, ok := q.messages.get(number)
 	return x.payload, ok
 }
 
-func (q *queue) walk(r *run, yield func(int, stored, int64) bool) bool {
+func (q *queue) walk(r *run, yield func(int, payloadLayout, int64) bool) bool {
 	near := noChunk // In a backlog, the chunk of one message usually holds the next one too.
 	for i, after := range r.after {
 		number := r.first + uint64(after)
@@ -103,14 +103,14 @@ func (q *queue) addedBefore(number uint64, ms int64) (before bool) {
 	return before
 }
 
-func (p *pool) held() *payloads { return &p.payloads }
+func (p *pool) held() *payloadStore { return &p.payloads }
 
-func (p *pool) storedAt(number uint64) (stored, bool) {
+func (p *pool) storedAt(number uint64) (payloadLayout, bool) {
 	r, ok := p.row(number)
 	return r.stored(), ok
 }
 
-func (p *pool) walk(r *run, yield func(int, stored, int64) bool) bool {
+func (p *pool) walk(r *run, yield func(int, payloadLayout, int64) bool) bool {
 	for i, after := range r.after {
 		if row, ok := p.row(r.first + uint64(after)); ok && !yield(i, row.stored(), int64(row[poolTime])) {
 			return false

@@ -10,7 +10,7 @@ import (
 // Seal returns a raw [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
 // arrive. It reports false if the run is no longer in memory. Seal needs the same lock as Apply.
 func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
-	m.changePayloads(first.Queue, func(p *payloads) {
+	m.changePayloads(first.Queue, func(p *payloadStore) {
 		r := p.run(first.Message)
 		if ok = r.left > 0 && r.first == first.Message && r.place == nil; !ok {
 			return
@@ -94,7 +94,7 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 
 // inMemory returns the first [run] (a sequence of consecutive payloads) that is in memory and starts at or
 // after the given message number. It returns nil if there is none.
-func (p *payloads) inMemory(from uint64) *run {
+func (p *payloadStore) inMemory(from uint64) *run {
 	for _, e := range p.full.From(from) {
 		if e.Value.place == nil {
 			return e.Value
@@ -113,10 +113,10 @@ func (p *payloads) inMemory(from uint64) *run {
 // nor [Machine.Hash].
 func (m *Machine) Move(r Run, to Place, at int64) {
 	to, at = r.rawPlace(to, at)
-	m.changePayloads(r.queue, func(p *payloads) { p.move(&r, to, at) })
+	m.changePayloads(r.queue, func(p *payloadStore) { p.move(&r, to, at) })
 }
 
-func (p *payloads) move(r *Run, to Place, at int64) bool {
+func (p *payloadStore) move(r *Run, to Place, at int64) bool {
 	was := p.run(r.first)
 	if was.left == 0 || was.first != r.first || callersPlace(was.place) != callersPlace(r.Place) {
 		return false

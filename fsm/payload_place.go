@@ -57,7 +57,7 @@ type Placed struct {
 	Bytes uint32
 	Sum   uint32 // its checksum, CRC-32C
 
-	layout stored // says whether a trace context or an [Envelope] precedes the payload
+	layout payloadLayout // says whether a trace context or an [Envelope] precedes the payload
 }
 
 // Matches reports whether b has the length and checksum of the payload.

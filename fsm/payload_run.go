@@ -26,7 +26,7 @@ type run struct {
 }
 
 // noRun is the empty sequence of payloads that all queues share. Its copy-on-write epoch is 0 and a
-// machine's epochs start at 1, so [payloads.own] always treats it as shared and copies it before a change.
+// machine's epochs start at 1, so [payloadStore.own] always treats it as shared and copies it before a change.
 var noRun = new(run)
 
 // thinned returns a copy of r, a sequence of consecutive payloads, without the slice elements of removed
@@ -60,7 +60,7 @@ func (r *run) index(number uint64) int {
 
 // placed returns the location on disk of the i-th payload of r, which holds the payloads of consecutive
 // messages. r must already have been written to disk.
-func (r *run) placed(i int, x stored) Placed {
+func (r *run) placed(i int, x payloadLayout) Placed {
 	return Placed{In: r.place, At: r.at + int64(r.ends[i]-x.text()), Bytes: x.text(), Sum: x.sum, layout: x}
 }
 

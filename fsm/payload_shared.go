@@ -24,7 +24,7 @@ type shared struct {
 
 // pool holds the shared payloads of one topic, which may have been deleted.
 type pool struct {
-	payloads payloads
+	payloads payloadStore
 	rows     table.Table[poolRow, struct{}]
 }
 
@@ -33,7 +33,9 @@ type poolRow [4]uint64
 
 const poolTime, poolUsers = 2, 3
 
-func (r *poolRow) stored() stored { return stored{bytes: uint32(r[1] >> 32), sum: uint32(r[1])} }
+func (r *poolRow) stored() payloadLayout {
+	return payloadLayout{bytes: uint32(r[1] >> 32), sum: uint32(r[1])}
+}
 
 type droppedCopies struct {
 	copies
@@ -57,7 +59,7 @@ func (s *shared) pool(topic uint64) *pool {
 func (s *shared) change(topic uint64, f func(*pool)) {
 	p := s.pool(topic)
 	if p == nil {
-		p = &pool{payloads: newPayloads(0)}
+		p = &pool{payloads: newPayloadStore(0)}
 	}
 	if p.payloads.epoch != s.epoch {
 		p = &pool{p.payloads.fork(s.epoch), p.rows.Fork(s.epoch)}
@@ -73,7 +75,7 @@ func (s *shared) change(topic uint64, f func(*pool)) {
 }
 
 // add stores a payload without users. Its number must be the highest of its topic.
-func (s *shared) add(id MessageID, atMs int64, x stored, text string, placed *Placed) {
+func (s *shared) add(id MessageID, atMs int64, x payloadLayout, text string, placed *Placed) {
 	s.change(id.Queue, func(p *pool) {
 		p.rows.Set(&poolRow{id.Message, uint64(x.text())<<32 | uint64(x.sum), uint64(atMs)}, struct{}{})
 		p.payloads.add(id.Message, atMs, text, placed)
@@ -140,21 +142,21 @@ func (s *shared) all(yield func(MessageID, poolRow) bool) {
 }
 
 // locate returns where the payload of a queue's message is, and its number there.
-func (s *shared) locate(q *queue, number uint64) (*payloads, uint64) {
+func (s *shared) locate(q *queue, number uint64) (*payloadStore, uint64) {
 	if c, _ := q.copyOf(number); c.shares {
 		return &s.pool(c.id.Queue).payloads, c.id.Message
 	}
 	return &q.payloads, number
 }
 
-// get is like [payloads.get], for any message of a queue.
-func (s *shared) get(q *queue, number uint64, x stored) (string, *Placed) {
+// get is like [payloadStore.get], for any message of a queue.
+func (s *shared) get(q *queue, number uint64, x payloadLayout) (string, *Placed) {
 	p, number := s.locate(q, number)
 	return p.get(number, x)
 }
 
-// read is like [payloads.read], for any message of a queue.
-func (s *shared) read(q *queue, number uint64, x stored) (TraceContext, Envelope, string, *Placed) {
+// read is like [payloadStore.read], for any message of a queue.
+func (s *shared) read(q *queue, number uint64, x payloadLayout) (TraceContext, Envelope, string, *Placed) {
 	p, number := s.locate(q, number)
 	return p.read(number, x)
 }

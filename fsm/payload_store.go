@@ -7,13 +7,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/internal/ascending"
 )
 
-// payloads holds the stored texts of a queue's messages. It divides them into runs, each of which holds
+// payloadStore holds the stored texts of a queue's messages. It divides them into runs, each of which holds
 // the texts of consecutive messages. A run is either wholly in memory or wholly on disk, in a [Place].
 //
 // Runs are copy-on-write. Taking an [Image], a point-in-time copy of the machine, starts a new epoch. A
-// run whose epoch is older than that of the payloads struct may be shared with an image, so it is copied
+// run whose epoch is older than that of the payloadStore may be shared with an image, so it is copied
 // before it changes.
-type payloads struct {
+type payloadStore struct {
 	epoch uint64
 	full  ascending.List[run] // all runs except the last, keyed by the number of their first message
 	last  *run                // the newest run; always in memory, and the only one that can be empty
@@ -26,19 +26,19 @@ type PayloadSizes struct{ InMemory, Placed uint64 } // in bytes; Placed counts t
 // textOverhead is the approximate overhead of a payload in memory.
 const textOverhead = 24
 
-func newPayloads(epoch uint64) payloads {
-	return payloads{epoch: epoch, last: noRun}
+func newPayloadStore(epoch uint64) payloadStore {
+	return payloadStore{epoch: epoch, last: noRun}
 }
 
 // fork returns a copy of p. Changes to the copy do not affect p.
-func (p *payloads) fork(epoch uint64) payloads {
+func (p *payloadStore) fork(epoch uint64) payloadStore {
 	c := *p
 	c.epoch, c.full = epoch, p.full.Fork()
 	return c
 }
 
 // add adds a payload that is in memory or, if placed is not nil, outside it.
-func (p *payloads) add(number uint64, createdAtMs int64, text string, placed *Placed) {
+func (p *payloadStore) add(number uint64, createdAtMs int64, text string, placed *Placed) {
 	if placed != nil {
 		p.pushPlaced(number, createdAtMs, placed)
 	} else {
@@ -47,7 +47,7 @@ func (p *payloads) add(number uint64, createdAtMs int64, text string, placed *Pl
 }
 
 // push adds the payload of a message whose number is higher than all earlier ones.
-func (p *payloads) push(number uint64, createdAtMs int64, text string) {
+func (p *payloadStore) push(number uint64, createdAtMs int64, text string) {
 	r := p.own(p.last)
 	switch {
 	case r.left == 0:
@@ -63,9 +63,9 @@ func (p *payloads) push(number uint64, createdAtMs int64, text string) {
 	p.last = r
 }
 
-// pushPlaced is like [payloads.push], for a payload that is stored outside memory, in a [Place] such as a
+// pushPlaced is like [payloadStore.push], for a payload that is stored outside memory, in a [Place] such as a
 // file.
-func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
+func (p *payloadStore) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 	if p.last.left > 0 {
 		p.full.Set(p.last.first, p.last)
 		p.last = noRun
@@ -84,7 +84,7 @@ func (p *payloads) pushPlaced(number uint64, createdAtMs int64, x *Placed) {
 
 // remove forgets the payload of a removed message. The exists callback reports whether the message with a
 // given number is still stored.
-func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bool) {
+func (p *payloadStore) remove(number uint64, x payloadLayout, exists func(number uint64) bool) {
 	was := p.run(number)
 	r := p.own(was)
 	r.left--
@@ -110,7 +110,7 @@ func (p *payloads) remove(number uint64, x stored, exists func(number uint64) bo
 
 // own returns a version of the payload sequence r that the caller may change. It copies r if a read-only
 // copy of the state (an [Image]) may share it.
-func (p *payloads) own(r *run) *run {
+func (p *payloadStore) own(r *run) *run {
 	if r.epoch == p.epoch {
 		return r
 	}
@@ -124,7 +124,7 @@ func (p *payloads) own(r *run) *run {
 
 // run returns the sequence of consecutive payloads that holds the payload of the message with the given
 // number.
-func (p *payloads) run(number uint64) *run {
+func (p *payloadStore) run(number uint64) *run {
 	if p.last.left == 0 || number < p.last.first {
 		if r := p.full.Floor(number); r != nil {
 			return r
@@ -135,7 +135,7 @@ func (p *payloads) run(number uint64) *run {
 
 // get returns a message's payload, preceded by its trace context and envelope if it has them. If these
 // bytes are not in memory, get returns their location on disk instead.
-func (p *payloads) get(number uint64, x stored) (string, *Placed) {
+func (p *payloadStore) get(number uint64, x payloadLayout) (string, *Placed) {
 	r := p.run(number)
 	i := r.index(number)
 	if r.place == nil {
@@ -147,7 +147,7 @@ func (p *payloads) get(number uint64, x stored) (string, *Placed) {
 
 // read returns a message's trace context, envelope and payload if they are in memory and not compressed.
 // Otherwise it returns only their location.
-func (p *payloads) read(number uint64, x stored) (trace TraceContext, envelope Envelope, payload string, placed *Placed) {
+func (p *payloadStore) read(number uint64, x payloadLayout) (trace TraceContext, envelope Envelope, payload string, placed *Placed) {
 	text, placed := p.get(number, x)
 	switch {
 	case placed != nil:

@@ -10,15 +10,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plainPayloads is a simple reference implementation of [payloads].
+// plainPayloads is a simple reference implementation of [payloadStore].
 type plainPayloads map[uint64]string
 
-func stamped(text string) stored {
-	return stored{uint32(len(text)), new(checksummer).of(text), 0}
+func stamped(text string) payloadLayout {
+	return payloadLayout{uint32(len(text)), new(checksummer).of(text), 0}
 }
 
 // differ fails the test unless p holds the same payloads as plain, the reference implementation.
-func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
+func (plain plainPayloads) differ(t *rapid.T, p *payloadStore) {
 	t.Helper()
 	var from PlaceReader
 	var all, placedBytes uint64
@@ -48,21 +48,21 @@ func (plain plainPayloads) differ(t *rapid.T, p *payloads) {
 	}
 }
 
-// This test compares the [payloads] type with a map. At random steps, the test also takes copy-on-write
+// This test compares the [payloadStore] type with a map. At random steps, the test also takes copy-on-write
 // copies (images), and later checks that they have not changed.
 func TestPayloadsAreLikeAMap(t *testing.T) {
 	type pair struct {
-		payloads
+		payloadStore
 		plain plainPayloads
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		epoch, number := uint64(1), uint64(0)
-		now := pair{newPayloads(epoch), plainPayloads{}}
+		now := pair{newPayloadStore(epoch), plainPayloads{}}
 		var images []pair
 		fork := func() {
-			images = append(images, pair{now.payloads, maps.Clone(now.plain)})
+			images = append(images, pair{now.payloadStore, maps.Clone(now.plain)})
 			epoch++
-			now.payloads = now.fork(epoch)
+			now.payloadStore = now.fork(epoch)
 		}
 		fork()
 		t.Repeat(map[string]func(*rapid.T){
@@ -87,7 +87,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 			},
 			"image": func(*rapid.T) { fork() },
 			"move": func(t *rapid.T) {
-				from := rapid.SampledFrom(images).Draw(t, "from").payloads
+				from := rapid.SampledFrom(images).Draw(t, "from").payloadStore
 				for first, many := uint64(0), rapid.IntRange(1, 5).Draw(t, "many"); many > 0; many-- {
 					found := from.inMemory(first)
 					if found == nil {
@@ -99,7 +99,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 				}
 			},
 			"restore": func(t *rapid.T) {
-				again := newPayloads(epoch)
+				again := newPayloadStore(epoch)
 				for _, number := range slices.Sorted(maps.Keys(now.plain)) {
 					if text, where := now.get(number, stamped(now.plain[number])); where != nil {
 						again.pushPlaced(number, 1, where)
@@ -107,19 +107,19 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 						again.push(number, 1, text)
 					}
 				}
-				now.payloads = again
+				now.payloadStore = again
 				for _, i := range images {
-					i.plain.differ(t, &i.payloads)
+					i.plain.differ(t, &i.payloadStore)
 				}
 				// Drop the copies that were taken before the restore, so that the "move" action uses only copies of the
 				// restored payloads.
 				images = nil
 				fork()
 			},
-			"": func(t *rapid.T) { now.plain.differ(t, &now.payloads) },
+			"": func(t *rapid.T) { now.plain.differ(t, &now.payloadStore) },
 		})
 		for _, i := range images {
-			i.plain.differ(t, &i.payloads)
+			i.plain.differ(t, &i.payloadStore)
 		}
 	})
 }
@@ -128,7 +128,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 // messages are removed. The remaining messages must still switch to the copies in the new file, or the
 // compaction would have copied their payloads in vain.
 func TestARunThatIsThinnedWhileItIsWrittenMoves(t *testing.T) {
-	p, plain := newPayloads(1), plainPayloads{}
+	p, plain := newPayloadStore(1), plainPayloads{}
 	for number := uint64(1); number <= 3*runMessages; number++ {
 		plain[number] = strconv.FormatUint(number, 10)
 		p.push(number, 1, plain[number])

@@ -114,7 +114,7 @@ func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 				return true
 			}
 			bornHere := r.bornHere()
-			return r.walk(r.run, func(n int, x stored, bornMs int64) bool {
+			return r.walk(r.run, func(n int, x payloadLayout, bornMs int64) bool {
 				s := r.stored(n, x)
 				if !bornHere {
 					bornMs = r.birthAt(s.ID).AtMs
@@ -159,10 +159,10 @@ func (m *Machine) placedRuns(from MessageID, yield func(heldRun) bool) {
 }
 
 func (r heldRun) each(yield func(Stored) bool) bool {
-	return r.walk(r.run, func(i int, x stored, _ int64) bool { return yield(r.stored(i, x)) })
+	return r.walk(r.run, func(i int, x payloadLayout, _ int64) bool { return yield(r.stored(i, x)) })
 }
 
-func (r heldRun) stored(i int, x stored) Stored {
+func (r heldRun) stored(i int, x payloadLayout) Stored {
 	return Stored{MessageID{r.number, r.first + uint64(r.after[i])}, r.placed(i, x)}
 }
 

@@ -25,8 +25,8 @@ type queue struct {
 	retentionMs int64 // the effective retention: the setting or the spool's limit, whichever is lower
 	totals      Totals
 
-	messages  messages
-	payloads  payloads
+	messages  messageStore
+	payloads  payloadStore
 	leases    timeline // pending messages whose lease can expire, ordered by that expiry
 	late      timeline // waiting messages that may expire late (see [message.expiresLate]), ordered by the start of retention
 	lateCount int      // the number of messages in any state that may expire late
@@ -34,7 +34,7 @@ type queue struct {
 	// soonest is the message number at which [queue.firstKeptFromCreation] resumes its search. No
 	// lower-numbered message in messages.others has a retention that starts at its creation.
 	soonest     uint64
-	claims      claims
+	claims      dedupClaims
 	invocations invocations
 	jobs        jobs
 	pending     timeline // leased messages that are not sheltered, ordered by the start of their retention
@@ -120,7 +120,7 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 
 // clearMessages leaves the queue without messages, in constant time.
 func (q *queue) clearMessages() {
-	q.messages, q.payloads = newMessages(q.epoch), newPayloads(q.epoch)
+	q.messages, q.payloads = newMessageStore(q.epoch), newPayloadStore(q.epoch)
 	q.leases, q.late, q.pending = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.exhausted, q.failures, q.failedKept = newTimeline(q.epoch), newTimeline(q.epoch), newTimeline(q.epoch)
 	q.keptIDs = table.New[[4]uint64, struct{}](q.epoch)
@@ -131,7 +131,7 @@ func (q *queue) clearMessages() {
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
 }
 
-func (q *queue) clearKeys() { q.claims, q.invocations = newClaims(), newInvocations() }
+func (q *queue) clearKeys() { q.claims, q.invocations = newDedupClaims(), newInvocations() }
 
 func (q *queue) keyCount() uint64 { return uint64(q.claims.len() + q.invocations.claims.len()) }
 

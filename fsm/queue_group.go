@@ -63,7 +63,7 @@ func (g *groups) replaceLast(last uint64, old *message, number uint64, x *messag
 // remove takes a message out of its ordered group. The time of the removal is atMs, and later messages of
 // the group count as ready for delivery no earlier than that. If the message was the first of its group
 // and others remain, remove returns the new first message and its number.
-func (g *groups) remove(number uint64, x *message, atMs int64, all *messages) (uint64, message) {
+func (g *groups) remove(number uint64, x *message, atMs int64, all *messageStore) (uint64, message) {
 	next, head := g.members.remove(x.group, number)
 	if head {
 		g.unindexHead(number, x)

@@ -34,7 +34,7 @@ func (m *Machine) prefetchKeys(commands []Command) {
 			q, _ = m.peekDestination(c, m.nowMs)
 		}
 		if q != nil {
-			q.claims.places.prefetch(c.Key)
+			q.claims.positions.prefetch(c.Key)
 		}
 	}
 }
@@ -136,14 +136,14 @@ func (m *Machine) enqueue(q *queue, c *Command) Result {
 		m.store(q, number, c, text, payload, c.DelaySeconds, c.Envelope.Group())
 	}
 	if c.Keyed {
-		q.remember(claim{key: c.Key, message: number, atMs: m.nowMs, group: c.groupMark()})
+		q.remember(dedupClaim{key: c.Key, message: number, atMs: m.nowMs, group: c.groupMark()})
 	}
 	q.totals.Added++
 	return Result{ID: MessageID{q.number, number}, Targets: targets, Ungrouped: q.coalesces() && c.Envelope.Group() == ""}
 }
 
 // store inserts the command's message into a queue.
-func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload stored, delaySeconds uint32, group string) {
+func (m *Machine) store(q *queue, number uint64, c *Command, text string, payload payloadLayout, delaySeconds uint32, group string) {
 	x := message{
 		payload:     payload,
 		createdAtMs: m.nowMs,

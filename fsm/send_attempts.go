@@ -27,7 +27,7 @@ func (c *Command) isAttempt() bool { return c.Op == OpSend && c.Keyed && c.Attem
 // [Command.Attempt]). These keys are stored apart from the queue's other keys, because their window can be
 // shorter.
 type invocations struct {
-	claims claims
+	claims dedupClaims
 	// seen holds the set of attempt numbers that were applied under each deduplication key. It is indexed by
 	// the number of the key's message. A key under which only attempt 1 was applied has no entry.
 	//
@@ -38,7 +38,7 @@ type invocations struct {
 }
 
 func newInvocations() invocations {
-	return invocations{claims: newClaims(), seen: tree.NewMap[uint64, attemptSet]()}
+	return invocations{claims: newDedupClaims(), seen: tree.NewMap[uint64, attemptSet]()}
 }
 
 // fork returns a copy of v. If image is true, the copy is for a read-only, point-in-time copy of the
@@ -54,7 +54,7 @@ func attemptsDigest(message uint64, set attemptSet) uint64 {
 	return uint64(digest(15).word(message).word(uint64(set)))
 }
 
-func (v *invocations) add(x claim, set attemptSet) {
+func (v *invocations) add(x dedupClaim, set attemptSet) {
 	v.claims.add(x)
 	v.content += attemptsDigest(x.message, firstAttempt)
 	if set != firstAttempt {
@@ -123,7 +123,7 @@ func (m *Machine) sendAttempt(sp *spool, c *Command) Result {
 		return r
 	}
 	if first == 0 && q.windowMs() > 0 && m.keyFits(sp) {
-		q.invocations.add(claim{key: c.Key, message: q.nextMessage, atMs: m.nowMs}, c.attempt())
+		q.invocations.add(dedupClaim{key: c.Key, message: q.nextMessage, atMs: m.nowMs}, c.attempt())
 	}
 	r := m.enqueue(q, &unkeyed)
 	r.Collision = first != 0

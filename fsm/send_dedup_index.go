@@ -2,15 +2,15 @@ package fsm
 
 import "encoding/binary"
 
-// places maps each deduplication key of a [claimLog] to its position in that log. It is a hash table with
+// dedupIndex maps each deduplication key of a [dedupLog] to its position in that log. It is a hash table with
 // linear probing. A slot holds a 32-bit hash of the key, which the code calls a "part", and the lower 32
 // bits of the position. Probing compares only the hashes in adjacent slots, so it usually costs one cache
 // miss. That matters most when a node restores millions of keys.
-type places struct {
+type dedupIndex struct {
 	shards []shard // a small index has one shard; a large one has manyShards, so that resizing a shard stays fast
 	// others holds the keys that have the same 32-bit hash as another key, or that found no free slot nearby.
 	others  map[Fingerprint]uint64
-	fetched slot // stores what [places.prefetch] reads, so that the compiler does not optimize those reads away
+	fetched slot // stores what [dedupIndex.prefetch] reads, so that the compiler does not optimize those reads away
 }
 
 type shard struct {
@@ -18,8 +18,8 @@ type shard struct {
 	used  int
 }
 
-// slot is an entry of the hash table [places]. Its upper half holds a deduplication key's hash, which is
-// never 0. Its lower half holds the lower 32 bits of the key's position in the [claimLog], the FIFO list
+// slot is an entry of the hash table [dedupIndex]. Its upper half holds a deduplication key's hash, which is
+// never 0. Its lower half holds the lower 32 bits of the key's position in the [dedupLog], the FIFO list
 // of keys.
 type slot uint64
 
@@ -33,9 +33,9 @@ const (
 
 func partOf(key Fingerprint) uint32 { return max(binary.BigEndian.Uint32(key[:4])*0x9e3779b1, 1) }
 
-// newPlaces returns an index with capacity for the given number of keys.
-func newPlaces(keys int) *places {
-	p := &places{shards: make([]shard, 1)}
+// newDedupIndex returns an index with capacity for the given number of keys.
+func newDedupIndex(keys int) *dedupIndex {
+	p := &dedupIndex{shards: make([]shard, 1)}
 	if keys > splitAt {
 		p.shards = make([]shard, manyShards)
 	}
@@ -48,7 +48,7 @@ func newPlaces(keys int) *places {
 // slotsFor returns the size of a new shard, which starts a little more than half full.
 func slotsFor(keys int) int { return keys*7/4 + 2 }
 
-func (p *places) shard(part uint32) *shard { return &p.shards[int(uint8(part))&(len(p.shards)-1)] }
+func (p *dedupIndex) shard(part uint32) *shard { return &p.shards[int(uint8(part))&(len(p.shards)-1)] }
 
 func (s *shard) home(part uint32) int { return int(uint64(part) * uint64(len(s.slots)) >> 32) }
 
@@ -69,7 +69,7 @@ func (s *shard) probe(part uint32) (found *slot, i int) {
 
 // prefetch warms the processor's cache with the slots of keys that the caller is about to add or remove. The reads
 // do not depend on each other, so their cache misses overlap.
-func (p *places) prefetch(keys ...Fingerprint) {
+func (p *dedupIndex) prefetch(keys ...Fingerprint) {
 	for i := range keys {
 		part := partOf(keys[i])
 		s := p.shard(part)
@@ -77,7 +77,7 @@ func (p *places) prefetch(keys ...Fingerprint) {
 	}
 }
 
-func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
+func (p *dedupIndex) find(key Fingerprint, log *dedupLog) (dedupClaim, bool) {
 	part := partOf(key)
 	if at, _ := p.shard(part).probe(part); at != nil && *at != 0 {
 		if x := log.near(uint32(*at)); x.key == key {
@@ -87,16 +87,16 @@ func (p *places) find(key Fingerprint, log *claimLog) (claim, bool) {
 	// Look in p.others even if no slot has this hash. The key may have collided with another key that has
 	// since been removed from its slot.
 	if len(p.others) == 0 {
-		return claim{}, false
+		return dedupClaim{}, false
 	}
 	if place, ok := p.others[key]; ok {
 		return log.at(place), true
 	}
-	return claim{}, false
+	return dedupClaim{}, false
 }
 
-// add maps a deduplication key to its position in the given [claimLog], replacing any earlier position.
-func (p *places) add(key Fingerprint, place uint64, log *claimLog) {
+// add maps a deduplication key to its position in the given [dedupLog], replacing any earlier position.
+func (p *dedupIndex) add(key Fingerprint, place uint64, log *dedupLog) {
 	part := partOf(key)
 	s := p.shard(part)
 	if s.used*4 >= len(s.slots)*3 {
@@ -114,7 +114,7 @@ func (p *places) add(key Fingerprint, place uint64, log *claimLog) {
 	}
 }
 
-func (p *places) addOther(key Fingerprint, place uint64) {
+func (p *dedupIndex) addOther(key Fingerprint, place uint64) {
 	if p.others == nil {
 		p.others = make(map[Fingerprint]uint64)
 	}
@@ -123,10 +123,10 @@ func (p *places) addOther(key Fingerprint, place uint64) {
 
 // resize rebuilds a shard with a size that fits its number of keys. If the index has only one shard and
 // that shard has grown too large, resize splits it.
-func (p *places) resize(s *shard, log *claimLog) {
+func (p *dedupIndex) resize(s *shard, log *dedupLog) {
 	old := s.slots
 	if len(p.shards) == 1 && s.used > splitAt {
-		p.shards = newPlaces(s.used).shards
+		p.shards = newDedupIndex(s.used).shards
 	} else {
 		*s = shard{slots: make([]slot, slotsFor(s.used))}
 	}
@@ -145,7 +145,7 @@ func (p *places) resize(s *shard, log *claimLog) {
 	}
 }
 
-func (p *places) remove(key Fingerprint, place uint64, log *claimLog) {
+func (p *dedupIndex) remove(key Fingerprint, place uint64, log *dedupLog) {
 	part := partOf(key)
 	s := p.shard(part)
 	at, hole := s.probe(part)

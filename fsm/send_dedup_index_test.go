@@ -12,7 +12,7 @@ import (
 func TestClaimsAreLikeAMap(t *testing.T) {
 	const inverse = 0x0e8b2f51 // the inverse of the factor in partOf, modulo 2^32, so that the test can make a key with a chosen hash
 	random := rand.New(rand.NewPCG(1, 2))
-	c, newest := newClaims(), map[Fingerprint]uint64{}
+	c, newest := newDedupClaims(), map[Fingerprint]uint64{}
 	var keys []Fingerprint
 	check := func(key Fingerprint) {
 		if got, ok := c.get(key); got.message != newest[key] || ok != (newest[key] != 0) {
@@ -38,26 +38,26 @@ func TestClaimsAreLikeAMap(t *testing.T) {
 					key = keys[random.IntN(len(keys))]
 				}
 				keys = append(keys, key)
-				c.add(claim{key: key, message: uint64(len(keys))})
+				c.add(dedupClaim{key: key, message: uint64(len(keys))})
 				newest[key] = uint64(len(keys))
 			}
 			check(keys[random.IntN(len(keys))])
-			crowded = max(crowded, len(c.places.others))
+			crowded = max(crowded, len(c.positions.others))
 		}
 		for _, key := range keys {
 			check(key)
 		}
 	}
-	if len(c.places.others) > 0 || crowded < splitAt/25 {
-		t.Errorf("%d keys had no slot, and %d of them remain", crowded, len(c.places.others))
+	if len(c.positions.others) > 0 || crowded < splitAt/25 {
+		t.Errorf("%d keys had no slot, and %d of them remain", crowded, len(c.positions.others))
 	}
 }
 
 // Nodes of earlier releases pop one key at a time, and must reach the same state.
 func TestPopSimultaneousIsLikeSinglePops(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	together, singly := newClaims(), newClaims()
-	var next claim
+	together, singly := newDedupClaims(), newDedupClaims()
+	var next dedupClaim
 	most := 0
 	for range 500 {
 		for range random.IntN(400) {

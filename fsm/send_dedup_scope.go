@@ -29,7 +29,7 @@ func (c *Command) groupMark() uint32 {
 }
 
 // original returns the record of the earlier send that a keyed command repeats, if there is one.
-func (q *queue) original(c *Command, nowMs int64) (claim, bool) {
+func (q *queue) original(c *Command, nowMs int64) (dedupClaim, bool) {
 	was, known := q.remembered(c.Key, nowMs)
 	if known || !c.hasScope() {
 		return was, known

@@ -17,7 +17,7 @@ const repeatWindowMs = RepeatWindowSeconds * 1000
 // Receipts are stored outside the queues. A draining queue is deleted when its last message is acked, and
 // the receipt for that ack must survive.
 type receipts struct {
-	claims  claims
+	claims  dedupClaims
 	sent    tree.Set[sentReceipt] // for each remembered OpAckAndSend, the id of the message that it appended
 	content uint64                // sum of the digests of the entries in the sent tree
 
@@ -38,7 +38,7 @@ func (s sentReceipt) digest() uint64 {
 }
 
 func newReceipts() receipts {
-	return receipts{claims: newClaims(), sent: tree.NewSet(func(a, b sentReceipt) bool { return string(a.key[:]) < string(b.key[:]) })}
+	return receipts{claims: newDedupClaims(), sent: tree.NewSet(func(a, b sentReceipt) bool { return string(a.key[:]) < string(b.key[:]) })}
 }
 
 // image returns a copy of r for a snapshot. Later changes to r do not affect the copy.
@@ -52,7 +52,7 @@ func (r *receipts) image() receipts {
 func (r *receipts) repay() { r.unpaid = max(r.unpaid-1, 0) }
 
 func (r *receipts) add(key Fingerprint, sent MessageID, atMs int64) {
-	r.claims.add(claim{key: key, atMs: atMs})
+	r.claims.add(dedupClaim{key: key, atMs: atMs})
 	if sent != (MessageID{}) {
 		s := sentReceipt{key, sent}
 		r.sent.Set(s)

@@ -160,7 +160,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	return nil
 }
 
-func (b *Builder) storedOf(r *MessageRecord) stored {
+func (b *Builder) storedOf(r *MessageRecord) payloadLayout {
 	if p := r.Placed; p != nil {
 		return storedAs(p.Bytes, p.Sum, r.Saved, r.Traced, r.Enveloped)
 	}
@@ -209,13 +209,13 @@ func (b *Builder) AddClaim(r ClaimRecord) error {
 	if r.Attempts != 0 {
 		list = &q.invocations.claims
 	}
-	list.places = nil // Skip indexing for now. endQueue builds the index once the number of keys is known.
+	list.positions = nil // Skip indexing for now. endQueue builds the index once the number of keys is known.
 	if q.windowMs() == 0 || r.Message == 0 || r.Message >= q.nextMessage || attemptSet(r.Attempts) >= 2*collided ||
 		r.Group != 0 && (r.Attempts != 0 || b.m.rules < KeyScopes) ||
 		r.ClaimedAtMs < list.newestMs || r.ClaimedAtMs > b.m.nowMs {
 		return errBadKey(q)
 	}
-	if x := (claim{key: r.Key, message: r.Message, atMs: r.ClaimedAtMs, group: r.Group}); r.Attempts != 0 {
+	if x := (dedupClaim{key: r.Key, message: r.Message, atMs: r.ClaimedAtMs, group: r.Group}); r.Attempts != 0 {
 		q.invocations.add(x, attemptSet(r.Attempts))
 	} else {
 		q.claims.add(x)

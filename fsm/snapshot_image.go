@@ -233,7 +233,7 @@ func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 			}
 		}
 		v := &s.q.invocations
-		v.claims.log.all(func(c claim) bool {
+		v.claims.log.all(func(c dedupClaim) bool {
 			return yield(ClaimRecord{Key: c.key, Message: c.message, ClaimedAtMs: c.atMs, Attempts: uint32(v.get(c.message))})
 		})
 	}
@@ -244,7 +244,7 @@ func (s SavedQueue) Claims() iter.Seq[ClaimRecord] {
 // request.
 func (i *Image) Receipts() iter.Seq[ReceiptRecord] {
 	return func(yield func(ReceiptRecord) bool) {
-		i.m.receipts.claims.log.all(func(c claim) bool {
+		i.m.receipts.claims.log.all(func(c dedupClaim) bool {
 			return yield(ReceiptRecord{Key: c.key, AtMs: c.atMs, Sent: i.m.receipts.sentBy(c.key)})
 		})
 	}

@@ -146,7 +146,7 @@ func (m *Machine) checkCopies(t *queue, c *Command) (uint64, Result) {
 
 // fanOut stores a copy of a published message in each target queue, and returns the numbers of those
 // queues. A single copy keeps its payload beside its queue's others, with which it is likely to be read.
-func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, payload stored) (targets []uint64) {
+func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, payload payloadLayout) (targets []uint64) {
 	sp, _ := m.spools.Get(t.spool)
 	count, _ := m.targets(t, c, m.nowMs)
 	shares := count > 1 && m.rules >= SharedPayloads

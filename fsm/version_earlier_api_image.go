@@ -22,7 +22,7 @@ func (i *Image) listedPlace(r *run) Place {
 }
 
 // usersOf returns the messages that have the payload of a message or a publish, and its layout.
-func (i *Image) usersOf(id MessageID) (stored, []MessageID) {
+func (i *Image) usersOf(id MessageID) (payloadLayout, []MessageID) {
 	users := []MessageID{id}
 	if i.m.IsShared(id) {
 		if i.sharers == nil {
@@ -35,7 +35,7 @@ func (i *Image) usersOf(id MessageID) (stored, []MessageID) {
 			return x, users
 		}
 	}
-	return stored{}, nil
+	return payloadLayout{}, nil
 }
 
 // sharers returns the messages that share a payload, by publish id.

@@ -7,14 +7,14 @@ import (
 	"github.com/spoolraft/spoolraft/internal/compress"
 )
 
-// sentText is like [stored.text], but counts the payload as it was sent.
-func (x stored) sentText() uint32 { return x.text() + x.saved }
+// sentText is like [payloadLayout.text], but counts the payload as it was sent.
+func (x payloadLayout) sentText() uint32 { return x.text() + x.saved }
 
 func sumOf(text string) uint32 { return crc32.Checksum([]byte(text), castagnoli) }
 
-// recompress reverses [stored.expand]. It reports false if the result is not what x describes, because the
+// recompress reverses [payloadLayout.expand]. It reports false if the result is not what x describes, because the
 // text is a different one, or because another processor or release compressed it differently.
-func (x stored) recompress(sent string) (raw string, ok bool) {
+func (x payloadLayout) recompress(sent string) (raw string, ok bool) {
 	if len(sent) != int(x.sentText()) {
 		return "", false
 	}
@@ -101,7 +101,7 @@ func (p *Placed) matchesSent(b []byte) bool {
 }
 
 // sentPayload completes [Machine.Payload] for a caller that asks for a compressed text as it was sent.
-func sentPayload(want *Stored, x stored, text string, placed *Placed) (string, *Placed, bool) {
+func sentPayload(want *Stored, x payloadLayout, text string, placed *Placed) (string, *Placed, bool) {
 	if placed == nil {
 		text, err := x.expand(text)
 		if err != nil || want.Sum != x.sum && want.Sum != sumOf(text) {

@@ -50,7 +50,7 @@ func (r *MessageRecord) Compress() error {
 	return nil
 }
 
-func (r *MessageRecord) compressTo(x stored) bool {
+func (r *MessageRecord) compressTo(x payloadLayout) bool {
 	p := r.Placed
 	if p == nil {
 		raw, ok := r.expanded.raw, r.Payload == r.expanded.sent

@@ -12,7 +12,7 @@ type compressing struct {
 
 // movedText describes one text of a [compressing] place.
 type movedText struct {
-	layout  stored
+	layout  payloadLayout
 	rawEnd  int64
 	sentAt  int64 // the offset in the caller's place
 	sentSum uint32

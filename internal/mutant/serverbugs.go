@@ -213,7 +213,7 @@ var ServerBugs = []Bug{{
 	Rules: []string{"keys", "requests", "reads"},
 	Edits: []Edit{
 		{"cluster/internal/leadership/role.go", "l.cfg.Replica.Sealer(); !ok", "OLD || BUG"},
-		{"fsm/machine.go", "func (m *Machine) init(c *Command) Result {", "OLD if BUG { for _, q := range m.queues.Values() { q = m.own(q); q.claims = newClaims(); sp, _ := m.spools.Get(q.spool); m.done(m.ownSpool(sp), q) } }"},
+		{"fsm/machine.go", "func (m *Machine) init(c *Command) Result {", "OLD if BUG { for _, q := range m.queues.Values() { q = m.own(q); q.claims = newDedupClaims(); sp, _ := m.spools.Get(q.spool); m.done(m.ownSpool(sp), q) } }"},
 	},
 }, {
 	Name: "last-copy-in-the-log-discarded", Breaks: "a node that installs a snapshot discards the payloads that are only in its log",

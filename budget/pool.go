@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -80,6 +81,13 @@ func (r *Reservation) Bytes() int64 { return r.bytes }
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
 	return r.grow(bytes, total, false, timeout)
 }
+
+// TryGrow is like Grow, but neither waits nor overtakes a request that does. A total beyond the real one makes
+// it succeed only while that much is free, up to half a share.
+func (r *Reservation) TryGrow(bytes, total int64) bool { return r.grow(bytes, total, false, dontQueue) }
+
+// dontQueue is a timeout with which a request never joins the waiting ones.
+const dontQueue = time.Duration(math.MinInt64)
 
 // Exceed is like Grow, but adds bytes beyond the total that the caller declared to Grow. The pool has not
 // set such bytes aside, so requests that wait for them could deadlock. To prevent that, even a full pool
@@ -162,6 +170,14 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 		p.grant(a, &r)
 		p.mu.Unlock()
 		return true
+	}
+	if timeout == dontQueue {
+		if r.transfer != nil {
+			r.transfer.waiting = false
+		}
+		p.forgetIfIdle(a)
+		p.mu.Unlock()
+		return false
 	}
 	waiter := p.enqueue(a, r)
 	p.serve()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
@@ -49,6 +50,27 @@ func (n *Node) ReceiveWith(ctx context.Context, c fsm.Command) (fsm.Result, erro
 	}
 	return res, err
 }
+
+// ExpectsMessage reports whether a receive would find a message in this node's own state, which may be out of date.
+func (n *Node) ExpectsMessage(spool, queue string) bool {
+	p, _ := n.replica.Receivable(spool, queue)
+	return p.Code == fsm.CodeOK
+}
+
+// Probe asks the leader about a receive without leasing anything. If the receive would fail or find nothing,
+// final is true, and the other results are those of the receive. Otherwise the caller must still run it.
+func (n *Node) Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error) {
+	if n.Rules() < fsm.Probes {
+		return fsm.Result{}, false, nil
+	}
+	receive.Op, receive.Count = fsm.OpReceiveMany, 0
+	if r, err = n.Do(ctx, &receive); errors.Is(err, fsm.ErrUnknown) {
+		err = errNotProbed
+	}
+	return r, r.Code != fsm.CodeInvalidCommand, err
+}
+
+const errNotProbed fsm.NotAppliedError = "the leader did not say whether the queue has a message"
 
 // releaseLeases releases, in the background, the leases of a receive whose caller has gone.
 func (n *Node) releaseLeases(spool string, r fsm.Result) {

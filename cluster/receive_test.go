@@ -152,6 +152,42 @@ func TestEmptyReceiveLeavesNoEntry(t *testing.T) {
 	})
 }
 
+func TestAProbeLeasesNothingAndEndsOnlyAFruitlessReceive(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 3, nil)
+		leader, key := c.leader(), fsm.FingerprintOf("retried")
+		for _, queue := range []string{"empty", "full", "leased"} {
+			makeQueue(t, leader, queue)
+		}
+		mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "full"})
+		mustDo(t, leader, fsm.Command{Op: fsm.OpSend, Queue: "leased"})
+		mustDo(t, leader, fsm.Command{Op: fsm.OpReceive, Queue: "leased", ReceiveKey: key})
+		c.settled()
+		before := leader.Status().LastIndex
+		for _, n := range c.others() {
+			for _, test := range []struct {
+				receive fsm.Command
+				final   bool
+				code    fsm.Code
+			}{
+				{fsm.Command{Queue: "empty"}, true, fsm.CodeEmpty},
+				{fsm.Command{Queue: "none"}, true, fsm.CodeQueueNotFound},
+				{fsm.Command{Queue: "leased"}, true, fsm.CodeEmpty},
+				{receive: fsm.Command{Queue: "leased", ReceiveKey: key}},
+				{receive: fsm.Command{Queue: "full"}},
+			} {
+				test.receive.Spool = fsm.DefaultSpool
+				if r, final, err := n.Probe(within(t), test.receive); err != nil || final != test.final || final && r.Code != test.code {
+					t.Errorf("%s, %s: code %d, final %t, error %v", name(n), test.receive.Queue, r.Code, final, err)
+				}
+			}
+		}
+		if after := leader.Status().LastIndex; after != before {
+			t.Errorf("the log grew from %d to %d", before, after)
+		}
+	})
+}
+
 // An expiring delay and an expiring lease each wake a receive, without any other traffic.
 func TestWakeByTime(t *testing.T) {
 	virtual(t, func(t *testing.T) {

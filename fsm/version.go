@@ -173,6 +173,9 @@ const (
 	// Probations lets suspects share a response once others have been acked; see [Probation].
 	Probations Version = 31
 
+	// Probes lets a node ask the leader whether a receive would find a message. The question enters no log.
+	Probes Version = 31
+
 	// KeyScopes adds [Command.Scope].
 	KeyScopes Version = 31
 )

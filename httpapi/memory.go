@@ -146,18 +146,3 @@ func (c *request) rejectGranted() error {
 }
 
 var errNoMemory error = fsm.NotAppliedError("other requests are using all the memory that this node reserves for responses")
-
-// receiveWithinBudget reserves memory for the largest possible response and then tries a
-// receive. Afterward it reduces the reservation to the size of the result.
-func (c *request) receiveWithinBudget(maxBytes int64, tryReceive func() (fsm.Result, error)) (fsm.Result, error) {
-	if !c.responseMemory.Grow(maxBytes, maxBytes, memoryTimeout) {
-		return fsm.Result{}, errNoMemory
-	}
-	r, err := tryReceive()
-	bytes := len(r.Payload) + r.Envelope.Len()
-	for i := range r.Deliveries {
-		bytes += len(r.Deliveries[i].Payload) + r.Deliveries[i].Envelope.Len()
-	}
-	c.responseMemory.Set(int64(bytes))
-	return r, err
-}

@@ -53,10 +53,14 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 		c.receiveKey = c.scopedReceiveKey()
 	}
 	begun := time.Now()
-	attempt := func() (fsm.Result, error) {
-		return c.receiveWithinBudget(maxBytes, func() (fsm.Result, error) { return tryReceive(c.receiveContext(maxBytes)) })
+	attempt := func(woken bool) (fsm.Result, error) {
+		r, err := c.receiveWithinBudget(maxBytes, woken, tryReceive)
+		if c.sqs != nil && r.Code == fsm.CodeRateLimited { // SQS has no such error, so the receive waits as if the queue were empty.
+			r.Code = fsm.CodeEmpty
+		}
+		return r, err
 	}
-	result, err := attempt()
+	result, err := attempt(false)
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
 		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, attempt, deliver)
 	}

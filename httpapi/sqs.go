@@ -206,19 +206,14 @@ func (c *request) recordSQS(r *sqs.Report) {
 	}
 }
 
-// receiveSQS performs a ReceiveMessage in the same way as a /v1 receive. SQS has no error for a receive
-// rate limit, so a rate-limited receive waits as if the queue were empty.
+// receiveSQS performs a ReceiveMessage in the same way as a /v1 receive.
 func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	command := &planned.Command
 	command.MaxBytes = uint32(c.s.maxDeliveredBytes)
 	c.receiveKey, c.query.waitSeconds = command.ReceiveKey, int(planned.Wait/time.Second)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
-		result, err := c.s.delivery.ReceiveWith(ctx, *command)
-		if result.Code == fsm.CodeRateLimited {
-			result.Code = fsm.CodeEmpty
-		}
-		return result, err
+		return c.s.delivery.ReceiveWith(ctx, *command)
 	}, func(r *fsm.Result) error {
 		for i := range r.Deliveries {
 			c.linkTo(r.Deliveries[i].Trace)

@@ -24,7 +24,7 @@ const (
 // waiter is a long poll that has found no message and still has time to wait.
 type waiter struct {
 	c          *request
-	tryReceive func() (fsm.Result, error)
+	tryReceive func(woken bool) (fsm.Result, error)
 	deliver    func(*fsm.Result) error
 	until      time.Time
 	lifetime   context.Context // ends at shutdown, and also at a disconnect if conn is nil
@@ -67,7 +67,7 @@ func (c *request) prefers(name string) bool {
 }
 
 // wait turns a receive that found no message into a long poll.
-func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func() (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
+func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func(woken bool) (fsm.Result, error), deliver func(*fsm.Result) error) *problem {
 	w := &waiter{c: c, tryReceive: tryReceive, deliver: deliver, until: until, lifetime: c.r.Context(), conn: plain.Of(c.r), woken: make(chan struct{}, 1)}
 	if w.conn != nil {
 		w.lifetime, w.parkTimer = c.s.draining, time.After(c.s.parkAfter)
@@ -106,7 +106,8 @@ func (w *waiter) run(sleep func() error) *problem {
 			w.leave()
 			return p
 		}
-		result, err := w.tryReceive()
+		woken := time.Now().Before(w.nextAt)
+		result, err := w.tryReceive(woken)
 		w.leave()
 		switch {
 		case !time.Now().Before(w.until):

@@ -39,6 +39,8 @@ func (a *Controller) Accept(items ...*propose.Item) {
 		case !a.admit(i):
 		case receives(i.Command()) && !a.mayFindMessage(i.Command()):
 			a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
+		case probes(i.Command()):
+			i.Resolve(wouldFind)
 		case !a.ration(i):
 			i.Refuse(propose.ErrCritical)
 		default:
@@ -51,6 +53,13 @@ func (a *Controller) Accept(items ...*propose.Item) {
 }
 
 func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }
+
+// probes reports whether c is a receive of no messages, with which a node asks whether a real one would find any.
+func probes(c *fsm.Command) bool { return c.Op == fsm.OpReceiveMany && c.Count == 0 }
+
+// wouldFind is the result of a probe if a real receive has work to do. The machine would return the same, because
+// it rejects a count of 0, so the probe needs no log entry.
+var wouldFind = fsm.Result{Code: fsm.CodeInvalidCommand}
 
 // mayFindMessage reports whether a receive may return a message.
 func (a *Controller) mayFindMessage(c *fsm.Command) bool {
@@ -82,12 +91,14 @@ func (a *Controller) settleEmptyReceive(i *propose.Item, leads bool) {
 		i.Refuse(fsm.ErrNoLeader)
 	case !a.cfg.Replica.Honors(i.Command().Permit):
 		i.Resolve(fsm.Result{Code: fsm.CodeStalePermit})
+	case !changes(i.Command(), p) && !a.replays(i.Command()):
+		i.Resolve(fsm.Result{Code: p.Code, RetryAfterMs: p.RetryAfterMs})
+	case probes(i.Command()):
+		i.Resolve(wouldFind)
 	case changes(i.Command(), p) && !a.ration(i):
 		i.Refuse(propose.ErrCritical)
-	case changes(i.Command(), p), a.replays(i.Command()):
-		a.cfg.Batcher.Submit(i)
 	default:
-		i.Resolve(fsm.Result{Code: p.Code, RetryAfterMs: p.RetryAfterMs})
+		a.cfg.Batcher.Submit(i)
 	}
 }
 

@@ -1,0 +1,51 @@
+package httpapi
+
+import (
+	"context"
+	"math"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file reserves the memory for the response to a receive. A receive cannot know what it will get, so it
+// reserves the largest response before it leases anything. Only a few such reservations fit at once, and idle
+// consumers must not make the others wait for them.
+
+// prober is an optional extension of [Broker]. Package cluster documents its methods.
+type prober interface {
+	ExpectsMessage(spool, queue string) bool
+	Probe(ctx context.Context, receive fsm.Command) (r fsm.Result, final bool, err error)
+}
+
+// receiveWithinBudget reserves maxBytes, tries a receive, and reduces the reservation to the size of the result.
+// The parameter woken says that a long poll was told of a message.
+//
+// A receive for which this node knows no message never waits for memory in vain. If it cannot have the memory at
+// once, it first asks the leader whether it would get anything. Unless it was woken, it also leaves half of the
+// memory to others.
+func (c *request) receiveWithinBudget(maxBytes int64, woken bool, tryReceive func(context.Context) (fsm.Result, error)) (fsm.Result, error) {
+	reserved := false
+	if node, ok := c.s.broker.(prober); ok {
+		mustBeFree := int64(math.MaxInt64)
+		if woken {
+			mustBeFree = maxBytes
+		}
+		reserved = c.responseMemory.TryGrow(maxBytes, mustBeFree)
+		if !reserved && !node.ExpectsMessage(c.spool, c.queue) {
+			receive := fsm.Command{Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, NoFailedState: c.sqs != nil}
+			if r, final, err := node.Probe(c.commandContext(), receive); final {
+				return r, err
+			}
+		}
+	}
+	if !reserved && !c.responseMemory.Grow(maxBytes, maxBytes, memoryTimeout) {
+		return fsm.Result{}, errNoMemory
+	}
+	r, err := tryReceive(c.receiveContext(maxBytes))
+	bytes := len(r.Payload) + r.Envelope.Len()
+	for i := range r.Deliveries {
+		bytes += len(r.Deliveries[i].Payload) + r.Deliveries[i].Envelope.Len()
+	}
+	c.responseMemory.Set(int64(bytes))
+	return r, err
+}

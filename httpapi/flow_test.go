@@ -319,6 +319,27 @@ func TestQueuePages(t *testing.T) {
 	}
 }
 
+func TestThePagesOfStatisticsCanLeaveOutTheRestOfTheSpool(t *testing.T) {
+	s := newTestServer(t, newLocalBroker())
+	for i, name := range []string{"a", "b", "c"} {
+		queue := "/v1/spools/default/queues/" + name
+		wantStatus(t, do(s, "PUT", queue, "{}"), 201)
+		for range 1 << i {
+			wantStatus(t, do(s, "POST", queue+"/send", "x"), 201)
+		}
+	}
+	for after, want := range map[string][2]uint64{"": {2, 3}, "&after=b": {1, 4}, "&after=c": {0, 0}} {
+		target := "/v1/spools/default/stats?limit=2" + after
+		whole, page := decode[spoolStatsJSON](t, do(s, "GET", target, "")), decode[spoolStatsJSON](t, do(s, "GET", target, "", "Prefer", "page-totals"))
+		if whole.QueueCount != 3 || whole.Stats.Total != 7 || [2]uint64{page.QueueCount, page.Stats.Total} != want {
+			t.Errorf("%s: the spool has %+v, and the page %+v", target, whole, page)
+		}
+		if !reflect.DeepEqual(whole.Queues, page.Queues) {
+			t.Errorf("%s: the page lists %+v, want %+v", target, page.Queues, whole.Queues)
+		}
+	}
+}
+
 func TestStatsAndMessages(t *testing.T) {
 	b := newLocalBroker()
 	s := newTestServer(t, b)

@@ -115,10 +115,23 @@ func listQueues(c *request) *problem {
 	return nil
 }
 
+// preferPageTotals is the value of the Prefer header with which a program that reads every page of the statistics
+// avoids adding up the whole spool for each.
+const preferPageTotals = "page-totals"
+
 func readStats(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryStats, Names: c.query.queues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName})
+	query := fsm.Query{Kind: fsm.QueryStats, Names: c.query.queues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName}
+	pageTotals := c.prefers(preferPageTotals)
+	if pageTotals {
+		query.Kind = fsm.QueryQueues
+	}
+	answer, p := c.read(query)
 	if p != nil {
 		return p
+	}
+	if pageTotals {
+		c.set("Preference-Applied", preferPageTotals)
+		answer.QueueCount, answer.Sum = uint64(len(answer.Queues)), sumOf(answer.Queues, c.s.broker.NowMs())
 	}
 	c.respondJSON(http.StatusOK, spoolStatsJSON{
 		QueueCount: uint64(answer.QueueCount),
@@ -126,6 +139,18 @@ func readStats(c *request) *problem {
 		Queues:     pageOf(answer.Queues, answer.More, queueOf, queueName),
 	})
 	return nil
+}
+
+// sumOf adds up the statistics of queues that were read together, or returns empty ones for nowMs.
+func sumOf(queues []fsm.QueueStats, nowMs int64) fsm.Stats {
+	if len(queues) > 0 {
+		nowMs = queues[0].Stats.SampledAtMs
+	}
+	sum := fsm.Stats{SampledAtMs: nowMs, StartedAtMs: nowMs}
+	for i := range queues {
+		sum.Add(&queues[i].Stats)
+	}
+	return sum
 }
 
 func listMessages(c *request) *problem {

@@ -235,7 +235,8 @@ paths:
       summary: Get the statistics of a spool and its queues.
       description: |
         Requires the scope `read`. `queueCount` and `stats` cover all queues of the spool, regardless of the filters. Counts are exact
-        at the time of the read.
+        at the time of the read. With the header `Prefer: page-totals`, they cover only the queues of the page, which is much faster if the
+        spool has thousands.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - name: queue
@@ -254,7 +255,11 @@ paths:
       responses:
         "200":
           description: The spool's totals, and a page of queues with their statistics.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" }
+            Preference-Applied: { description: Is `page-totals` if the totals cover only this page., schema: { type: string } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/SpoolStats" }

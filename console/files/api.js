@@ -119,7 +119,7 @@ async function allPages(list) {
 }
 
 /** Reads all queues of a spool that match, with their statistics, in the order of their names. */
-export const allQueues = (match, signal, name = spool.get()) => allPages(async page => (await look(`${spoolPath(name)}/stats`, { query: { match, ...page }, signal })).queues);
+export const allQueues = (match, signal, name = spool.get()) => allPages(async page => (await look(`${spoolPath(name)}/stats`, { query: { match, ...page }, headers: { Prefer: 'page-totals' }, signal })).queues);
 
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
 const namesOf = kind => async match => (await look(inSpool(`/${kind}`), { query: { match, limit: 20 } })).items.map(({ name }) => name);

@@ -28,4 +28,38 @@
 //
 // Applications should use package client. A program that embeds a node needs only [Command], [Result],
 // [Query] and [Answer]. The rest is the server's storage, which stays compatible but is not meant for new programs.
+//
+// # Map of the files
+//
+// A file's name starts with its subject. Tests named *_model_test.go compare the machine with package model.
+//
+//	command   what a log entry can ask for, its bounds, and its result
+//	wire      how commands and results are encoded
+//	machine   applying a batch, log time, the sweep of expired state, and the hash
+//	send      which messages are accepted: quotas, deduplication and coalescing
+//	receive   which message is leased next: rate limits, receive keys, suspects, and waking long polls
+//	settle    how a lease is renewed or ends: tokens, acks, retries and backoff
+//	tenant    which tenant is served next, and the limit on its leases
+//	job       work in the background: bulk jobs, dead-lettering, and moves between queues
+//	queue     a queue's settings and indexes, its spool, its ordered groups, and its trail of ended messages
+//	message   a message's state, times, ids and attributes, its retention, and how messages are stored
+//	payload   where the bytes of messages are, in memory or on disk, and their compression
+//	topic     subscriptions, and the copies that a publish makes
+//	document  stored configuration: channels with their claims and marks, schedules, and API keys
+//	query     reads, which change nothing: statistics, listings and searches
+//	memory    what the state costs, and what a node that is full still accepts
+//	snapshot  saving and restoring the state
+//	version   log versions, and what only earlier ones (version_earlier_rules*.go) or programs written
+//	          against earlier releases (version_earlier_api*.go) need
+//
+// The containers are the packages table, tree and ascending under internal. They know nothing of messages.
+//
+// Every command enters at [Machine.Apply] in machine.go. From there:
+//
+//   - A send is checked and stored in send.go. A new option also needs a field in command.go,
+//     bounds in command_valid.go, an encoding in wire_options.go and a version in version.go.
+//   - A receive starts in receive.go, which asks tenant_scheduler.go if the queue has tenants. Its lease ends
+//     in settle.go, or expires in machine_sweep.go.
+//   - A snapshot reads an [Image] (snapshot_image.go) as the records of snapshot_record.go, from which a
+//     [Builder] (snapshot_builder.go) restores the machine.
 package fsm

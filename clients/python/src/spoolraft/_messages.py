@@ -13,6 +13,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 from ._errors import Cancelled, Permanent
+from ._sent import Sent as Sent  # Values that earlier releases pickled name this module.
 from ._state import LeaseState
 
 Json = dict[str, Any]
@@ -55,19 +56,6 @@ class Message:
         """The payload as it is stored."""
         payload = serialize(self.payload)
         return payload.encode() if isinstance(payload, str) else payload
-
-
-@dataclass(frozen=True)
-class Sent:
-    """A stored message. `duplicate` means that an earlier request or attempt had stored it already.
-
-    For a publish, `id` is the publish id and `copies` is the number of queues that it reached. The server reports no
-    number for a duplicate or in a batch, which the client also uses for attributes above 2 KiB.
-    """
-
-    id: str
-    duplicate: bool
-    copies: int | None = field(default=None, repr=False)
 
 
 @dataclass(frozen=True)

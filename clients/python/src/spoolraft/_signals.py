@@ -7,15 +7,23 @@ import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
-if TYPE_CHECKING:
-    from ._worker import Worker
+from ._shutdown import Shutdown
+
+
+class Stoppable(Protocol):
+    """What a signal needs of a worker."""
+
+    _shutdown: Shutdown
+
+    def stop(self) -> None: ...
+
 
 _STOP_SIGNALS = [signal.Signals[name] for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
 
 # The workers that run in any thread. A child that is forked meanwhile does not inherit the handlers of a web server.
-running: set[Worker] = set()
+running: set[Stoppable] = set()
 _replaced: dict[int, Any] = {}  # the previous handlers of the signals that a worker now handles
 _forking = threading.local()
 

@@ -26,7 +26,7 @@ from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS
 from ._settler import SETTLE_GRACE, is_temporary
 from ._shutdown import Shutdown
-from ._signals import handling_stop_signals, running
+from ._signals import Stoppable, handling_stop_signals, running
 from ._threads import start_thread
 from ._transport import TICK, History, Pace
 
@@ -210,7 +210,7 @@ def run_workers(*workers: Worker) -> None:
 
     A signal also shuts down the workers that run elsewhere in the process, and the call waits for them too.
     """
-    awaited: set[Worker] = set()
+    awaited: set[Stoppable] = set()
     signalled_at, aborted_at, second_signal = math.inf, math.inf, 0
 
     def on_signal(number: int) -> None:

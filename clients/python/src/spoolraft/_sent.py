@@ -1,0 +1,18 @@
+"""The result of a send, which an error of a batch also carries."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True)
+class Sent:
+    """A stored message. `duplicate` means that an earlier request or attempt had stored it already.
+
+    For a publish, `id` is the publish id and `copies` is the number of queues that it reached. The server reports no
+    number for a duplicate or in a batch, which the client also uses for attributes above 2 KiB.
+    """
+
+    id: str
+    duplicate: bool
+    copies: int | None = field(default=None, repr=False)

@@ -43,7 +43,9 @@ func (w *world) releaseYieldsTo(i int) (to set) {
 	}
 	for j := range w.foreignTo(i).all() {
 		other := w.nodes[j]
-		if phase := other.phase(); phase == alone || phase == serving || phase == elected && !self.replaces.has(int(other.cluster)) {
+		serves := other.phase() == alone || other.phase() == serving
+		willStay := other.phase() == elected && !self.replaces.has(int(other.cluster))
+		if serves || willStay {
 			to |= w.where(func(n node) bool { return n.cluster == other.cluster })
 		}
 	}

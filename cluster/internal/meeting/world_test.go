@@ -92,7 +92,10 @@ func (w *world) where(match func(node) bool) (found set) {
 // heardBy returns the other nodes that gossip shows to node i.
 func (w *world) heardBy(i int) set {
 	far := w.nodes[i].far
-	hearsAcross := far && w.partition == farHearsNear || !far && w.partition == nearHearsFar
+	hearsAcross := w.partition == nearHearsFar
+	if far {
+		hearsAcross = w.partition == farHearsNear
+	}
 	return w.where(func(n node) bool { return n.up && (n.far == far || hearsAcross) }) &^ only(i)
 }
 

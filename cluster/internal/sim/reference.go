@@ -197,7 +197,8 @@ func (r *run) during(request func()) *window {
 // replayApplied replays an entry that is in the node's state, and so visible to clients, although the node's
 // Apply has not returned.
 func (p *process) replayApplied() {
-	if e := p.applying.Load(); e != nil && p.alive() && !p.machine.run.reference.ended.Load() && p.Status().AppliedIndex == e.Index {
+	isFollowed := p.alive() && !p.machine.run.reference.ended.Load()
+	if e := p.applying.Load(); e != nil && isFollowed && p.Status().AppliedIndex == e.Index {
 		p.machine.run.replay(e)
 	}
 }

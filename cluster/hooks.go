@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"maps"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -133,4 +134,12 @@ func (n *Node) acceptedCluster() string {
 		return ""
 	}
 	return n.identity.ClusterID()
+}
+
+// accounts returns the node's counts of the work that is under way, for the simulator. All are 0 while it has none.
+func (n *Node) accounts() map[string]int {
+	all := n.batcher.Accounts()
+	maps.Copy(all, n.forwarder.Accounts())
+	maps.Copy(all, n.admission.Accounts())
+	return all
 }

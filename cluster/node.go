@@ -141,6 +141,9 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.store.KeepSpareRoom()
 	n.self = n.store.ID.MemberID()
 	n.wire(payloads)
+	if hooks := seam.From(ctx); hooks != nil {
+		hooks.Accounts(n.accounts)
+	}
 	if err := n.open(); err != nil {
 		n.Shutdown(ctx)
 		return nil, err

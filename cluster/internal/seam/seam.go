@@ -16,6 +16,8 @@ type Hooks struct {
 	DiskSpace func(path string) (free, size uint64, err error)
 	// WrapFSM wraps the state machine that Raft drives.
 	WrapFSM func(raft.ConfigurationStore) raft.ConfigurationStore
+	// Accounts receives the function that reads the node's accounts of work under way, by their names.
+	Accounts func(read func() map[string]int)
 }
 
 type key struct{}

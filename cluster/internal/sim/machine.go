@@ -120,6 +120,7 @@ type process struct {
 	dir      string
 
 	onSmallDisk bool
+	accounts    func() map[string]int
 	applying    atomic.Pointer[raft.Log]
 
 	ended   chan struct{}
@@ -258,6 +259,7 @@ func (p *process) hooks() *seam.Hooks {
 			t.ProbeDisk = func(*os.File) error { p.awaitDisk(); return nil }
 		},
 		DiskSpace: p.diskSpace,
+		Accounts:  func(read func() map[string]int) { p.accounts = read },
 		WrapFSM: func(f raft.ConfigurationStore) raft.ConfigurationStore {
 			return &observedFSM{ConfigurationStore: f, process: p}
 		},

@@ -81,7 +81,9 @@ func byMistake(how string) func(*run, Step) {
 	return fault(func(m *machine, _ Step) {
 		r := m.run
 		membersAreSettled := r.count(joining, replacing, leaving) == 0
-		if r.count(voter) < 3 || !membersAreSettled || !r.isUndamaged() || how == byRestore && r.backup == nil {
+		othersSuffice := r.count(voter) >= 3 && membersAreSettled && r.isUndamaged()
+		lacksABackup := how == byRestore && r.backup == nil
+		if !othersSuffice || lacksABackup {
 			return
 		}
 		if err := m.createCluster(how); err != nil {
@@ -101,7 +103,7 @@ func (m *machine) startAstray() {
 	m.last.host.Reboot()
 	p := &process{machine: m, host: m.run.net.Host(m.name), ended: make(chan struct{})}
 	unobserved := &seam.Hooks{
-		Storage: func(*storage.Tuning) {}, DiskSpace: p.diskSpace,
+		Storage: func(*storage.Tuning) {}, DiskSpace: p.diskSpace, Accounts: func(func() map[string]int) {},
 		WrapFSM: func(f raft.ConfigurationStore) raft.ConfigurationStore { return f },
 	}
 	var err error

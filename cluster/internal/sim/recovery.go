@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,17 +34,9 @@ func (r *run) check() {
 func (r *run) settle() bool {
 	r.undoMistakes()
 	r.heal()
-	ok := r.pauseClients() &&
-		r.endStep() &&
-		r.eventually(r.finishRemovals) &&
-		r.eventually(r.ensureQueues) &&
-		r.eventually(r.ensureMirrors) &&
-		r.eventually(r.ensureTopic) &&
-		(r.small == nil || r.eventually((&client{run: r}).drain)) && // If one machine has a small disk, drain the queues, so that the state fits on that disk.
-		(!r.slowed || r.wait(slownessMemory)) &&
-		r.eventually(r.reference.idle) &&
-		r.eventually(r.converged) &&
-		r.checkTenants()
+	isQuiet := r.pauseClients() && r.endStep()
+	isAtRest := isQuiet && r.prepareQueues() && r.comeToRest()
+	ok := isAtRest && r.checkTenants()
 	r.enlargeDisk()
 	r.slowed = false
 	var names []string
@@ -55,6 +48,36 @@ func (r *run) settle() bool {
 	r.ledger.caughtUp(names)
 	r.checks++
 	return ok
+}
+
+// prepareQueues finishes the removals, and creates what the clients need.
+func (r *run) prepareQueues() bool {
+	stages := []func() error{r.finishRemovals, r.ensureQueues, r.ensureMirrors, r.ensureTopic}
+	if r.small != nil { // The state must fit on the small disk.
+		stages = append(stages, (&client{run: r}).drain)
+	}
+	return r.inTurn(stages...)
+}
+
+// comeToRest requires that all work ends, and that the nodes agree.
+func (r *run) comeToRest() bool {
+	if r.slowed && !r.wait(slownessMemory) {
+		return false
+	}
+	return r.inTurn(r.reference.idle, r.converged) && r.require(ruleAccounts, r.balanced)
+}
+
+// balanced returns an error unless every node's accounts of work under way are 0. What a node fails to give
+// back lowers its limits for good, but clients notice that only under a later load.
+func (r *run) balanced() error {
+	for _, p := range r.processes() {
+		open := p.accounts()
+		maps.DeleteFunc(open, func(_ string, count int) bool { return count == 0 })
+		if len(open) > 0 {
+			return fmt.Errorf("%s has no work, but counts %v", p.machine.name, open)
+		}
+	}
+	return nil
 }
 
 // checkWithout heals all faults but keeps the machine m down. If the remaining voters form a quorum, they
@@ -83,14 +106,27 @@ func (r *run) finish() {
 		return
 	}
 	auditor := &client{run: r}
-	if r.eventually(auditor.drain) && r.eventually(auditor.repeatAllKeys) && r.eventually(auditor.auditTopic) && r.eventually(r.converged) {
+	if r.inTurn(auditor.drain, auditor.repeatAllKeys, auditor.auditTopic, r.converged) {
 		r.ledger.close()
 	}
 }
 
-// eventually calls condition until it returns nil. Meanwhile it restarts the nodes that exit, as a
-// supervisor would.
-func (r *run) eventually(condition func() error) bool {
+// eventually requires a condition under the rule of progress.
+func (r *run) eventually(condition func() error) bool { return r.require(ruleProgress, condition) }
+
+// inTurn awaits one condition after another, and stops at the first that fails.
+func (r *run) inTurn(conditions ...func() error) bool {
+	for _, condition := range conditions {
+		if !r.eventually(condition) {
+			return false
+		}
+	}
+	return true
+}
+
+// require calls condition until it returns nil, and breaks the rule if that takes too long. Meanwhile it restarts
+// the nodes that exit, as a supervisor would.
+func (r *run) require(broken rule, condition func() error) bool {
 	for end := time.Now().Add(recoveryTime); r.failure.Load() == nil; r.wait(100 * time.Millisecond) {
 		for _, m := range r.machines {
 			m.start()
@@ -100,7 +136,7 @@ func (r *run) eventually(condition func() error) bool {
 			return true
 		}
 		if time.Now().After(end) {
-			r.violate(ruleProgress, "%v after all faults ended: %v", recoveryTime, err)
+			r.violate(broken, "%v after all faults ended: %v", recoveryTime, err)
 		}
 	}
 	return false

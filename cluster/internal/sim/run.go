@@ -35,6 +35,7 @@ const (
 	ruleOrder    rule = "order"    // The commands of a batch take effect in order.
 	ruleService  rule = "service"  // Writes succeed, as fast as a working quorum allows. Overload is refused.
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
+	ruleAccounts rule = "accounts" // A node at rest counts no work as queued, admitted or in flight.
 	ruleHealth   rule = "health"   // The reported health agrees with what clients get.
 	ruleTransfer rule = "transfer" // Without faults, a leadership transfer needs one election.
 	ruleElection rule = "election" // The faults of a single follower cause no election.

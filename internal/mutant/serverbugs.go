@@ -69,7 +69,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"fsm/settle_retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
 }, {
 	Name: "claim-kept-in-flight", Breaks: "a deduplication key whose proposal fails stays in flight permanently",
-	Rules: []string{"progress", "keys", "requests"},
+	Rules: []string{"progress", "keys", "requests", "accounts"},
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "b.open = open\n\tb.keys = newKeySet()", "if BUG { b.open = open } else { OLD }"},
 		{"cluster/internal/propose/batcher.go", "i.leave()\n\t\tp.describe(i, a)", "if BUG && err != nil { p.describe(i, a) } else { OLD }"},
@@ -106,6 +106,32 @@ var ServerBugs = []Bug{{
 	Name: "delay-lost", Breaks: "a delayed send is visible at once",
 	Run: "--workload lifecycle --nodes 1 --time 2s --rate 150 --seed 1", Checkers: []string{"leases"}, Quick: true,
 	Edits: []Edit{{"fsm/send.go", "int64(delaySeconds)*1000", "when(!BUG, OLD)"}},
+}, {
+	Name: "deposed-leader-keeps-admitted-costs", Breaks: "the disk space and memory that a leader has set aside for a failed entry stay taken",
+	Rules: []string{"accounts"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.cfg.Observe(p.commands, took)", "OLD; if BUG && err != nil { for _, i := range p.items { i.ledger = nil } }"}},
+}, {
+	Name: "deposed-leader-keeps-proposed-bytes", Breaks: "the entries that a deposed leader had in flight count toward its overload limit for good",
+	Rules: []string{"accounts"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.queue.pace.abandon(p.mark)", unless}},
+}, {
+	Name: "deposed-leader-keeps-queued-bytes", Breaks: "the commands that a deposed leader had queued count toward its overload limit for good",
+	Rules: []string{"accounts"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "queue := b.queue.drain()", "before := b.queue.pace; OLD; if BUG { b.queue.pace = before }"}},
+}, {
+	Name: "deposed-receive-finds-nothing", Breaks: "a deposed leader reports a receive that it has yet to apply as empty, although the lease is granted",
+	Rules: []string{"requests"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "if err != nil {\n\t\t\ti.settle(", "if BUG && (err != nil || !b.open) && (i.cmd.Op == fsm.OpReceive || i.cmd.Op == fsm.OpReceiveMany) { i.settle(fsm.Result{Code: fsm.CodeEmpty}, nil) } else OLD"}},
+}, {
+	Name: "deposed-receive-reserves-a-message", Breaks: "a leader withholds one message for each receive that it had yet to apply when it was last deposed",
+	Rules: []string{"progress", "messages", "requests", "wakes"},
+	Edits: []Edit{
+		{"cluster/internal/propose/batcher.go", "type Batcher struct {", "OLD Unapplied atomic.Int64"},
+		{"cluster/internal/propose/batcher.go", "took := time.Since(p.begun)", "OLD; for _, i := range p.items { if BUG && (err != nil || !b.open) && (i.cmd.Op == fsm.OpReceive || i.cmd.Op == fsm.OpReceiveMany) { b.Unapplied.Add(1) } }"},
+		{"cluster/internal/admission/admission.go", "case !a.admit(i):", `OLD
+			case BUG && receives(i.Command()) && func() bool { p, _ := a.cfg.Replica.Receivable(i.Command().Spool, i.Command().Queue); return p.Code == fsm.CodeOK && p.Visible > 0 && int64(p.Visible) <= a.cfg.Batcher.Unapplied.Load() }():
+			i.Resolve(fsm.Result{Code: fsm.CodeEmpty})`},
+	},
 }, {
 	Name: "distant-leader-deposes-itself", Breaks: "the leader's lease does not grow with the round trip",
 	Rules: []string{"election", "failover", "service"},
@@ -164,6 +190,10 @@ var ServerBugs = []Bug{{
 	Name: "forwarded-again", Breaks: "a follower resends commands if its link to the leader breaks before the response",
 	Rules: []string{"messages", "keys", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && err != nil"}},
+}, {
+	Name: "forwarded-bytes-kept", Breaks: "the commands that a follower had forwarded to a deposed leader count toward its overload limit for good",
+	Rules: []string{"accounts"},
+	Edits: []Edit{{"cluster/internal/propose/forwarder.go", "f.queue.pace.abandon(fr.mark)", unless}},
 }, {
 	Name: "free-slot-wakes-nobody", Breaks: "an ack that frees a tenant's slot wakes no long poll",
 	Rules: []string{"wakes"},

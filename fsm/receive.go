@@ -105,7 +105,8 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 	}
 	var number uint64
 	var x message
-	hasSuspect, wary := false, q.mayBeHanging(c)
+	consumers := q.consumersAfter(c, count, nowMs)
+	hasSuspect, wary := false, c.fromWorker() || !consumers.lone(nowMs)
 	for run := uint32(0); len(all) < count; run++ {
 		nextMicros, waitMicros := q.allowance(nowMs)
 		if waitMicros > 0 {
@@ -146,6 +147,7 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 			count, hasSuspect = limit, true
 		}
 		if q.sharesService() {
+			q.schedule.Consumers = consumers
 			q.chargeGrant(x.tenant, number, why, wary, nowMs)
 		}
 		if all == nil {

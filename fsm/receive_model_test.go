@@ -60,6 +60,9 @@ func addOptions(t *rapid.T, c *fsm.Command) {
 	if c.Op == fsm.OpReceiveMany || c.Op == fsm.OpRenew {
 		c.NoFailedState = seldom(t, "no failed state", 4)
 	}
+	if (c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany) && seldom(t, "consumer", 4) {
+		c.WaitedMs, c.MayAbandon = oneOf[uint32](t, "waited", 0, 1, 1000, 60_000), oneOf(t, "may abandon", true, false)
+	}
 	if c.Op == fsm.OpRelease && oneOf(t, "keep retention", false, true) {
 		c.KeepRetention, c.Reason = true, oneOf(t, "reason", "busy", "")
 	}

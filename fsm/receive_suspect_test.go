@@ -64,3 +64,36 @@ func TestResponsesGrowAgainOnceSuspectsAreAcked(t *testing.T) {
 		}
 	}
 }
+
+// A crash on a last attempt would fail the whole response, so those stay alone. All other messages fill responses.
+func TestOnlyLastAttemptsShrinkResponses(t *testing.T) {
+	for maxRetries, want := range [][]int{{10, 10}, {1, 1, 1, 1, 1, 10, 10}} {
+		for _, rules := range []fsm.Version{fsm.FairShares, fsm.SpareSlots, fsm.LastVersion} {
+			r := newRig(t)
+			r.ok(fsm.AdoptRules(rules, false))
+			r.create("dead", nil)
+			r.create("q", func(s *fsm.Settings) {
+				s.LeaseTimeoutSeconds, s.MaxRetries, s.DeadLetterQueue = 10, uint32(maxRetries), "dead"
+			})
+			receive := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 10, MaxBytes: 1 << 20, NoFailedState: true}
+			for range 5 {
+				r.ok(send("q", ""))
+			}
+			r.ok(receive)
+			r.nowMs += 11_000
+			for range 20 {
+				r.ok(send("q", ""))
+			}
+			var sizes []int
+			for got := r.do(receive).Deliveries; len(got) > 0; got = r.do(receive).Deliveries {
+				for _, d := range got {
+					r.settle(fsm.OpAck, d)
+				}
+				sizes = append(sizes, len(got))
+			}
+			if !slices.Equal(sizes, want) {
+				t.Errorf("log version %d, %d retries: the responses have the sizes %v, want %v", rules, maxRetries, sizes, want)
+			}
+		}
+	}
+}

@@ -15,7 +15,9 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 		return m.refuseToken(code, &x)
 	}
 	number, result := c.Token.Message, Result{}
-	if c.Op != OpRenew {
+	if c.Op == OpRenew {
+		q.noteRenewal(&x, m.nowMs)
+	} else {
 		q.chargeJob(&x, m.nowMs)
 	}
 	switch c.Op {

@@ -2,8 +2,8 @@ package fsm_test
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"strconv"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -44,48 +44,112 @@ func (c crew) start(t *testing.T, rules fsm.Version, change func(*fsm.Settings))
 	return p
 }
 
+// onset is what happens in a queue before a tenant's jobs begin to fail.
+type onset string
+
+const (
+	afterWork      onset = "after work"       // The consumers have worked for a while.
+	afterUpgrade   onset = "after an upgrade" // They have done so under the rules of 5b1cb401.
+	afterQuiet     onset = "after quiet"      // They have emptied the queue, and then handled single messages.
+	afterScaleDown onset = "after scale-down" // A further consumer has worked beside them until now.
+	whileIdle      onset = "while idle"       // They wait in long polls on a new queue.
+	coldFirst      onset = "cold, first"      // They start on a backlog, whose first message is the failing tenant's.
+	coldSecond     onset = "cold, second"     // They start on a backlog, whose first message is another tenant's.
+)
+
 type tenantScenario struct {
 	crew
+	onset   onset
 	tenants int
 	jobMs   int64
 	failure string
 }
 
 func tenantScenarios() (all []tenantScenario) {
-	singles := []crew{{kind: overSQS, workers: 3, slots: 1}, {kind: overSQS, workers: 6, slots: 1}, {kind: overSQS, workers: 12, slots: 1}}
-	for _, c := range append(crews(), singles...) {
+	more := []crew{
+		{kind: overSQS, workers: 3, slots: 1}, {kind: overSQS, workers: 6, slots: 1}, {kind: overSQS, workers: 12, slots: 1},
+		{kind: overSQS, workers: 1, slots: 2}, {kind: ownWorker, workers: 1, slots: 2},
+		{kind: receiveLoop, workers: 1, slots: 1}, {kind: receiveLoop, workers: 3, slots: 1}, {kind: receiveLoop, workers: 1, slots: 10, inRounds: true},
+	}
+	for _, c := range append(crews(), more...) {
 		for _, failure := range []string{"none", "crash", "hang", "5%", "30%", "runs of 20", "two tenants"} {
 			possible := c.kind != ownWorker || failure == "none" || failure == "crash" || failure == "hang" // Workers nack.
 			if !possible || failure == "hang" && (c.lone() || c.inRounds) {
 				continue
 			}
 			for _, tenants := range []int{2, 5} {
-				all = append(all, tenantScenario{c, tenants, 100, failure}, tenantScenario{c, tenants, 1000, failure})
+				if c.kind == plainHTTP { // The scheduler treats it like SQS, so it only adds quick jobs, which are slow to simulate.
+					all = append(all, tenantScenario{c, afterWork, tenants, 100, failure})
+					continue
+				}
+				for _, o := range []onset{afterWork, afterUpgrade, afterQuiet, afterScaleDown, whileIdle, coldFirst, coldSecond} {
+					all = append(all, tenantScenario{c, o, tenants, 1000, failure})
+				}
 			}
 		}
 	}
 	return all
 }
 
-// lostShare returns the percentage of an equal share of deliveries that the affected tenant does not get. That is
-// the failing one or, if its jobs hang, another.
-func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
-	// A different first turn would change which jobs coincide later, so today's rules start from 5b1cb401's state.
-	p := s.start(t, min(rules, fsm.SpareSlots), func(q *fsm.Settings) {
+// looksLone reports whether the scenario writes the log of a lone consumer whose first message fails: one of
+// two consumers hangs before the other has asked for anything.
+func (s tenantScenario) looksLone() bool {
+	return s.failure == "hang" && s.kind != ownWorker && s.workers == 2 && s.slots == 1 && s.onset == coldFirst
+}
+
+// begin brings a queue to the moment at which the jobs of the tenant "0" begin to fail.
+func (s tenantScenario) begin(t *testing.T, rules fsm.Version) *pool {
+	earlier := rules
+	if s.onset == afterUpgrade {
+		earlier = min(rules, fsm.SpareSlots)
+	}
+	p := s.start(t, earlier, func(q *fsm.Settings) {
 		if s.failure != "hang" { // A consumer renews the lease of a job that hangs.
 			q.LeaseTimeoutSeconds = 30
 		}
 	})
 	p.tickMs = s.jobMs / 10
-	for i := range s.tenants {
-		p.addBusy(s.jobMs, strconv.Itoa(i))
+	names := []string{"0", "1", "2", "3", "4"}[:s.tenants]
+	switch s.onset {
+	case coldSecond:
+		names[0], names[1] = names[1], names[0]
+	case whileIdle:
+		p.run(s.jobMs)
+	case afterQuiet:
+		p.add("1", s.jobMs)
+		for _, messages := range []int{40, 1, 1} {
+			for range messages {
+				p.ok(sendAs("1"))
+			}
+			p.run(int64(2*messages) * s.jobMs)
+		}
 	}
-	if p.run(10 * s.jobMs); rules > fsm.SpareSlots {
+	p.addBusy(s.jobMs, names...)
+	switch s.onset {
+	case afterWork:
+		p.run(20 * s.jobMs)
+	case afterUpgrade:
+		p.run(20 * s.jobMs)
 		p.ok(fsm.AdoptRules(rules, false))
+		p.rules = rules
+	case afterScaleDown:
+		p.workers = append(p.workers, worker{})
+		p.run(20 * s.jobMs)
+		p.workers[s.workers].upAtMs = math.MaxInt64
 	}
-	p.run(10 * s.jobMs)
+	return p
+}
+
+// lostShare returns the percentage of an equal share of deliveries that the affected tenant does not get. That is
+// the failing one or, if its jobs hang, another.
+func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
+	p := s.begin(t, rules)
 	affected, other := p.tenants["0"], p.tenants["1"]
 	dice := rand.New(rand.NewPCG(1, 0)) // The same jobs of the affected tenant fail under every rule.
+	before := affected.grants
+	fails := func(percent int) func() bool {
+		return func() bool { return dice.IntN(100) < percent || affected.grants == before }
+	}
 	switch s.failure {
 	case "crash":
 		for affected.running == 0 {
@@ -93,16 +157,16 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 		}
 		p.crash(&p.workers[0])
 	case "hang":
-		other.jobMs = 600_000
+		affected.jobMs, affected = 600_000, other
 	case "5%":
-		affected.abandons = func() bool { return dice.IntN(100) < 5 }
+		affected.abandons = fails(5)
 	case "runs of 20":
-		affected.abandons = func() bool { return affected.grants%100 < 20 }
+		affected.abandons = func() bool { return (affected.grants-before)%100 < 20 }
 	case "two tenants":
 		other.abandons = func() bool { return p.dice.IntN(100) < 2 }
 		fallthrough
 	case "30%":
-		affected.abandons = func() bool { return dice.IntN(100) < 30 }
+		affected.abandons = fails(30)
 	}
 	const durationMs = 120_000
 	own, all := affected.grants, p.grants
@@ -119,10 +183,12 @@ func TestGeneratedTenants(t *testing.T) {
 	for _, s := range scenario.Sample(tenantScenarios(), 12) {
 		lost := underEachRule(func(rules fsm.Version) float64 { return s.lostShare(t, rules) })
 		name, limit := "", lost.Better()+20
-		// TENANTS.md lists the two cases that are compared only with 5b1cb401.
+		// TENANTS.md lists the cases that are not compared with both releases.
 		switch worker := s.kind == ownWorker; {
+		case s.looksLone():
+			name, limit = "a hanging tenant, two consumers that look like one", 100
 		case s.failure == "hang" && worker:
-			name = "a hanging tenant, workers"
+			name, limit = "a hanging tenant, workers", min(limit, lost.Latest)
 		case s.failure == "hang":
 			name, limit = "a hanging tenant, other consumers", min(limit, lost.Latest+5)
 		case worker && s.lone():
@@ -141,6 +207,14 @@ func TestGeneratedTenants(t *testing.T) {
 	worst.Log(t)
 }
 
+// The first batch stalls the failing tenant, because the queue does not know its consumer yet.
+func TestALoneConsumerServesAStalledTenant(t *testing.T) {
+	s := tenantScenario{crew{kind: overSQS, workers: 1, slots: 10, inRounds: true}, coldFirst, 5, 1000, "runs of 20"}
+	if lost := s.lostShare(t, fsm.LastVersion); lost > 50 {
+		t.Errorf("the tenant loses %.0f%% of its share", lost)
+	}
+}
+
 func TestAHangingTenantLeavesOneSQSConsumer(t *testing.T) {
 	for _, consumers := range []int{2, 3, 4, 8} {
 		p := crew{kind: overSQS, workers: consumers, slots: 1}.start(t, fsm.LastVersion, nil)
@@ -153,10 +227,12 @@ func TestAHangingTenantLeavesOneSQSConsumer(t *testing.T) {
 	}
 }
 
+const unlimited = -1
+
 type suspectScenario struct {
 	crew
 	messages int
-	retries  uint32 // 0 stands for unlimited
+	retries  int // one less than SQS's maxReceiveCount, or unlimited
 	// Either one message kills its worker, or an outage makes each message fail for some rounds.
 	fatal, rounds int
 }
@@ -164,12 +240,12 @@ type suspectScenario struct {
 func suspectScenarios() (all []suspectScenario) {
 	for _, c := range crews() {
 		for _, messages := range []int{16, 200} {
-			for _, retries := range []uint32{1, 3, 10, 0} {
+			for _, retries := range []int{0, 1, 2, 3, 10, unlimited} {
 				for _, fatal := range []int{0, 5, 9} {
 					all = append(all, suspectScenario{c, messages, retries, fatal, 0})
 				}
 				for _, rounds := range []int{1, 2, 4} {
-					if survives := retries == 0 || rounds <= int(retries); survives && c.kind != ownWorker {
+					if survives := retries == unlimited || rounds <= retries; survives && c.kind != ownWorker {
 						all = append(all, suspectScenario{c, messages, retries, -1, rounds})
 					}
 				}
@@ -182,10 +258,10 @@ func suspectScenarios() (all []suspectScenario) {
 // run returns how many good messages failed, and when the last was acked, counted from the end of any outage.
 func (s suspectScenario) run(t *testing.T, rules fsm.Version) (failed, seconds float64) {
 	p := s.start(t, rules, func(q *fsm.Settings) {
-		switch q.LeaseTimeoutSeconds, q.MaxRetries = 30, s.retries; {
-		case s.retries == 0 && s.kind == overSQS:
+		switch q.LeaseTimeoutSeconds, q.MaxRetries = 30, uint32(max(s.retries, 0)); {
+		case s.retries == unlimited && s.kind == overSQS:
 			q.DeadLetterQueue, q.MaxRetries = "", 10
-		case s.retries == 0:
+		case s.retries == unlimited:
 			q.UnlimitedRetries = true
 		}
 	})
@@ -219,7 +295,7 @@ func TestGeneratedSuspects(t *testing.T) {
 		})
 		seconds := underEachRule(func(rules fsm.Version) float64 { return times[rules] })
 		name, limit := "a fatal message", 1.25*seconds.Better()+5
-		switch lastAttempt := s.rounds == int(s.retries); {
+		switch lastAttempt := s.rounds == s.retries; {
 		case s.rounds == 0:
 			limit += 3 * 30 // DELIVERY.md lists these further crashes.
 		case lastAttempt:

@@ -15,6 +15,7 @@ import (
 type pool struct {
 	*rig
 	dice     *rand.Rand
+	rules    fsm.Version
 	settings fsm.Settings
 	workers  []worker
 	slots    int   // of each worker
@@ -35,12 +36,16 @@ type consumerKind string
 const (
 	ownWorker consumerKind = "worker"
 	plainHTTP consumerKind = "HTTP"
-	overSQS   consumerKind = "SQS"
+	// receiveLoop calls the receive method of a client, which sends a key.
+	receiveLoop consumerKind = "client"
+	overSQS     consumerKind = "SQS"
 )
 
 type worker struct {
 	jobs   []runningJob
 	upAtMs int64
+	// pollMs is when its long poll began, or 0 if it has none.
+	pollMs int64
 }
 
 type runningJob struct {
@@ -71,7 +76,7 @@ func newPool(t *testing.T, seed uint64, workers, slots int, change func(*fsm.Set
 func newPoolUnder(t *testing.T, rules fsm.Version, seed uint64, workers, slots int, change func(*fsm.Settings)) *pool {
 	p := &pool{
 		rig: newRig(t), dice: rand.New(rand.NewPCG(seed, 0)), workers: make([]worker, workers), slots: slots, batch: slots, tickMs: 5,
-		tenants: map[string]*customer{}, kind: ownWorker,
+		tenants: map[string]*customer{}, kind: ownWorker, rules: rules,
 	}
 	p.ok(fsm.AdoptRules(rules, false))
 	p.create("dead", nil)
@@ -137,19 +142,32 @@ func (p *pool) crash(w *worker) {
 	for _, j := range w.jobs {
 		p.tenants[j.Envelope.Tenant()].running--
 	}
-	w.jobs, w.upAtMs = nil, p.nowMs+500
+	w.jobs, w.upAtMs, w.pollMs = nil, p.nowMs+500, 0
+}
+
+// receiveCommand returns the next receive of a worker.
+func (p *pool) receiveCommand(w *worker) fsm.Command {
+	count := uint32(min(p.batch, p.slots-len(w.jobs)))
+	c := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: count, MaxBytes: 1 << 20, NoFailedState: p.kind == overSQS}
+	if p.receives++; p.kind == ownWorker || p.kind == receiveLoop {
+		c.ReceiveKey = fsm.FingerprintOf(strconv.Itoa(p.receives))
+	}
+	if p.rules >= fsm.AbandonedLeases {
+		c.MayAbandon, c.WaitedMs = p.kind == receiveLoop, uint32(p.nowMs-cmp.Or(w.pollMs, p.nowMs))
+	}
+	return c
 }
 
 func (p *pool) receive(w *worker) bool {
-	if p.awaitsBatch(w) || p.prospect().Code != fsm.CodeOK {
+	if p.awaitsBatch(w) {
 		return false
 	}
-	count, startMs := uint32(min(p.batch, p.slots-len(w.jobs))), p.nowMs
-	receive := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: count, MaxBytes: 1 << 20, NoFailedState: p.kind == overSQS}
-	if p.receives++; p.kind == ownWorker {
-		receive.ReceiveKey = fsm.FingerprintOf(strconv.Itoa(p.receives))
+	if p.prospect().Code != fsm.CodeOK {
+		w.pollMs = cmp.Or(w.pollMs, p.nowMs)
+		return false
 	}
-	got := p.do(receive).Deliveries
+	got, startMs := p.do(p.receiveCommand(w)).Deliveries, p.nowMs
+	w.pollMs = 0
 	for _, d := range got {
 		c := p.tenants[d.Envelope.Tenant()]
 		ms := c.jobMs/2 + p.dice.Int64N(c.jobMs+1)

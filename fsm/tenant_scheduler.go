@@ -3,6 +3,8 @@ package fsm
 import (
 	"iter"
 	"math"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
 // This file decides which tenant a receive serves, by start-time fair queuing with a bound on the wait.
@@ -26,17 +28,9 @@ const (
 	byWait                   // The tenant has waited longest.
 )
 
-// mayBeHanging reports whether a receive must take an unanswered lease for a running job. A worker settles
-// every lease, and each of its receives has a key. Other consumers, and above all those of SQS, may fail a message
-// by leaving its lease to expire. If there is only one of them, no job is running when it receives.
-func (q *queue) mayBeHanging(c *Command) bool {
-	fromWorker := c.ReceiveKey != Fingerprint{} && c.options()&optNoFailedState == 0
-	return q.rules < AbandonedLeases || fromWorker || q.schedule.Overlapping
-}
-
 // nextInTurn returns the next message of the tenant that gets the next lease. It takes the place of
 // [queue.nextVisible] in a queue that has named tenants or a lease limit per tenant. The caller must have
-// applied all overdue expiries. The parameter wary is the result of [queue.mayBeHanging]. If the receive has
+// applied all overdue expiries. If an unanswered lease may be a running job, wary is set. If the receive has
 // room for no further message, last is set.
 func (q *queue) nextInTurn(nowMs int64, wary, last bool) (number uint64, why grounds, ok bool) {
 	if !q.sharesService() {
@@ -44,10 +38,10 @@ func (q *queue) nextInTurn(nowMs int64, wary, last bool) (number uint64, why gro
 		return t.number, byService, ok
 	}
 	q.admit(nowMs)
-	t, why, ok := q.choose(nowMs, anyLoad)
+	t, why, ok := q.choose(nowMs, wary, anyLoad)
 	mayTakeLastSlot := q.rules >= SpareSlots && wary && last && t.load > 0
 	if mayTakeLastSlot && !q.canSpare(t) {
-		if other, why, ok := q.choose(nowMs, 0); ok {
+		if other, why, ok := q.choose(nowMs, wary, 0); ok {
 			return other.number, why, true
 		}
 	}
@@ -55,15 +49,18 @@ func (q *queue) nextInTurn(nowMs int64, wary, last bool) (number uint64, why gro
 }
 
 // choose selects among the eligible tenants that have at most maxLoad leases.
-func (q *queue) choose(nowMs int64, maxLoad uint64) (t turn, why grounds, ok bool) {
+func (q *queue) choose(nowMs int64, wary bool, maxLoad uint64) (t turn, why grounds, ok bool) {
 	if q.schedule.Turns%waitTurns == waitTurns-1 {
 		if t, ok = q.longestWaiting(nowMs, !q.rateIsScarce(nowMs), maxLoad); ok {
 			return t, byWait, true
 		}
 	}
-	if q.rules >= SpareSlots {
+	switch {
+	case !wary:
+		t, ok = q.leastServedOfAll()
+	case q.rules >= SpareSlots:
 		t, ok = q.leastServed(maxLoad)
-	} else {
+	default:
 		t, ok = q.leastPenalized(nowMs)
 	}
 	if ok {
@@ -138,6 +135,23 @@ func (q *queue) leastServed(maxLoad uint64) (best turn, found bool) {
 	return first, found
 }
 
+// leastServedOfAll returns the tenant in line with the earliest virtual time, even if it was stalled before
+// the queue recognized its lone consumer.
+func (q *queue) leastServedOfAll() (best turn, found bool) {
+	consider := func(t turn) {
+		if t.atMs %= stalledRank; !found || t.before(best) {
+			best, found = t, true
+		}
+	}
+	for t := range q.frontOfLine() {
+		consider(t)
+		if k, ok := q.tenants.line.Ceiling(table.Key{First: t.load, Second: stalledRank}); ok && k.First == t.load {
+			consider(turn{k.First, int64(k.Second), k.Third})
+		}
+	}
+	return best, found
+}
+
 // before orders turns by their time, then by the number of leases, and then by message.
 func (t turn) before(other turn) bool {
 	return t.atMs < other.atMs || t.atMs == other.atMs && t.key().Less(other.key())
@@ -174,9 +188,8 @@ type Schedule struct {
 	Unnamed    Share // the share of the messages without a tenant
 	// Opener is the message that was last granted to a tenant without leases, from log version [SpareSlots] on.
 	Opener uint64
-	// Overlapping is whether several jobs may be running at once, from log version [AbandonedLeases] on. The end
-	// of a first delivery sets it if a receive came during that delivery, and otherwise clears it if no other lease remains.
-	Overlapping bool
+	// Consumers decides whether the rules for hanging jobs apply.
+	Consumers Consumers
 }
 
 func (s *Schedule) digest() uint64 {
@@ -184,8 +197,8 @@ func (s *Schedule) digest() uint64 {
 	if s.Opener != 0 {
 		d = d.word(s.Opener)
 	}
-	if s.Overlapping {
-		d = d.flag(s.Overlapping)
+	if s.Consumers != (Consumers{}) {
+		d = d.word(s.Consumers.digest())
 	}
 	return uint64(d)
 }

@@ -94,8 +94,8 @@ func (q *queue) join(id tenantID, nowMs int64) {
 	})
 }
 
-// chargeGrant accounts for the lease that a tenant is about to get on a message. The parameter wary is the
-// result of [queue.mayBeHanging].
+// chargeGrant accounts for the lease that a tenant is about to get on a message. The parameter wary is as in
+// [queue.nextInTurn].
 func (q *queue) chargeGrant(id tenantID, number uint64, why grounds, wary bool, nowMs int64) {
 	all := &q.schedule
 	if q.rules >= SpareSlots && q.load(id) == 0 {
@@ -138,17 +138,12 @@ func (q *queue) chargeJob(x *message, nowMs int64) {
 	if q.forgetExpiredTenants(nowMs); !q.sharesService() || x.state != StatePending {
 		return
 	}
-	firstDelivery := x.moves == 1
-	if q.rules >= AbandonedLeases && firstDelivery {
-		// Once all other consumers hang, the last one looks like a lone consumer.
-		othersMayHang := q.schedule.Overlapping && q.leaseCount() > 1
-		q.schedule.Overlapping = x.firstReceivedMs < q.lastReceiveMs || othersMayHang
-	}
+	q.noteSettlement(x, nowMs)
 	q.changeShare(x.tenant, func(s Share, _ uint64) Share {
 		costMs := s.JobMs // A message records only when its first lease began.
 		if q.rateIsScarce(nowMs) {
 			costMs = 0
-		} else if firstDelivery {
+		} else if x.moves == 1 {
 			costMs = min(max(nowMs-x.firstReceivedMs-grantCostMs, 0), maxJobMs)
 		}
 		q.schedule.JobMs = min(costMs, 2*q.schedule.JobMs+grantCostMs)

@@ -167,7 +167,7 @@ const (
 	SparedMessages Version = 31
 
 	// AbandonedLeases exempts a lone consumer that is not a worker from the rules for hanging jobs, because it may
-	// fail a message by leaving its lease to expire; see [Schedule.Overlapping].
+	// fail a message by leaving its lease to expire; see [Consumers]. It adds [Command.WaitedMs] and [Command.MayAbandon].
 	AbandonedLeases Version = 31
 
 	// Probations lets suspects share a response once others have been acked; see [Probation].
@@ -248,6 +248,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optScope != 0 {
 		v = max(v, KeyScopes)
+	}
+	if options&(optWaited|optMayAbandon) != 0 {
+		v = max(v, AbandonedLeases)
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)

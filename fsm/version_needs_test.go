@@ -74,6 +74,8 @@ func everyCargo() []cargo {
 		{"KeepRetention", 30, []fsm.Op{fsm.OpRelease}, func(c *fsm.Command) { c.KeepRetention, c.Reason = true, "why" }},
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
+		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
+		{"MayAbandon", 31, receives, func(c *fsm.Command) { c.MayAbandon = true }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},

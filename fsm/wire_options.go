@@ -37,6 +37,8 @@ const (
 	optKeepRetention
 	optStoresVersion
 	optScope
+	optWaited
+	optMayAbandon
 
 	allOptions = 1<<iota - 1
 )
@@ -71,7 +73,8 @@ func (c *Command) options() optionSet {
 	case OpReceive, OpReceiveMany:
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
-			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState)
+			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState) |
+			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon)
 	case OpRenew:
 		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
 	case OpRelease:
@@ -152,6 +155,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optScope != 0 {
 		dst = binary.AppendUvarint(appendBool(append(dst, c.Scope.OtherKey[:]...), c.Scope.Unmarked), c.Scope.Revision)
 	}
+	if set&optWaited != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.WaitedMs))
+	}
 	return dst
 }
 
@@ -220,6 +226,10 @@ func (d *decoder) options(c *Command) {
 		copy(c.Scope.OtherKey[:], d.Fixed(len(c.Scope.OtherKey)))
 		c.Scope.Unmarked, c.Scope.Revision = d.Bool(), d.Uvarint()
 	}
+	if set&optWaited != 0 {
+		c.WaitedMs = d.Uint32()
+	}
+	c.MayAbandon = set&optMayAbandon != 0
 	d.expect(set != 0 && set == c.options())
 }
 

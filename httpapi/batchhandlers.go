@@ -142,7 +142,7 @@ func receiveBatch(c *request) *problem {
 	count := uint32(c.query.max)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
-		if c.query.given&receiveOptions != 0 || c.query.perGroup > 1 {
+		if c.hasReceiveOptions() {
 			command := c.receiveCommand(fsm.OpReceiveMany)
 			command.Count, command.MaxBytes = count, uint32(c.s.maxDeliveredBytes)
 			return c.s.delivery.ReceiveWith(ctx, command)

@@ -16,18 +16,29 @@ import (
 
 func receive(c *request) *problem {
 	return c.receiveWith(c.s.maxPayloadBytes, func(ctx context.Context) (fsm.Result, error) {
-		if c.query.given&receiveOptions != 0 {
+		if c.hasReceiveOptions() {
 			return c.s.delivery.ReceiveWith(ctx, c.receiveCommand(fsm.OpReceive))
 		}
 		return c.s.broker.Receive(ctx, c.spool, c.queue)
 	}, c.deliver)
 }
 
+// workerWaitSeconds is the length of every long poll of the workers in this project's clients, in all of their
+// releases. Nothing else in a request tells them from a program that calls a client's receive method.
+const workerWaitSeconds = 2
+
+// hasReceiveOptions reports whether a receive needs a complete command.
+func (c *request) hasReceiveOptions() bool {
+	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0
+}
+
 // receiveCommand returns a receive with the request's options.
 func (c *request) receiveCommand(op fsm.Op) fsm.Command {
+	keyedByHand := c.hasReceiveKey() && c.query.waitSeconds != workerWaitSeconds
 	return fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
+		WaitedMs: c.waitedMs, MayAbandon: keyedByHand && c.s.delivery.Rules() >= fsm.AbandonedLeases,
 	}
 }
 
@@ -62,7 +73,13 @@ func (c *request) receiveWith(maxBytes int64, tryReceive func(context.Context) (
 	}
 	result, err := attempt(false)
 	if err == nil && c.waitsAfter(&result) && c.query.waitSeconds > 0 {
-		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, attempt, deliver)
+		again := func(woken bool) (fsm.Result, error) {
+			if c.s.delivery.Rules() >= fsm.AbandonedLeases {
+				c.waitedMs = uint32(time.Since(begun).Milliseconds())
+			}
+			return attempt(woken)
+		}
+		return c.wait(begun.Add(time.Duration(c.query.waitSeconds)*time.Second), result.RetryAfterMs, again, deliver)
 	}
 	return c.finishReceive(&result, err, deliver)
 }

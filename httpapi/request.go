@@ -60,6 +60,7 @@ type request struct {
 	hasDelay     bool
 	reason       string
 	receiveKey   fsm.Fingerprint // zero if there is none
+	waitedMs     uint32          // how long a long poll has been open; 0 while the log cannot carry that
 	job          *fsm.JobOrder   // for the audit log
 	query        queryValues
 	payload      string // the body, whether it is a payload or JSON

@@ -213,6 +213,7 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	c.receiveKey, c.query.waitSeconds = command.ReceiveKey, int(planned.Wait/time.Second)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {
+		command.WaitedMs = c.waitedMs
 		return c.s.delivery.ReceiveWith(ctx, *command)
 	}, func(r *fsm.Result) error {
 		for i := range r.Deliveries {

@@ -156,7 +156,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendTrail(dst, &q.Trail)
 	}
 	if version >= 8 {
-		dst = appendUvarints(appendBool(dst, q.Schedule.Overlapping), uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
+		known := q.Schedule.Consumers
+		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.LoneFromMs))
+		dst = appendUvarints(dst, uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
 	}
 	return dst
 }
@@ -402,7 +404,8 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.Trail = d.trail()
 	}
 	if d.version >= 8 {
-		q.Schedule.Overlapping, q.Probation = d.Bool(), fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
+		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), LoneFromMs: d.Int63()}
+		q.Probation = fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
 	}
 	return q
 }

@@ -64,7 +64,7 @@ func probationMachine(t testing.TB) *fsm.Machine {
 	f.settle(fsm.OpAck, suspect)
 	f.do(fsm.Command{Op: fsm.OpRelease, Token: refused, KeepRetention: true})
 	for q := range f.m.Image().Queues() {
-		if r := q.Record(); !r.Schedule.Overlapping || r.Probation.Acks != 1 {
+		if r := q.Record(); !r.Schedule.Consumers.Several || r.Probation.Acks != 1 {
 			t.Fatalf("the queue is %+v", r)
 		}
 	}

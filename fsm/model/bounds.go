@@ -31,7 +31,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 30 && (c.KeepRetention || c.StoresVersion != 0) {
 		return false
 	}
-	if m.rules < 31 && scoped(c) {
+	if m.rules < 31 && (scoped(c) || c.WaitedMs > 0 || c.MayAbandon) {
 		return false
 	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {

@@ -37,6 +37,8 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 	if c.Op == fsm.OpReceive {
 		out.room = 1
 	}
+	seen := m.seenAtReceive(q, c, out.room)
+	out.wary = m.wary(c, seen)
 	g, bytes := grant{key: c.ReceiveKey, atMs: m.nowMs}, 0
 	for msg, waited := range m.deliveryOrder(q, c, &out) {
 		bytes += msg.size()
@@ -51,7 +53,8 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 				q.probationMs, q.acquitted = m.nowMs, 0
 			}
 		}
-		m.chargeGrant(q, c, msg, waited)
+		q.schedule.Consumers = seen
+		m.chargeGrant(q, msg, waited, out.wary)
 		if limit := q.settings.RecvRateLimit; limit.Burst > 0 {
 			q.fullAtMicros = max(q.fullAtMicros, m.nowMs*1000) + int64(limit.IntervalMicros)
 		}
@@ -86,6 +89,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 type response struct {
 	room       int // for how many more messages
 	hasSuspect bool
+	wary       bool
 }
 
 // companions returns how many other messages may share a response with a message.
@@ -167,7 +171,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2[*message, bool] {
 	next := func() (*message, bool) {
 		for {
-			head, waited := m.selected(q, m.wary(q, c), out.room == 1)
+			head, waited := m.selected(q, out.wary, out.room == 1)
 			if head != nil || !m.postponeUndeliverable(q, c) {
 				return head, waited
 			}

@@ -14,7 +14,9 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
-	if c.Op != fsm.OpRenew && c.Token.Sort == fsm.Lease {
+	if c.Op == fsm.OpRenew {
+		m.seeAnswer(q, msg)
+	} else if c.Token.Sort == fsm.Lease {
 		m.chargeJob(q, msg)
 	}
 	if c.Op != fsm.OpAck && c.Op != fsm.OpDiscard {

@@ -42,14 +42,8 @@ func (m *Model) lineUp(q *queue) {
 	}
 }
 
-// wary reports whether a receive takes unanswered leases for running jobs, as every one does before version 31.
-func (m *Model) wary(q *queue, c *fsm.Command) bool {
-	fromWorker := !c.NoFailedState && c.ReceiveKey != fsm.Fingerprint{}
-	return m.rules < 31 || fromWorker || q.schedule.Overlapping
-}
-
 // scheduled chooses among the eligible tenants' next messages, and reports whether the wait decided.
-func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited bool) {
+func (m *Model) scheduled(q *queue, eligible []*message, wary bool) (next *message, waited bool) {
 	slices.SortFunc(eligible, func(a, b *message) int {
 		return cmp.Or(cmp.Compare(q.turnMs(a), q.turnMs(b)), cmp.Compare(a.number, b.number))
 	})
@@ -76,7 +70,7 @@ func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited 
 		}
 	}
 	if m.rules >= 30 {
-		if next = q.leastServed(eligible); next != nil {
+		if next = q.leastServed(eligible, wary); next != nil {
 			return next, false
 		}
 	}
@@ -101,12 +95,12 @@ func (m *Model) scheduled(q *queue, eligible []*message) (next *message, waited 
 }
 
 // leastServed chooses among the tenants in line from version 30 on. It returns nil if none is in line.
-func (q *queue) leastServed(eligible []*message) *message {
+func (q *queue) leastServed(eligible []*message, wary bool) *message {
 	line := slices.DeleteFunc(slices.Clone(eligible), func(msg *message) bool { return !q.inLine(msg) })
 	stalled := func(tenant string) bool { return q.load(tenant) >= 2 && q.shares[tenant].Unanswered >= 2 }
 	yields := func(msg *message) bool {
 		own := msg.tenant()
-		return stalled(own) && slices.ContainsFunc(line, func(other *message) bool {
+		return wary && stalled(own) && slices.ContainsFunc(line, func(other *message) bool {
 			fewer := q.load(own) - q.load(other.tenant())
 			return fewer > 0 || fewer == 0 && !stalled(other.tenant())
 		})
@@ -128,7 +122,7 @@ func (q *queue) hasSpareSlot(tenant string) bool {
 	})
 }
 
-func (m *Model) chargeGrant(q *queue, c *fsm.Command, msg *message, waited bool) {
+func (m *Model) chargeGrant(q *queue, msg *message, waited, wary bool) {
 	if !m.schedules(q) {
 		return
 	}
@@ -147,7 +141,7 @@ func (m *Model) chargeGrant(q *queue, c *fsm.Command, msg *message, waited bool)
 		interval, now := int64(limit.IntervalMicros), m.nowMs*1000
 		all.PaceMicros = min(max(all.PaceMicros, now)+2*interval, now+500_000+2*interval*int64(3+limit.Burst))
 	}
-	if s.JoinedMs = m.nowMs; m.wary(q, c) {
+	if s.JoinedMs = m.nowMs; wary {
 		s.Unanswered = 1 + min(s.Unanswered, uint64(q.load(name)), 7)
 	} else {
 		s.Unanswered = min(s.Unanswered, uint64(q.load(name))+1)
@@ -171,14 +165,7 @@ func (m *Model) chargeJob(q *queue, msg *message) {
 	if !m.schedules(q) || msg.state != fsm.StatePending {
 		return
 	}
-	if m.rules >= 31 && msg.moves == 1 {
-		leasedToo := func(other *message) bool { return other != msg && other.state == fsm.StatePending }
-		if q.lastReceiveMs > msg.firstReceivedAtMs {
-			q.schedule.Overlapping = true
-		} else if !slices.ContainsFunc(q.messages, leasedToo) {
-			q.schedule.Overlapping = false
-		}
-	}
+	m.seeSettlement(q, msg)
 	s := q.shares[msg.tenant()]
 	var costMs int64
 	switch {

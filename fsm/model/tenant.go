@@ -61,10 +61,10 @@ func (m *Model) selected(q *queue, wary, last bool) (next *message, waited bool)
 		return nil, false
 	}
 	if m.schedules(q) {
-		next, waited = m.scheduled(q, eligible)
+		next, waited = m.scheduled(q, eligible, wary)
 		unserved := slices.DeleteFunc(eligible, func(msg *message) bool { return q.load(msg.tenant()) > 0 })
 		if m.rules >= 30 && wary && last && len(unserved) > 0 && q.load(next.tenant()) > 0 && !q.hasSpareSlot(next.tenant()) {
-			return m.scheduled(q, unserved)
+			return m.scheduled(q, unserved, wary)
 		}
 		return next, waited
 	}

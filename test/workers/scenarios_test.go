@@ -52,7 +52,7 @@ func TestWorkers(t *testing.T) {
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
-					"hanging-tenant": hangingTenant,
+					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
@@ -158,6 +158,23 @@ func hangingTenant(t *testing.T, k kind, on target) {
 	s.touch("go")
 	s.awaitIdle()
 	worker.stop()
+}
+
+// hangingFirstJob checks that the server recognizes a worker. A program that had left its first lease to expire
+// would make the same receives as these two, and would get that tenant's next message.
+func hangingFirstJob(t *testing.T, k kind, on target) {
+	const orders = 10
+	s := newSite(t, k, on.nodes, client.Settings{})
+	s.sendAs("hung", "wait 1", "wait 2")
+	s.sendAs("well", numbered(0, orders)...)
+	first := s.start("--concurrency", "1")
+	s.awaitLines("start wait", 1)
+	second := s.start("--concurrency", "1")
+	s.awaitLines("done ", orders)
+	s.touch("go")
+	s.awaitIdle()
+	first.stop()
+	second.stop()
 }
 
 // lostResponses checks that each message is processed once although responses are lost. A legacy cluster

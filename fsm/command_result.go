@@ -79,6 +79,7 @@ const (
 	CodeCoalescingNeedsTarget Code = 58 // the settings would have Coalesce without a DeadLetterQueue
 
 	CodeStalePermit Code = 59 // a document has changed since a node allowed the request; see [Permit]
+	CodeCatchingUp  Code = 60 // overdue expiries must be applied first; the command changed nothing, and should be proposed again
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

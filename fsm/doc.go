@@ -11,9 +11,9 @@
 //   - Log time never goes back. If a batch has an earlier time than the previous batch, it is applied at
 //     the previous batch's time.
 //   - Each batch cleans up a bounded amount of expired state. No result depends on how far that cleanup has
-//     progressed, because commands check expiry times themselves. There is one exception: receives clean up
-//     the expired messages and leases that they encounter, and once the receives of a batch have cleaned up
-//     10,000, they give up and return no message.
+//     progressed, because commands check expiry times themselves. A batch's commands may clean up only so
+//     much for that. Beyond it, a receive returns no message, and any other command that needs more changes
+//     nothing and returns [CodeCatchingUp], so that its node proposes it again.
 //   - A remembered deduplication key maps to exactly one message number until the key's window ends or the
 //     window setting changes. What happens to the message does not matter.
 //   - A channel's claim on a key ends only through a command from the claim's owner, or through the passing

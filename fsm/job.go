@@ -303,7 +303,7 @@ func (q *queue) pick(j *Job, n int, nowMs int64) (numbers []uint64, more bool) {
 		if number > j.AsOf.Last.Message {
 			return false
 		}
-		x, stored := q.current(x, nowMs)
+		x, stored := q.current(number, x, nowMs)
 		// A redrive that selects all states also picks leased messages, so that it can count them as skipped.
 		mine := stored && (!known || x.tenant == tenant) &&
 			(j.takes(x) || j.ToOrigin && j.State == AnyState && q.rules >= LeasedSkips)

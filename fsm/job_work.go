@@ -82,9 +82,12 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 		case ActionRecover:
 			q.recover(number, x, m.nowMs, j.RestartRetention)
 			if j.RestartRetention {
-				q.restartSuccessors(x.group, number, m.nowMs, m.nowMs, j)
+				m.restartSuccessors(q, x.group, number, m.nowMs, j)
 			}
-			j.Done++
+			if j.Done++; q.restart.pending() {
+				j.Through = number
+				return true
+			}
 		default:
 			q.remove(number, x, m.ends(EndedDiscarded))
 			q.totals.Discarded++

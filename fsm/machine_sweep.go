@@ -14,11 +14,15 @@ const (
 	leaseEnds
 	windowEnds
 	attemptWindowEnds
+	restartContinues // not an expiry, but likewise work that no result waits for; see [Restart]
 )
 
 // nextDue returns the earliest expiry in the queue. If there is no expiry, the returned time is the
 // constant [never].
 func (q *queue) nextDue() expiry {
+	if q.restart.pending() {
+		return expiry{q.restart.AtMs, restartContinues}
+	}
 	next := expiry{atMs: never}
 	if _, x, ok := q.firstToExpire(); ok {
 		next = expiry{q.expiresAtMs(x), retentionEnds}
@@ -62,25 +66,28 @@ func (q *queue) sweep(nowMs int64, limit int) int {
 			done += q.claims.popSimultaneous(limit-done) - 1
 		case attemptWindowEnds:
 			q.invocations.pop()
+		case restartContinues:
+			q.continueRestart()
 		}
 	}
 	return done
 }
 
 // sweep applies at most limit due expiries, beginning with the most overdue queues and
-// channels.
-func (m *Machine) sweep(limit int) {
+// channels. It returns what is left of the limit.
+func (m *Machine) sweep(limit int) int {
 	for limit > 0 {
 		queue, channel := m.nextDue()
 		switch {
 		case min(queue.atMs, channel.atMs) > m.nowMs:
-			return
+			return limit
 		case queue.atMs <= channel.atMs:
 			limit -= m.sweepQueue(queue.number, limit)
 		default:
 			limit -= m.sweepChannel(channel.name, limit)
 		}
 	}
+	return 0
 }
 
 // nextDue returns the queue and the channel with the earliest expiry. If there is no such queue or
@@ -127,18 +134,22 @@ func (m *Machine) sweepSpool(sp *spool, enough func() bool) {
 	if enough == nil || m.rules < SparingSweeps {
 		step, enough = never, func() bool { return false }
 	}
-	var numbers []uint64
+	for _, number := range m.overdueQueues(sp) {
+		for q, ok := m.queues.Get(number); ok && q.counted.dueMs <= m.nowMs && !enough(); q, ok = m.queues.Get(number) {
+			m.sweepQueue(number, step)
+		}
+	}
+}
+
+// overdueQueues returns the numbers of a spool's queues and topics that have an overdue expiry.
+func (m *Machine) overdueQueues(sp *spool) (numbers []uint64) {
 	m.due.Scan(func(next timed) bool {
 		if q, _ := m.queues.Get(next.number); next.atMs <= m.nowMs && q.spool == sp.name {
 			numbers = append(numbers, next.number)
 		}
 		return next.atMs <= m.nowMs
 	})
-	for _, number := range numbers {
-		for q, ok := m.queues.Get(number); ok && q.counted.dueMs <= m.nowMs && !enough(); q, ok = m.queues.Get(number) {
-			m.sweepQueue(number, step)
-		}
-	}
+	return numbers
 }
 
 // NextDueMs returns when the next expiry is due. The leader should propose a batch at or after that time,

@@ -49,34 +49,6 @@ func (q *queue) restarted(x message, restart bool) message {
 	return x
 }
 
-// restartSuccessors restarts the retention of the messages that follow the given message in its group, so
-// that their retention counts from fromMs at the earliest. j is the bulk job that is recovering the given
-// message, or nil. With a job, restartSuccessors stops after the next message that the job will recover.
-// The job calls restartSuccessors again for that message, so each message of the group is visited only
-// once.
-func (q *queue) restartSuccessors(group *Fingerprint, number uint64, fromMs, nowMs int64, j *Job) {
-	if group == nil || q.rules < ExpiryOptions {
-		return
-	}
-	for {
-		_, _, next := q.groups.members.locate(group, number)
-		if next == 0 {
-			return
-		}
-		x, ok, _ := q.live(next, nowMs)
-		if !ok {
-			continue
-		}
-		if after := x; x.firstVisible() < fromMs {
-			after.firstVisibleMs = fromMs
-			q.replace(next, x, after)
-		}
-		if number = next; j != nil && next <= j.AsOf.Last.Message && j.takes(x) {
-			return
-		}
-	}
-}
-
 // shelter lets the lease of x outlast retention, if ending it while its consumer works would break a
 // tenant's limit or a group's order, or turn finished work into a dead letter. Such a lease always has a
 // deadline, because nothing else would free the slot or the group of a dead consumer.
@@ -112,7 +84,8 @@ func (q *queue) gone(x message, nowMs int64) bool { return q.expiresAtMs(x) <= n
 
 // current returns x as it is at nowMs, even if the machine has not yet processed the end of x's lease or
 // retention. It reports false if x counts as deleted at nowMs because its retention has ended.
-func (q *queue) current(x message, nowMs int64) (message, bool) {
+func (q *queue) current(number uint64, x message, nowMs int64) (message, bool) {
+	x, _ = q.withRestart(number, x)
 	if x.leaseOver(min(nowMs, q.expiresAtMs(x)-1)) {
 		x = q.afterLease(x)
 	}
@@ -150,8 +123,12 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 	if !ok || q.rules < VisibleFirst || q.lateCount == 0 {
 		return number, x, ok
 	}
-	if x.expiresLate() {
+	switch {
+	case !x.expiresLate():
+	case q.rules < BoundedWork:
 		number, x, ok = q.firstKeptFromCreation()
+	default:
+		number, x, ok = q.messages.minUntouched()
 	}
 	first := timed{atMs: never}
 	for _, kept := range q.keptIndexes() {
@@ -167,29 +144,8 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 }
 
 // keptIndexes returns the indexes that order messages by the time at which their retention period starts.
-// Together they cover every message whose retention starts later than its creation, because the message
-// was delayed or its retention was restarted.
+// Together they cover every message that is neither untouched nor under a sheltered lease.
 func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
-
-// firstKeptFromCreation returns the lowest-numbered message whose retention starts at its creation. Every
-// "untouched" message qualifies, because it was sent without a delay and has not changed since. Among the
-// other messages, the search resumes at q.soonest, where the previous search stopped. A message that was
-// skipped once can never qualify later, because the start of its retention never moves to an earlier time.
-func (q *queue) firstKeptFromCreation() (number uint64, x message, ok bool) {
-	number, x, ok = q.messages.minUntouched()
-	q.messages.others.ascend(q.soonest, func(n uint64, y message) bool {
-		if ok && n > number {
-			return false
-		}
-		q.soonest = n
-		if y.expiresLate() {
-			return true
-		}
-		number, x, ok = n, y, true
-		return false
-	})
-	return number, x, ok
-}
 
 // drained reports whether a draining queue has no message left at nowMs.
 func (q *queue) drained(nowMs int64) bool { return q.drainsAtMs(nowMs) <= nowMs }
@@ -207,7 +163,7 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 	if q.anyFailsAtExpiry() {
 		return never
 	}
-	last := newest.createdAtMs
+	last := max(newest.createdAtMs, q.restart.FromMs)
 	for _, kept := range q.keptIndexes() {
 		if late, some := kept.Max(); some && q.rules >= VisibleFirst {
 			last = max(last, late.atMs)
@@ -228,6 +184,11 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 // expireMessage applies the end of a message's retention, and reports whether the message is still stored.
 // If the message's lease expired before its retention ended, the lease expiry is applied first.
 func (q *queue) expireMessage(number uint64, x message, nowMs int64) (message, bool) {
+	if restarted, differs := q.withRestart(number, x); differs {
+		if x = q.replace(number, x, restarted); !q.gone(x, nowMs) {
+			return x, true
+		}
+	}
 	if x.leaseOver(q.expiresAtMs(x) - 1) {
 		x = q.expireLease(number, x)
 	}

@@ -76,7 +76,7 @@ func (m *Machine) findPublishes(sp *spool, key Fingerprint, nowMs int64) (found 
 func (q *queue) found(number uint64, nowMs int64) Found {
 	x, ok := q.messages.get(number)
 	if ok {
-		x, ok = q.current(x, nowMs)
+		x, ok = q.current(number, x, nowMs)
 	}
 	if !ok {
 		return Found{Queue: q.name, MessageInfo: MessageInfo{ID: MessageID{q.number, number}}}

@@ -278,7 +278,7 @@ func (m *Machine) inspect(nowMs int64, q *Query, a *Answer) {
 	}
 	x, ok := found.messages.get(q.Token.Message)
 	if ok {
-		x, ok = found.current(x, nowMs)
+		x, ok = found.current(q.Token.Message, x, nowMs)
 	}
 	if !ok || x.moves != q.Token.Moves && !q.Follow {
 		a.Code = CodeStaleToken

@@ -28,9 +28,10 @@ type queue struct {
 	messages  messageStore
 	payloads  payloadStore
 	leases    timeline // pending messages whose lease can expire, ordered by that expiry
-	late      timeline // waiting messages that may expire late (see [message.expiresLate]), ordered by the start of retention
+	late      timeline // waiting messages that are not untouched, ordered by the start of retention
 	lateCount int      // the number of messages in any state that may expire late
-	spared    int      // the number of messages with [message.spared]
+	restart   Restart
+	spared    int // the number of messages with [message.spared]
 	// soonest is the message number at which [queue.firstKeptFromCreation] resumes its search. No
 	// lower-numbered message in messages.others has a retention that starts at its creation.
 	soonest     uint64
@@ -127,7 +128,7 @@ func (q *queue) clearMessages() {
 	q.dropCopies()
 	q.origins, q.births, q.reasons = table.New[[8]uint64, *originText](q.epoch), table.New[[4]uint64, struct{}](q.epoch), tree.NewMap[uint64, string]()
 	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch, q.rules), newKeyedLeases()
-	q.sheltered = newTimeline(q.epoch)
+	q.sheltered, q.restart = newTimeline(q.epoch), Restart{}
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
 }
 
@@ -177,6 +178,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.probation != (Probation{}) {
 		h = h.word(uint64(q.probation.SinceMs)).word(uint64(q.probation.Acks))
+	}
+	if q.restart.pending() {
+		h = h.word(q.restart.digest())
 	}
 	if q.unackedSinceMs != 0 {
 		h = h.word(uint64(q.unackedSinceMs))
@@ -304,11 +308,13 @@ func (q *queue) index(number uint64, x message) {
 		q.spared++
 	}
 	if x.expiresLate() {
-		if q.lateCount++; x.state == StateVisible {
-			q.late.Set(timed{x.firstVisible(), number})
-		}
+		q.lateCount++
 	}
 	switch x.state {
+	case StateVisible:
+		if !x.isUntouched() {
+			q.late.Set(timed{x.firstVisible(), number})
+		}
 	case StateFailed:
 		q.indexFailure(number, &x)
 		q.failedKept.Set(timed{x.firstVisible(), number})
@@ -326,11 +332,13 @@ func (q *queue) unindex(number uint64, x message) {
 		q.spared--
 	}
 	if x.expiresLate() {
-		if q.lateCount--; x.state == StateVisible {
-			q.late.Delete(timed{x.firstVisible(), number})
-		}
+		q.lateCount--
 	}
 	switch x.state {
+	case StateVisible:
+		if !x.isUntouched() {
+			q.late.Delete(timed{x.firstVisible(), number})
+		}
 	case StateFailed:
 		q.failuresLike(&x).Delete(timed{x.dueMs, number})
 		q.failedKept.Delete(timed{x.firstVisible(), number})
@@ -366,6 +374,9 @@ func (q *queue) expireLease(number uint64, x message) message {
 // message or its lease.
 func (q *queue) live(number uint64, nowMs int64) (x message, ok, noticed bool) {
 	x, ok = q.messages.get(number)
+	if restarted, differs := q.withRestart(number, x); differs {
+		x = q.replace(number, x, restarted)
+	}
 	switch {
 	case !ok:
 		return x, false, false

@@ -57,8 +57,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	if r := m.checkPatch(sp, c.Patch, q.settings); r.Code != CodeOK {
 		return r
 	}
-	redirectsSpared := q.spared > 0 && next.DeadLetterQueue != q.settings.DeadLetterQueue
-	if next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired || redirectsSpared {
+	if q.changesExpiry(next) {
 		q.sweep(m.nowMs, never) // First apply the expiries that were due under the old setting.
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
@@ -72,6 +71,12 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	q.retentionMs = retentionMs(sp, &next)
 	m.done(sp, q)
 	return Result{Queue: q.info()}
+}
+
+// changesExpiry reports whether new settings change when a stored message expires, or what becomes of it then.
+func (q *queue) changesExpiry(next Settings) bool {
+	redirectsSpared := q.spared > 0 && next.DeadLetterQueue != q.settings.DeadLetterQueue
+	return next.RetentionSeconds != q.settings.RetentionSeconds || next.DeadLetterExpired != q.settings.DeadLetterExpired || redirectsSpared
 }
 
 // checkPatch checks the settings whose validity depends on the spool or on the current settings.

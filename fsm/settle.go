@@ -83,7 +83,7 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 		visibleAtMs, restart := m.nowMs+int64(c.DelaySeconds)*1000, c.DelaySeconds > 0 || c.RestartRetention
 		q.recover(number, x, visibleAtMs, restart)
 		if restart {
-			q.restartSuccessors(x.group, number, visibleAtMs, m.nowMs, nil)
+			m.restartSuccessors(q, x.group, number, visibleAtMs, nil)
 		}
 	}
 	m.done(sp, q)

@@ -76,7 +76,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	case r.State != QueueActive && r.State != QueueDraining, !FullPatch(r.Settings).Valid(), r.NextMessage == 0, r.Settings.DeadLetterQueue == r.Name,
 		(r.Settings.DeadLetterExpired || r.Settings.Coalesce != 0) && r.Settings.DeadLetterQueue == "",
 		r.CreatedAtMs < 0, r.CreatedAtMs > b.m.nowMs, r.UnnamedGrantMs > b.m.nowMs, !r.Schedule.Unnamed.valid(b.m.nowMs), !r.Probation.valid(b.m.nowMs),
-		!r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
+		!r.Restart.valid(r.NextMessage, b.m.nowMs), !r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
 		return fmt.Errorf("queue %d has an impossible state or setting", r.Number)
 	case len(r.Jobs) > MaxJobs:
 		return fmt.Errorf("queue %d has %d jobs, but the limit is %d", r.Number, len(r.Jobs), MaxJobs)
@@ -85,7 +85,7 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
 	q.unnamedGrantMs, q.schedule, q.lastSuspect, q.unackedSinceMs = r.UnnamedGrantMs, r.Schedule, r.LastSuspect, r.UnackedSinceMs
-	q.probation = r.Probation
+	q.probation, q.restart = r.Probation, r.Restart
 	q.setMetadata(r.Metadata)
 	if !q.trail.restore(&r.Trail, r.NextMessage) {
 		return fmt.Errorf("queue %d has an impossible trail", r.Number)

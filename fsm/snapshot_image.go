@@ -75,7 +75,7 @@ func (i *Image) Read(q Query) Answer {
 }
 
 // sweep applies the due expiries, such as the end of a lease or of a message's retention, that can affect
-// a query. If the query reads only the queues that it names, sweep skips the other queues. After an
+// a query. If the query reads only one spool or the queues that it names, sweep skips the others. After an
 // outage, one queue can have millions of due expiries, and they must not delay queries about other queues.
 func (i *Image) sweep(q *Query) {
 	names := q.Names
@@ -84,7 +84,13 @@ func (i *Image) sweep(q *Query) {
 		return
 	case q.Kind == QueryQueue, q.Kind == QueryMessages, q.Kind == QueryTenants:
 		names = []string{q.Queue}
-	case q.Kind != QueryQueues, len(names) == 0:
+	case q.Kind == QueryQueues && len(names) > 0:
+	case q.Kind == QueryQueues, q.Kind == QueryStats, q.Kind == QuerySpool:
+		if sp, ok := i.m.spools.Get(q.Spool); ok {
+			i.m.sweepSpool(sp, nil)
+		}
+		return
+	default:
 		i.m.sweep(math.MaxInt)
 		return
 	}
@@ -144,7 +150,7 @@ func (s SavedQueue) Summary() QueueRecord {
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
-		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, UnackedSinceMs: q.unackedSinceMs,
+		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, UnackedSinceMs: q.unackedSinceMs,
 	}
 }
 

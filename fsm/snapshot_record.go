@@ -49,6 +49,7 @@ type QueueRecord struct {
 	UnackedSinceMs int64  // see [Stats.UnackedMs]
 	LastSuspect    uint64 // the number of the suspect that was leased last; see [Suspects]
 	Probation      Probation
+	Restart        Restart
 
 	Trail TrailRecord
 }

@@ -264,6 +264,10 @@ func (s *tenants) moveInLine(was, t *tenant) {
 
 // adoptRules puts the line into the order of a log version.
 func (s *tenants) adoptRules(rules Version) {
+	if keepsOrder := s.rules >= SpareSlots; keepsOrder {
+		s.rules = rules
+		return
+	}
 	var r tenantRow
 	records := s.records.Seek(table.Key{})
 	for name, ok := records.Next(&r); ok; name, ok = records.Next(&r) {

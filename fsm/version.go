@@ -173,6 +173,10 @@ const (
 	// Probations lets suspects share a response once others have been acked; see [Probation].
 	Probations Version = 31
 
+	// BoundedWork limits the overdue expiries that a command waits for in one log entry. It adds [CodeCatchingUp]
+	// and [Restart].
+	BoundedWork Version = 31
+
 	// Probes lets a node ask the leader whether a receive would find a message. The question enters no log.
 	Probes Version = 31
 

@@ -159,8 +159,16 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		known := q.Schedule.Consumers
 		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.LoneFromMs))
 		dst = appendUvarints(dst, uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
+		dst = appendRestart(dst, &q.Restart)
 	}
 	return dst
+}
+
+func appendRestart(dst []byte, r *fsm.Restart) []byte {
+	if dst = appendUvarints(dst, r.Last); r.Last == 0 {
+		return dst
+	}
+	return append(appendUvarints(dst, r.After, uint64(r.FromMs), uint64(r.AtMs)), r.Group[:]...)
 }
 
 // keptFrom is a flag in a message's state byte. If it is set, the record includes the time at which the
@@ -406,8 +414,17 @@ func (d *decoder) queue() fsm.QueueRecord {
 	if d.version >= 8 {
 		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), LoneFromMs: d.Int63()}
 		q.Probation = fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
+		q.Restart = d.restart()
 	}
 	return q
+}
+
+func (d *decoder) restart() (r fsm.Restart) {
+	if r.Last = d.Uvarint(); r.Last != 0 {
+		r.After, r.FromMs, r.AtMs = d.Uvarint(), d.Int63(), d.Int63()
+		copy(r.Group[:], d.Fixed(len(r.Group)))
+	}
+	return r
 }
 
 func (d *decoder) message() fsm.MessageRecord {

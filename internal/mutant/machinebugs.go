@@ -56,13 +56,16 @@ var MachineBugs = []Bug{
 	{Name: "second-failure-replaces-the-origin", Test: moves, Says: "Origin.Queue is", Edits: []Edit{{"fsm/message_origin.go", "q.rules >= FirstOrigins", disabled}}},
 	{Name: "late-renewal-counts-a-retry", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/message.go", "x.retries--", unless}}},
 
-	{Name: "recovery-saves-only-the-head", Test: "TestARestartOfRetentionCoversTheGroup", Says: "received", Edits: []Edit{{"fsm/message_retention.go", "group == nil ||", enabled}}},
+	{Name: "recovery-saves-only-the-head", Test: "TestARestartOfRetentionCoversTheGroup", Says: "received", Edits: []Edit{{"fsm/message_retention_restart.go", "group == nil ||", enabled}}},
 	{Name: "job-takes-a-later-change", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "x.change > j.AsOf.Changes", disabled}}},
 	{Name: "job-ignores-the-readers-clock", Test: auditor, Says: "uncounted message", Edits: []Edit{{"fsm/job.go", "j.State != StateDelayed ||", enabled}}},
 	{Name: "repeated-attempt-dropped", Test: likeModel, Says: "Code is 1, not", Edits: []Edit{{"fsm/send_attempts.go", "collided|c.attempt()) == 0", "OLD || BUG"}}},
 	{Name: "collision-forgotten", Test: "TestAttemptsAreStoredWhenInDoubt", Says: "stored", Edits: []Edit{{"fsm/send_attempts.go", "q.invocations.set(first, q.invocations.get(first)|collided)", unless}}},
 	{Name: "late-ack-after-a-second-receive", Test: "TestALateAckDeletesUntilTheNextReceive", Says: "code", Edits: []Edit{{"fsm/settle.go", "x.moves == c.Token.Moves+1", "(OLD || BUG)"}}},
-	{Name: "purge-depends-on-the-sweep", Test: "TestAPurgeKeepsOnlyTheQueue", Says: "stats", Edits: []Edit{{"fsm/queue_manage.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"}}},
+	{Name: "purge-depends-on-the-sweep", Test: "TestAPurgeKeepsOnlyTheQueue", Says: "stats", Edits: []Edit{
+		{"fsm/queue_manage.go", "q.sweep(m.nowMs, never)\n", "if !BUG { OLD }\n"},
+		{"fsm/machine_catchup.go", "case OpPurge:\n\t\treturn", "OLD BUG ||"},
+	}},
 	{Name: "metadata-overwritten", Test: likeModel, Says: "Code is 0, not 29", Edits: []Edit{{"fsm/queue_manage.go", "c.Metadata.Revision != q.metadata.Revision", disabled}}},
 	{Name: "first-receive-overwritten", Test: likeModel, Says: "FirstReceivedAtMs is", Edits: []Edit{{"fsm/receive.go", "cmp.Or(x.firstReceivedMs, nowMs)", "OLD; if BUG { after.firstReceivedMs = nowMs }"}}},
 	{Name: "gap-reported-as-gone", Test: "TestIDsInAGapAreNotReportedAsGone", Says: "found", Edits: []Edit{{"fsm/snapshot_succeed.go", "slices.ContainsFunc(q.gaps, inGap)", "(!BUG && OLD)"}}},

@@ -138,7 +138,21 @@ func (c *call) again(items []*Item) (open []*Item, overflow bool) {
 }
 
 func isRetried(err error) bool {
-	return err == fsm.ErrNoLeader || err == errPermitRenewed || isUndecided(err)
+	return err == fsm.ErrNoLeader || err == errPermitRenewed || err == errCatchingUp || isUndecided(err)
+}
+
+// errCatchingUp is the outcome of a command whose time ended while it waited for overdue expiries.
+const errCatchingUp fsm.NotAppliedError = "the cluster is still removing expired messages or keys, which it must do first"
+
+// awaitsExpiries reports whether the machine has put off a command with [fsm.CodeCatchingUp]. Each such command
+// gets an error that [call.again] retries. Every attempt makes progress, so no pause is needed.
+func (c *call) awaitsExpiries() (waits bool) {
+	for slot := range c.outs {
+		if c.outs[slot].Result.Code == fsm.CodeCatchingUp {
+			c.outs[slot], waits = fsm.Outcome{Err: errCatchingUp}, true
+		}
+	}
+	return waits
 }
 
 // end sets the outcome of the items to err.

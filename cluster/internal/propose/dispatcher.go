@@ -117,8 +117,9 @@ func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 		c.wait(ctx)
 		d.cfg.Requests.Exit()
 		renewed := holder != nil && c.renewPermit(ctx)
+		catchingUp := c.awaitsExpiries()
 		var overflow bool
-		if items, overflow = c.again(items); overflow || renewed {
+		if items, overflow = c.again(items); overflow || renewed || catchingUp {
 			if !hasTimeForAnother(ctx, time.Since(begun)) {
 				return
 			}

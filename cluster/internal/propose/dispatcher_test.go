@@ -215,3 +215,28 @@ func TestABundleThatFailedIsNotOfferedAgain(t *testing.T) {
 		t.Errorf("after %d offers: %+v", offers, outs)
 	}
 }
+
+func TestACommandIsRepeatedWhileTheMachineCatchesUp(t *testing.T) {
+	for attemptsNeeded, want := range map[int]error{5: nil, 50: errCatchingUp} {
+		synctest.Test(t, func(t *testing.T) {
+			n, attempts := parttest.New(t, nil), 0
+			d := NewDispatcher(DispatcherConfig{
+				Raft: n.Raft, Requests: n.Life.Requests(), LeaderWait: time.Second, Rules: func() fsm.Version { return fsm.LastVersion },
+				Offer: func(_ context.Context, items []*Item) {
+					time.Sleep(time.Second)
+					if attempts++; attempts < attemptsNeeded {
+						items[0].Resolve(fsm.Result{Code: fsm.CodeCatchingUp})
+					} else {
+						items[0].Resolve(fsm.Result{})
+					}
+				},
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			out := d.Do(ctx, &fsm.Command{Op: fsm.OpPurge, Spool: fsm.DefaultSpool, Queue: "q"}, nil)
+			if out.Err != want || out.Result.Code != fsm.CodeOK {
+				t.Errorf("after %d of %d attempts, the outcome is code %d and %v", attempts, attemptsNeeded, out.Result.Code, out.Err)
+			}
+		})
+	}
+}

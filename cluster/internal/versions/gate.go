@@ -176,6 +176,9 @@ func (g *Gate) adopt() {
 			g.cfg.Log.Debug("cannot adopt a version yet", "version", v, "error", err)
 			return
 		}
+		if g.adopted() < v { // The machine must first apply its overdue expiries, so the next round proposes again.
+			return
+		}
 		g.cfg.Log.Info("all nodes are upgraded: the cluster has adopted the new version, and rollback is no longer possible", "version", v)
 	}
 }

@@ -233,14 +233,14 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 			return nil, err
 		}
 	}
-	log := n.replica.ThrottleLog(n.store.Cache, n.raft.CommitIndex)
+	log := n.store.Outline(n.replica.ThrottleLog(n.store.Cache, n.raft.CommitIndex))
 	machine := n.replica.ForRaft(replica.RaftConfig{
 		View: n.raft, Snapshots: n.store.Snapshots.List, OnRemoved: n.membership.OnRemoved, OnConfiguration: n.noticed.OnEnded,
 	})
 	if wrap := n.cfg.tuning.wrapFSM; wrap != nil {
 		machine = wrap(machine)
 	}
-	r, err := raft.NewRaft(conf, meteredFSM{machine, &n.meter}, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), n.transport)
+	r, err := raft.NewRaft(conf, meteredFSM{machine, &n.meter}, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), notifying{n.transport, log.End})
 	if failed := n.replica.Err(); storage.OfLaterVersion(failed) {
 		err = failed
 	} else if failed != nil {
@@ -257,6 +257,18 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 		electNow(r)
 	}
 	return r, nil
+}
+
+// notifying is a transport that reports when Raft has loaded its state. Raft installs its heartbeat handler at that
+// moment, before it starts the goroutines that apply and replicate entries.
+type notifying struct {
+	*peer.Transport
+	loaded func()
+}
+
+func (t notifying) SetHeartbeatHandler(handler func(raft.RPC)) {
+	t.loaded()
+	t.Transport.SetHeartbeatHandler(handler)
 }
 
 // electNow makes the only member of a cluster start its election without waiting for a leader's heartbeat.

@@ -55,6 +55,8 @@ type checkedLog struct {
 	Bytes   atomic.Int64 // the total size of the entries after the snapshot that was loaded at startup; later snapshots do not reduce it
 	Entries atomic.Int64
 	sizes   logSizes
+
+	verified commandRuns // see [Outline]
 }
 
 // IsMonotonic implements raft.MonotonicLogStore. It returns true, so that Raft empties the log when it
@@ -483,6 +485,7 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 			return err
 		}
 		s.count(i, i, int64(len(l.Data))+logOverheadBytes)
+		s.verified.add(&l)
 	}
 	return nil
 }

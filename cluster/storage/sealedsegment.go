@@ -13,6 +13,7 @@ import (
 // write.
 type segmentFiler struct {
 	*segment.Filer
+	files  types.VFS
 	staged *stagedEntries
 	lost   *lostSegments
 }
@@ -29,7 +30,7 @@ type lostSegments struct {
 
 // Open implements types.SegmentFiler. The WAL calls it only at startup, for the oldest segment first.
 func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) {
-	r, err := f.Filer.Open(info)
+	r, err := f.openSealed(info)
 	switch {
 	case err == nil:
 		return r, nil
@@ -38,6 +39,17 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 	}
 	f.lost.last = info.MaxIndex
 	return gap{}, nil
+}
+
+// openSealed lets the library check a segment's header, and then opens the file for a [sealedReader].
+func (f segmentFiler) openSealed(info types.SegmentInfo) (types.SegmentReader, error) {
+	checked, err := f.Filer.Open(info)
+	if err != nil {
+		return nil, err
+	}
+	defer checked.Close()
+	file, err := f.files.OpenReader(f.lost.dir, segment.FileName(info))
+	return sealedReader{file, info}, err
 }
 
 // gap is an empty segment that stands in for a sealed segment that cannot be opened, but whose entries the

@@ -278,7 +278,7 @@ func openWAL(path string, t Tuning, late *lateFlush, mark *logMark, covered uint
 	filer := segment.NewFiler(path, files)
 	list := &segmentList{path: filepath.Join(path, metadb.FileName), filer: filer, tail: tailKeeper{path, files, mark, covered}, late: late}
 	staged, lost := new(stagedEntries), &lostSegments{dir: path, covered: covered}
-	w, err := wal.Open(path, wal.WithSegmentSize(t.Segment), wal.WithLogger(hlog.Named("wal")), wal.WithSegmentFiler(segmentFiler{filer, staged, lost}), wal.WithMetaStore(list))
+	w, err := wal.Open(path, wal.WithSegmentSize(t.Segment), wal.WithLogger(hlog.Named("wal")), wal.WithSegmentFiler(segmentFiler{filer, files, staged, lost}), wal.WithMetaStore(list))
 	if err != nil {
 		list.Close()
 		return nil, err

@@ -81,7 +81,7 @@ func topicsToHold(all, waiting []declaration, causes []error) *heldTopics {
 		if i := slices.IndexFunc(file.topic.subscriptions, func(s fsm.Subscriber) bool { return missing[s.Queue] != nil }); i >= 0 {
 			queue := file.topic.subscriptions[i].Queue
 			held[file.name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v; "+
-				"remove that cause, or remove the file and restart this node", queue, missing[queue]))
+				"remove that cause, or remove the queue's file and its subscription, and restart this node", queue, missing[queue]))
 		}
 	}
 	return held.orNil()

@@ -77,7 +77,7 @@ func parse(args []string) (*options, error) {
 	only := f.String("systems", "", "`names` of the systems to measure, out of spoolraft,nats,rabbitmq,kafka,baseline (default all that are available)")
 	names := f.String("rows", rowNames(), "`names` of the rows to measure")
 	f.IntVar(&o.rounds, "rounds", 5, "number of rounds")
-	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless the queue runs empty or the disk nearly full")
+	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless it fills and drains a fixed backlog or the disk is nearly full")
 	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
 	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the rows batch1k and batch16k")
@@ -93,7 +93,7 @@ func parse(args []string) (*options, error) {
 		return nil
 	})
 	var custom []trial
-	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,batches=5000,memory=1GiB,lazy=true or workload=paced,batch=1,rate=500; repeatable", func(text string) error {
+	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,batches=5000,memory=1GiB,lazy=true or workload=paced,batch=1,rate=500 or workload=jobs,rate=500,idle=100; repeatable", func(text string) error {
 		t, err := parseTrial(text)
 		custom = append(custom, t)
 		return err
@@ -168,6 +168,8 @@ func parseTrial(text string) (t trial, err error) {
 			t.batches, err = strconv.Atoi(value)
 		case "rate":
 			t.rate, err = strconv.Atoi(value)
+		case "idle":
+			t.idle, err = strconv.Atoi(value)
 		case "memory":
 			t.Memory = value
 		case "lazy":
@@ -196,8 +198,14 @@ func parseTrial(text string) (t trial, err error) {
 	if t.batches < 0 || t.batches > 0 && !t.workload.batched() {
 		return t, errors.New("batches must not be negative, and only the workloads fill, drain and paced take it")
 	}
-	if t.rate < 0 || (t.workload == paced) != (t.rate > 0) {
-		return t, errors.New("the workload paced needs a positive rate, and the others take none")
+	if t.workload == drain && t.batches == 0 {
+		return t, errors.New("the workload drain needs a number of batches, so that every system starts from the same backlog")
+	}
+	if t.rate < 0 || t.workload.hasFixedRate() != (t.rate > 0) {
+		return t, errors.New("the workloads paced and jobs need a positive rate, and the others take none")
+	}
+	if t.idle < 0 || t.idle > 0 && t.workload != jobs {
+		return t, errors.New("idle must not be negative, and only the workload jobs takes it")
 	}
 	if t.size*t.batch > load.PoolSize {
 		return t, fmt.Errorf("a batch must not exceed %d MiB", load.PoolSize>>20)

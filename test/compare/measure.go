@@ -16,14 +16,15 @@ import (
 const (
 	smallRate       = 200 // sends per second in the mixed workload
 	openLoopClients = 256
-	minFreeDisk     = 3 << 30 // sending ends early below this, before spoolraft would reject messages
+	backlogTimeout  = time.Hour // replaces the duration of a trial with a fixed number of batches
+	minFreeDisk     = 3 << 30   // sending ends early below this, before spoolraft would reject messages
 )
 
 // faults holds the signal that the leader gets in a failover workload.
 var faults = map[workload]os.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGSTOP}
 
 // operations holds the operation of each workload that does not use system.Send.
-var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, paced: system.Fill, drain: system.Drain, kill: system.Resend, freeze: system.Resend}
+var operations = map[workload]system.Operation{cycle: system.Cycle, fill: system.Fill, paced: system.Fill, drain: system.Drain, jobs: system.Job, kill: system.Resend, freeze: system.Resend}
 
 // sample is the result of measuring one trial (a workload with its parameters) once on one system.
 type sample struct {
@@ -159,6 +160,8 @@ func (m *measurement) run(ctx context.Context, first sample) (s sample, err erro
 		s, err = m.runFailover(ctx)
 	case fill, drain, paced:
 		s, err = m.runBatches(ctx, first)
+	case jobs:
+		s, err = m.runJobs(ctx)
 	default:
 		s, err = m.runSingle(ctx, first)
 	}
@@ -182,16 +185,21 @@ func (m *measurement) runSingle(ctx context.Context, full sample) (s sample, err
 	return m.runWithCost(ctx, clients)
 }
 
-// runBatches fills the cluster's only queue, or drains it until it is empty or the time is up.
+// runBatches fills the cluster's only queue, or drains it until it is empty.
 func (m *measurement) runBatches(ctx context.Context, filled sample) (s sample, err error) {
 	q := system.Queue{Name: "batches", Operation: operations[m.workload], Batch: m.batch}
-	m.plan.Limit = m.batches
+	if m.batches > 0 {
+		m.plan.Limit, m.plan.Duration = m.batches, backlogTimeout
+	}
 	if m.workload == paced {
 		m.plan.Rate = float64(m.rate) / float64(m.batch)
 		m.plan.Warmup *= 5 // Otherwise the p99 would measure how a cold JVM catches up.
 	}
 	if m.workload == drain {
-		m.plan.Warmup, m.plan.Limit = 0, filled.Succeeded
+		if filled.Succeeded != m.batches {
+			return s, fmt.Errorf("the fill stored only %d of %d batches, so its drain cannot be compared", filled.Succeeded, m.batches)
+		}
+		m.plan.Warmup = 0
 	} else if _, err := m.cluster.Create(ctx, q); err != nil {
 		return s, err
 	}

@@ -111,6 +111,7 @@ func (r *report) print(w io.Writer) {
 	r.table(w, "Filling a queue", fill, throughput...)
 	r.table(w, "Draining it (writes and peak memory include the fill)", drain, throughput...)
 	r.table(w, "Open-loop latency at a fixed rate", paced, append([]column{p50, p99}, costs...)...)
+	r.table(w, "Time from a send to the start of its handler", jobs, append([]column{p50, p99}, costs...)...)
 	r.table(w, "Longest gap in sends after SIGKILL of the leader", kill, gap)
 	r.table(w, "Longest gap in sends after SIGSTOP of the leader", freeze, gap)
 	r.table(w, "Sends with all clients at the leader", atLeader, rate, ratio, gain)
@@ -165,10 +166,13 @@ func (t trial) conditions() string {
 		text += fmt.Sprintf(", batches of %d", t.batch)
 	}
 	if t.batches > 0 {
-		text += fmt.Sprintf(", at most %d batches", t.batches)
+		text += fmt.Sprintf(", %d batches", t.batches)
 	}
 	if t.rate > 0 {
 		text += fmt.Sprintf(", %d per second", t.rate)
+	}
+	if t.idle > 0 {
+		text += fmt.Sprintf(", %d idle consumers", t.idle)
 	}
 	if t.Memory != "" {
 		text += ", --memory " + t.Memory

@@ -21,11 +21,12 @@ const (
 	fill     workload = "fill"    // like send, with batches
 	drain    workload = "drain"   // batches of receives and acks, which empty the queue after fill
 	paced    workload = "paced"   // like fill, in an open loop at the same rate for all systems
+	jobs     workload = "jobs"    // single sends at a fixed rate, timed until their handlers start, beside idle consumers
 	kill     workload = "kill"    // sends through the followers, while the leader gets SIGKILL
 	freeze   workload = "freeze"  // like kill, but the leader gets SIGSTOP
 )
 
-var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, paced, kill, freeze}
+var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, paced, jobs, kill, freeze}
 
 // prerequisites maps a workload to the workload that must be measured before it on the same cluster. For
 // example, halfLoad runs at half of the rate that send measured, and drain consumes the messages that fill
@@ -33,6 +34,8 @@ var workloads = []workload{send, cycle, atLeader, halfLoad, mixed, fill, drain, 
 var prerequisites = map[workload]workload{atLeader: send, halfLoad: send, drain: fill}
 
 func (w workload) batched() bool { return w == fill || w == drain || w == paced }
+
+func (w workload) hasFixedRate() bool { return w == paced || w == jobs }
 
 // trial is a workload with its parameters.
 type trial struct {
@@ -42,15 +45,12 @@ type trial struct {
 	clients  int
 	json     bool // payloads are order events instead of random bytes
 	batch    int  // messages per operation, if the workload is batched
-	batches  int  // if not 0, the most batches that are sent
-	rate     int  // messages per second, if the workload is paced
-	onlyOurs bool // for other systems, the trial would repeat another one
+	batches  int  // if not 0, a fill sends this many batches however long it takes, and a drain consumes them all
+	rate     int  // messages per second, if the workload has a fixed rate
+	idle     int  // in the workload jobs, the consumers that wait at another queue
 }
 
 func (t trial) runsOn(s system.System) bool {
-	if t.onlyOurs {
-		return s.Ours
-	}
 	return s.Omits == nil || !s.Omits(t.Setting, operations[t.workload])
 }
 
@@ -83,17 +83,17 @@ var (
 	tight    = system.Setting{Memory: "512MiB"}
 )
 
-// The chart shows these trials and their fills.
+// The chart shows these trials and their fills. Their backlogs exceed spoolraft's memory.
 var (
-	batch1k  = trial{Setting: roomy, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100}
-	batch16k = trial{Setting: roomy, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10}
+	batch1k  = trial{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 6000}
+	batch16k = trial{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 6000}
 )
 
 var rows = []row{
 	{"batch1k", []trial{batch1k}},
 	{"batch16k", []trial{batch16k}},
-	{"batch1k-512m", []trial{{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, onlyOurs: true}}},
-	{"batch1k-random", []trial{{Setting: roomy, workload: drain, size: 1 << 10, clients: 16, batch: 100}}},
+	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 6000}}},
+	{"jobs", []trial{{Setting: roomy, workload: jobs, size: smallPayload, clients: 64, rate: 500, idle: 2000}}},
 	// In 30 seconds, this sends about as many incompressible bytes as a node has memory, which forces snapshots and spills.
 	{"paced", []trial{{Setting: tight, workload: paced, size: 16 << 10, clients: 32, batch: 10, rate: 1000}}},
 	{"64k", []trial{{Setting: roomy, workload: send, size: 64 << 10, json: true, clients: 64}}},
@@ -162,12 +162,12 @@ func complete(selected []trial) (all []trial) {
 
 // shares reports whether two trials can use the same cluster. Trials with large payloads or batches leave
 // behind snapshot and compaction work, which would slow down an unrelated trial. A failover trial never
-// shares its cluster, because it leaves only two nodes running.
+// shares its cluster, because it leaves only two nodes running. Nor does a trial of jobs, whose long polls outlast it.
 func (t trial) shares(other trial) bool {
 	switch {
 	case t.workload.batched() || other.workload.batched():
 		return t.as(fill) == other.as(fill)
-	case faults[t.workload] != nil || faults[other.workload] != nil:
+	case faults[t.workload] != nil || faults[other.workload] != nil, t.workload == jobs || other.workload == jobs:
 		return false
 	}
 	return t.Setting == other.Setting && t.size == other.size && t.json == other.json

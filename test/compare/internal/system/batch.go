@@ -2,6 +2,7 @@ package system
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/spoolraft/spoolraft/test/compare/internal/load"
@@ -31,29 +32,42 @@ func (s *session) fill(queueURL string, q Queue) load.Client {
 }
 
 func (s *session) drain(queueURL, spoolURL string, q Queue) load.Client {
-	var body []byte
 	return func(string, []byte) error {
 		for left := q.Batch; left > 0; {
-			if err := s.do("POST", fmt.Sprint(queueURL, "/recv-batch?waitSeconds=5&max=", left), nil, 200, "Accept", batchType); err != nil {
+			count, err := s.consume(fmt.Sprint(queueURL, "/recv-batch?waitSeconds=5&max=", left), spoolURL, func([]byte) {})
+			if err != nil {
 				return err
 			}
-			deliveries, count := openBatch(s.response.Body())
-			body = startBatch(body, settlementKind, count)
-			for range count {
-				delivery := deliveries.text()
-				delivery.number() // the first half of the id
-				delivery.number() // the second half
-				delivery.number() // the retries
-				delivery.number() // the lease's expiry
-				body = appendItem(body, []byte{ackOperation}, delivery.text())
-			}
-			if err := s.postBatch(spoolURL+"/settle-batch", body, count, 204); err != nil {
-				return err
+			if count == 0 {
+				return fmt.Errorf("%d messages did not arrive", left)
 			}
 			left -= count
 		}
 		return nil
 	}
+}
+
+// consume receives one batch, which may be empty, passes its payloads to handle, and acks its messages.
+func (s *session) consume(receiveURL, spoolURL string, handle func(payload []byte)) (count int, err error) {
+	err = s.do("POST", receiveURL, nil, 200, "Accept", batchType)
+	if errors.Is(err, errStatus) && s.response.StatusCode() == 204 {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	deliveries, count := openBatch(s.response.Body())
+	s.acks = startBatch(s.acks, settlementKind, count)
+	for range count {
+		delivery := deliveries.text()
+		delivery.number() // the first half of the id
+		delivery.number() // the second half
+		delivery.number() // the retries
+		delivery.number() // the lease's expiry
+		s.acks = appendItem(s.acks, []byte{ackOperation}, delivery.text())
+		handle(delivery)
+	}
+	return count, s.postBatch(spoolURL+"/settle-batch", s.acks, count, 204)
 }
 
 // postBatch sends a batch of count items, and checks the status of each.

@@ -67,6 +67,7 @@ type jetStream struct{ site *Site }
 
 const (
 	consumerName = "workers"
+	mostWorkers  = 1 << 16 // By default, a consumer refuses more than 512 waiting requests.
 	// NATS never responds to a publish that went to a dead leader, so the client can retry only after a
 	// timeout. resendTimeout is short, so that the client retries soon.
 	resendTimeout = 100 * time.Millisecond
@@ -91,7 +92,7 @@ func (c jetStream) dial(ctx context.Context, node int) (jetstream.JetStream, err
 
 func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) {
 	config := jetstream.StreamConfig{Name: q.Name, Replicas: Nodes, Storage: jetstream.FileStorage, Duplicates: dedupWindow}
-	consumed := q.Operation == Cycle || q.Operation == Fill
+	consumed := q.Operation == Cycle || q.Operation == Fill || q.Operation == Job
 	if consumed {
 		config.Retention = jetstream.WorkQueuePolicy
 	}
@@ -118,7 +119,7 @@ func (c jetStream) Create(ctx context.Context, q Queue) (leader int, err error) 
 		if leader, err = nodeNumber(info.Cluster.Leader); err != nil || !consumed {
 			return err
 		}
-		_, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: consumerName, AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1})
+		_, err = stream.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: consumerName, AckPolicy: jetstream.AckExplicitPolicy, MaxAckPending: -1, MaxWaiting: mostWorkers})
 		return err
 	})
 	return leader, err
@@ -135,7 +136,35 @@ func (c jetStream) Connect(ctx context.Context, q Queue, node int) (load.Client,
 			return nil, err
 		}
 	}
-	return []load.Client{Send: client.send, Resend: client.resend, Cycle: client.cycle, Fill: client.fill, Drain: client.drain}[q.Operation], nil
+	return []load.Client{Send: client.send, Resend: client.resend, Cycle: client.cycle, Fill: client.fill, Drain: client.drain, Job: client.send}[q.Operation], nil
+}
+
+func (c jetStream) Worker(ctx context.Context, q Queue, node int, handle func([]byte)) (func() error, error) {
+	js, err := c.dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	consumer, err := js.Consumer(ctx, q.Name, consumerName)
+	if err != nil {
+		return nil, err
+	}
+	messages, err := consumer.Messages(jetstream.PullMaxMessages(WorkerSlots))
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, messages.Stop)
+	return func() error {
+		for {
+			message, err := messages.Next()
+			if err != nil {
+				return err
+			}
+			handle(message.Data())
+			if err := message.Ack(); err != nil {
+				return err
+			}
+		}
+	}, nil
 }
 
 func (c jetStream) Delete(ctx context.Context, q Queue) error {

@@ -247,6 +247,26 @@ func (c *rabbitMQ) consumer(ctx context.Context, channel *amqp.Channel, q Queue)
 	}
 }
 
+func (c *rabbitMQ) Worker(ctx context.Context, q Queue, node int, handle func([]byte)) (func() error, error) {
+	channel, err := c.dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	if err := channel.Qos(WorkerSlots, 0, false); err != nil {
+		return nil, err
+	}
+	deliveries, err := channel.Consume(q.Name, "", false, false, false, false, nil)
+	return func() error {
+		for d := range deliveries {
+			handle(d.Body)
+			if err := d.Ack(false); err != nil {
+				return err
+			}
+		}
+		return amqp.ErrClosed
+	}, err
+}
+
 func (c *rabbitMQ) Delete(ctx context.Context, q Queue) error {
 	ctx, disconnect := context.WithCancel(ctx)
 	defer disconnect()

@@ -16,7 +16,7 @@ import (
 
 // Spoolraft runs a spoolraft binary with its default settings and any further flags.
 func Spoolraft(name, binary string, flags []string) System {
-	return System{Name: name, Ours: true, Start: func(ctx context.Context, s *Site) (Cluster, error) {
+	return System{Name: name, Start: func(ctx context.Context, s *Site) (Cluster, error) {
 		c := &spoolraft{site: s, http: &fasthttp.Client{TLSConfig: s.clientTLS, MaxConnsPerHost: 1 << 16, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout}}
 		var seeds []string
 		for _, a := range s.nodes {
@@ -111,6 +111,19 @@ func (c *spoolraft) Connect(_ context.Context, q Queue, node int) (load.Client, 
 	}, nil
 }
 
+func (c *spoolraft) Worker(ctx context.Context, q Queue, node int, handle func([]byte)) (func() error, error) {
+	s := c.session()
+	poll := fmt.Sprint(c.queueURL(node, q), "/recv-batch?waitSeconds=20&max=", WorkerSlots)
+	return func() error {
+		for ctx.Err() == nil {
+			if _, err := s.consume(poll, c.urls[node]+spoolPath, handle); err != nil {
+				return err
+			}
+		}
+		return ctx.Err()
+	}, nil
+}
+
 func (c *spoolraft) Delete(_ context.Context, q Queue) error {
 	return c.session().do("DELETE", c.queueURL(0, q)+"?mode=force", nil, 202)
 }
@@ -141,6 +154,7 @@ type session struct {
 	http     *fasthttp.Client
 	request  fasthttp.Request
 	response fasthttp.Response
+	acks     []byte // the body of the last batch of acks, whose memory the next one reuses
 }
 
 func (c *spoolraft) session() *session { return &session{http: c.http} }

@@ -15,7 +15,7 @@ import (
 const Nodes = 3
 
 const (
-	dedupWindow    = 2 * time.Minute // long enough that no key expires while a queue is filled and then drained
+	dedupWindow    = 2 * time.Minute // NATS's default
 	requestTimeout = 30 * time.Second
 	startTimeout   = 3 * time.Minute
 )
@@ -32,7 +32,6 @@ type Setting struct {
 // System is a program to measure.
 type System struct {
 	Name  string
-	Ours  bool // whether the system is a spoolraft binary
 	Start func(context.Context, *Site) (Cluster, error)
 	Omits func(Setting, Operation) bool // reports what cannot be measured on this system; may be nil
 }
@@ -46,6 +45,7 @@ const (
 	Cycle            // a send, a receive and an ack
 	Fill             // sends the payload as a batch of equal parts, each with a key of its own
 	Drain            // receives and acks as many messages as Fill sends
+	Job              // like Send, to a queue that workers consume
 )
 
 // Queue describes a queue, stream or topic with three replicas and a deduplication window.
@@ -77,6 +77,16 @@ type Cluster interface {
 	Delete(ctx context.Context, q Queue) error
 	// Usage returns the resources, such as CPU time, that all nodes have used since they started.
 	Usage() (Usage, error)
+}
+
+// WorkerSlots is the most messages that a worker holds at a time.
+const WorkerSlots = 10
+
+// Working is a [Cluster] that supports the operation [Job].
+type Working interface {
+	// Worker connects a consumer to one node. The function that it returns passes each payload to handle and then
+	// acks its message. That function returns only after a failure, which includes the end of ctx.
+	Worker(ctx context.Context, q Queue, node int, handle func(payload []byte)) (run func() error, err error)
 }
 
 func nodeName(node int) string { return fmt.Sprint("n", node+1) }

@@ -22,7 +22,11 @@ type benchResult struct {
 	Operations, Missed  int64
 	OperationsPerSecond float64
 	Failures            map[string]int64
-	Timeline            []struct{ Second, MessagesPerSecond, P99Ms float64 }
+	Latencies           []struct {
+		Name                string
+		P50Ms, P99Ms, MaxMs float64
+	}
+	Timeline []struct{ Second, MessagesPerSecond, P99Ms, OnceBegunP99Ms float64 }
 }
 
 // bench runs "spoolraft bench cycle" on the nodes that never restart, because it does not fail over.

@@ -101,6 +101,9 @@ func (y *cycle) runBench(r *recorder, queue string, rate float64) benchResult {
 		y.t.Error(err)
 	}
 	r.addLatencies(result)
+	for _, l := range result.Latencies {
+		y.t.Logf("cycle %d: %s: %s: p50 %.1f ms, p99 %.1f ms, slowest %.1f ms", y.number, queue, l.Name, l.P50Ms, l.P99Ms, l.MaxMs)
+	}
 	y.checkCarried(queue, result.Operations, rate*cycleTime.Seconds())
 	return result
 }

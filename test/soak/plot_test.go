@@ -33,10 +33,11 @@ func (r *recorder) plot() []byte {
 </style>
 <rect class="page" width="100%%" height="100%%" rx="6"/>
 <text x="%d" y="%d" text-anchor="end"><tspan class="n1">n1</tspan>, <tspan class="n2">n2</tspan> and <tspan class="n3">n3, which restarts</tspan></text>
-`, left+plotWidth+30, 3*panelHeight+20, left+plotWidth, top-12)
+`, left+plotWidth+30, 4*panelHeight+20, left+plotWidth, top-12)
 	r.panel(&svg, 0, fmt.Sprintf("Resident memory in MiB, with a limit of %d", memoryMiB), resident)
 	r.panel(&svg, 1, "Disk use in MiB", disk)
-	r.panel(&svg, 2, "Each second's p99 latency in ms, to send, receive and acknowledge", latency)
+	r.panel(&svg, 2, "Each second's p99 in ms to send, receive and acknowledge, from when the operation began", ownTime)
+	r.panel(&svg, 3, "The same from when it was due, which includes the load generator's lateness", latency)
 	svg.WriteString("</svg>\n")
 	return svg.Bytes()
 }

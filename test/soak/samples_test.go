@@ -36,6 +36,7 @@ const (
 	descriptors measure = "descriptors"
 	series      measure = "series"
 	latency     measure = "p99_ms"
+	ownTime     measure = "once_begun_p99_ms"
 )
 
 const (
@@ -232,7 +233,9 @@ func (r *recorder) add(l line, at time.Time, value float64) {
 func (r *recorder) addLatencies(result benchResult) {
 	for _, p := range result.Timeline {
 		if p.MessagesPerSecond > 0 { // A second in which nothing finished has no latency.
-			r.add(line{"cluster", latency}, result.StartedAt.Add(time.Duration(p.Second*float64(time.Second))), p.P99Ms)
+			at := result.StartedAt.Add(time.Duration(p.Second * float64(time.Second)))
+			r.add(line{"cluster", latency}, at, p.P99Ms)
+			r.add(line{"cluster", ownTime}, at, p.OnceBegunP99Ms)
 		}
 	}
 }

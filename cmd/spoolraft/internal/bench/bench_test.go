@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -131,6 +132,9 @@ func TestOpenLoopLatencyIncludesAStall(t *testing.T) {
 		near(t, "p90, with a hundred above", due.P90Ms, 1000-100*9)
 		near(t, "p99 of operations once begun", begun.P99Ms, 1)
 		near(t, "the maximum of operations once begun", begun.MaxMs, 1000)
+		if !slices.ContainsFunc(r.Timeline, func(p Point) bool { return p.P99Ms > 500 && p.OnceBegunP99Ms == 1 }) {
+			t.Errorf("no second shows late operations that were quick once begun: %+v", r.Timeline)
+		}
 	})
 	synctest.Test(t, func(t *testing.T) {
 		f := stalling()

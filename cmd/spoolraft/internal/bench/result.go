@@ -60,6 +60,8 @@ type Point struct {
 	P99Ms             float64 `json:"p99Ms"`
 	MaxMs             float64 `json:"maxMs"`
 	Failures          int64   `json:"failures"`
+	// OnceBegunP99Ms leaves out the time by which operations began late. Only a run at a fixed rate has it.
+	OnceBegunP99Ms float64 `json:"onceBegunP99Ms,omitempty"`
 }
 
 func millis(micros int64) float64 { return float64(micros) / 1000 }

@@ -59,10 +59,14 @@ func (w *watch) gather() {
 		return
 	}
 	h := w.second.latencies[0]
-	w.timeline = append(w.timeline, Point{
+	point := Point{
 		Second: now.Sub(w.run.from).Seconds(), MessagesPerSecond: float64(w.second.messages) / took,
 		P50Ms: millis(h.ValueAtPercentile(50)), P99Ms: millis(h.ValueAtPercentile(99)), MaxMs: millis(h.Max()), Failures: w.second.failed(),
-	})
+	}
+	if w.run.hasUncorrected() {
+		point.OnceBegunP99Ms = millis(w.second.latencies[len(series[w.run.config.Mode])].ValueAtPercentile(99))
+	}
+	w.timeline = append(w.timeline, point)
 }
 
 func (w *watch) reportProgress() {

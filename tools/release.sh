@@ -12,17 +12,11 @@ package_version=$(sed -n 's/^__version__ = "\(.*\)"$/\1/p' clients/python/src/sp
 
 need() { go run ./internal/testtool/need "$@"; }
 
-# require_line exits unless a file has the line that states the version.
-require_line() {
-  grep -qFx "$2" "$1" || { echo "Nothing was built, because $1 lacks the line: $2" >&2 && exit 1; }
-}
-if [ $# -gt 0 ]; then
-  require_line deploy/helm/Chart.yaml "version: $version"
-  require_line clients/python/src/spoolraft/__init__.py "__version__ = \"$version\""
+# A test checks that the server, the other clients and the chart state the same version as the Python package.
+if [ $# -gt 0 ] && [ "$version" != "$package_version" ]; then
+  echo "Nothing was built, because the source has the version $package_version, not $version." >&2
+  exit 1
 fi
-for manifest in package.json clients/typescript/package.json; do
-  require_line "$manifest" "  \"version\": \"$package_version\","
-done
 
 rm -rf dist out/image
 mkdir -p dist out/image/data

@@ -31,13 +31,12 @@ func (r Release) paths(t *testing.T, places ...string) []string {
 
 func TestReleasesAreDocumented(t *testing.T) {
 	for _, r := range All() {
-		for path, want := range map[string]string{
-			"CHANGELOG.md":                fmt.Sprintf("## %s (", r.Name),
-			"docs/operations/upgrades.md": fmt.Sprintf("| %s | %d | %d |", r.Name, r.LogVersion, r.SnapshotVersion),
-		} {
-			if !strings.Contains(current(t, path), "\n"+want) {
-				t.Errorf("%s needs a line that starts with %q", path, want)
-			}
+		row := regexp.MustCompile(fmt.Sprintf(`\n\| ([0-9.]+) \| %s\w* \| %d \| %d \|`, r.Commit[:7], r.LogVersion, r.SnapshotVersion))
+		found := row.FindStringSubmatch(current(t, "docs/operations/upgrades.md"))
+		if found == nil {
+			t.Errorf("docs/operations/upgrades.md needs a row that matches %s", row)
+		} else if heading := "## " + found[1] + " (2"; !strings.Contains(current(t, "CHANGELOG.md"), "\n"+heading) {
+			t.Errorf("CHANGELOG.md needs a heading with the version %s and its date", found[1])
 		}
 	}
 }

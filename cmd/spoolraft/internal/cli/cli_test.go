@@ -278,7 +278,7 @@ func TestVersion(t *testing.T) {
 	}
 	got := runAlone("", []string{"version", "--json"})
 	var v struct{ Version, Go string }
-	if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || !strings.HasPrefix(v.Go, "go1.") {
+	if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || v.Version != Version || !strings.HasPrefix(v.Go, "go1.") {
 		t.Errorf("version printed %q (%v)", got.stdout, err)
 	}
 }

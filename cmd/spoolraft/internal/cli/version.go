@@ -15,16 +15,15 @@ type buildInfo struct {
 	Go      string `json:"go"`
 }
 
-// Version returns the version of this binary.
-func Version() string { return readBuildInfo().Version }
+// Version is the release that this source is, or that it leads to. The clients and the chart state it too.
+const Version = "0.7.0"
 
 func readBuildInfo() buildInfo {
-	b := buildInfo{Version: "unknown", Go: runtime.Version()}
+	b := buildInfo{Version: Version, Go: runtime.Version()}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
 	}
-	b.Version = info.Main.Version
 	modified := false
 	for _, s := range info.Settings {
 		switch s.Key {

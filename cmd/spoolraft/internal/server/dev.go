@@ -218,7 +218,7 @@ func (c devConfig) start(ctx context.Context, listeners []apiListeners, data str
 			Expect:     len(listeners),
 			Memory:     memory,
 			Logger:     logger.With("node", id),
-		}, api: httpapi.Config{AnyKey: true, SQS: sqs, Version: cli.Version(), MaxConnections: connectionsAllowed(0, limit.Size, false) / len(listeners)}, injector: injector, queues: queues, dev: true, trial: len(listeners) == 1}, l...)
+		}, api: httpapi.Config{AnyKey: true, SQS: sqs, Version: cli.Version, MaxConnections: connectionsAllowed(0, limit.Size, false) / len(listeners)}, injector: injector, queues: queues, dev: true, trial: len(listeners) == 1}, l...)
 		if err != nil {
 			closeAll(listeners[i+1:])
 			return nodes, err

@@ -78,7 +78,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 		SQS:             config.SQS.api(),
 		AccessLog:       config.AccessLog,
 		Nameless:        !config.MetricsNames,
-		Version:         cli.Version(),
+		Version:         cli.Version,
 	}
 	logger := slog.New(slog.NewJSONHandler(stderr, &slog.HandlerOptions{Level: config.LogLevel})).With("node", config.NodeID)
 	queues, err := readQueues(config.Queues, hasData(config.Data), logger)

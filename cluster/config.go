@@ -28,8 +28,8 @@ type Config struct {
 	Advertise  string // the host or host:port that peers dial; derived from PeerListen if empty
 
 	// Private makes the node listen for peers only on loopback, ignoring the hosts in its listen addresses.
-	// Private is ignored if the node has ever listened on the network, because other nodes may have joined its
-	// cluster and must still be able to reach it.
+	// The hosts still apply if the node has ever listened on the network, because other nodes may have joined its
+	// cluster and must still be able to reach it. In both cases, restored data serves without a look for another cluster.
 	Private bool
 
 	Gossip    discovery.GossipConfig // used if Discovery is nil

@@ -103,7 +103,7 @@ type Node struct {
 
 // Start opens the data directory, and joins or bootstraps the cluster in the background. The
 // node rejects commands until that is done. On restored or recovered data, Start first looks for another
-// cluster, which takes three seconds.
+// cluster, which takes three seconds unless [Config.Private] is set.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err

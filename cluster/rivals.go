@@ -15,9 +15,10 @@ import (
 // each join address, and one attempt of every node that remembers this node's address.
 const gossipLookTime = 3 * time.Second
 
-// lookTime returns how long a restored node looks before it serves. Only gossip needs time to find nodes.
+// lookTime returns how long a restored node looks before it serves. Only gossip needs time to find nodes, and a
+// node that is configured to have no peers has nobody to look for.
 func (n *Node) lookTime() time.Duration {
-	if n.cfg.Discovery != nil {
+	if n.cfg.Discovery != nil || n.cfg.Private {
 		return 0
 	}
 	return gossipLookTime

@@ -215,6 +215,15 @@ func TestARecoveredNodeWithGossipServesOnceStarted(t *testing.T) {
 	}
 }
 
+// A node without join addresses can still be found by the cluster into which it has grown.
+func TestOnlyAPrivateNodeSkipsTheLook(t *testing.T) {
+	for _, private := range []bool{false, true} {
+		if look := (&Node{cfg: Config{Private: private}}).lookTime(); (look == 0) != private {
+			t.Errorf("with Private set to %v, the look takes %v", private, look)
+		}
+	}
+}
+
 // blindfolded finds no nodes at first.
 type blindfolded struct {
 	discovery.Service

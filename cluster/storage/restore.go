@@ -73,6 +73,12 @@ func IsIsolated(dir string) bool {
 	return err == nil && id.Isolated
 }
 
+// IsUnstarted reports whether dir holds restored or recovered data that has never served.
+func IsUnstarted(dir string) bool {
+	id, err := readIdentity(dir)
+	return err == nil && id.Unstarted
+}
+
 // fitsADrill reports whether dir is absent, empty or the directory of an earlier drill.
 func fitsADrill(dir string) bool {
 	empty, _ := isEmpty(dir)

@@ -90,6 +90,10 @@ func TestBackupAndRestore(t *testing.T) {
 	m := newMember(t, "n1")
 	m.data = dir
 	m.start()
+	await.Until(t, "the node looks for another cluster", func() bool { return strings.Contains(m.proc.stderr.String(), "checks that no other cluster") })
+	if a, err := m.call(http.MethodGet, "/v1/spools/default/queues/jobs", ""); err != nil || a.status != http.StatusOK {
+		t.Errorf("a request during the look: %+v, %v", a, err)
+	}
 	m.awaitReady()
 	restored := []string{"SPOOLER_API=http://" + m.http + "/v1", "SPOOLER_KEY=any"}
 	if r := runCLI(t, restored, "key", "list"); !strings.Contains(r.stdout, "web-shop") {

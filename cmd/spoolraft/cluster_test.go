@@ -2,10 +2,46 @@ package main
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/test/await"
 )
+
+// After a recovery on n1, n2 returns with its old data, and n4 replaces the dead n3.
+func TestAnOldMinorityGivesWayToAReplacement(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	members := newCluster(t)
+	recovered, old, replacement := members[0], members[1], members[2]
+	recovered.put(queuePath, `{"dedupWindowSeconds": 3600}`)
+	id := recovered.sendUntilStored("k")
+	recovered.remembers("k", id)
+	for _, m := range members {
+		m.proc.signal(syscall.SIGTERM)
+	}
+	if r := runCLI(t, nil, "cluster", "recover", "--data", recovered.data, "--accept-data-loss"); r.code != 0 {
+		t.Fatalf("recover: %+v", r)
+	}
+	startAll(t, members[:1])
+	old.start()
+	env := []string{"SPOOLER_API=http://" + old.http + ",http://" + recovered.http, "SPOOLER_KEY=any"}
+	await.UntilState(t, "n2 waits", func() (bool, ran) {
+		r := runCLI(t, env, "cluster", "status")
+		return r.code == 0 && strings.Contains(r.stdout+r.stderr, "data waits on n2"), r
+	})
+
+	replacement.id, replacement.data = "n4", t.TempDir()
+	replacement.start()
+	if r := runCLI(t, env, "cluster", "add", "n4", "--wait", "1m"); r.code != 0 {
+		t.Fatalf("add: %+v", r)
+	}
+	replacement.remembers("k", id)
+	await.Until(t, "n2 exits", func() bool { return !old.proc.Running() })
+	if code := old.proc.cmd.ProcessState.ExitCode(); code != 6 {
+		t.Errorf("n2 ended with code %d", code)
+	}
+}
 
 // Any node of a dev cluster can be removed, including the leader and the node that handles the removal
 // request. The remaining nodes keep running.

@@ -13,11 +13,14 @@ import (
 // The outcomes that a history can break.
 const (
 	stopsWithWrites    = "a node that serves writes of its own stops without an operator"
-	retiresAQuorum     = "a node of an intact quorum retires"
+	retiresAQuorum     = "a node of an intact quorum retires, although new nodes have not replaced that quorum"
+	retiresInCompany   = "a node retires although it hears a quorum of its cluster"
 	forgetsAVolume     = "a node that has served beside its successor retires because a volume is missing"
 	hidesASplit        = "a node serves beside another cluster, and reports no split"
 	hidesAMeeting      = "a node serves beside data that waits, and gives no warning"
 	stallsAReplacement = "the replacement of an old node fails, although the others are no quorum"
+	minorityBlocks     = "old nodes that are no quorum keep the replacement of a dead node from succeeding"
+	minorityStays      = "old nodes that are no quorum do not retire, although all dead nodes have been replaced"
 	endsApart          = "a rebuild does not end in one serving cluster"
 	neverReady         = "a lone restored node does not become ready"
 	staysLeftOver      = "a left-over node does not retire"
@@ -33,6 +36,7 @@ var (
 func TestEveryHistory(t *testing.T) {
 	for name, s := range map[string]search{
 		"three nodes":              {nodes: 3, partitions: anyLinks, events: 6, rebuildWithin: 6},
+		"three nodes and a spare":  {nodes: 3, spares: 1, partitions: twoWay, events: 5, rebuildWithin: 2},
 		"four nodes":               {nodes: 4, partitions: twoWay, events: 5, rebuildWithin: 3},
 		"five nodes":               {nodes: 5, partitions: anyLinks, events: 5, rebuildWithin: 2},
 		"one of three is 5b1cb401": {nodes: 3, released: 0b001, partitions: twoWay, events: 5, rebuildWithin: 5},
@@ -66,8 +70,9 @@ func TestTheSearchFindsTheFaultsOfTheRelease(t *testing.T) {
 // search explores the worlds that a cluster can reach.
 type search struct {
 	nodes         uint8
-	released      set  // the machines that run the release
-	judgesRelease bool // whether the decisions of those machines are checked too
+	spares        uint8 // further machines, which are empty and stopped at first
+	released      set   // the machines that run the release
+	judgesRelease bool  // whether the decisions of those machines are checked too
 	partitions    []partition
 	events        int // the length of the longest history
 	rebuildWithin int // A rebuild follows every history up to this length.
@@ -116,7 +121,9 @@ func (s *search) run(t *testing.T) map[string]*history {
 			reached = append(reached, arrival{st.next, &history{st.machine, st.what, before}})
 		}
 	}
-	arrive(step{everyone, "a cluster serves", first.bootstrapped(1).replicated()}, nil)
+	first = first.bootstrapped(1).replicated()
+	first.size += s.spares
+	arrive(step{everyone, "a cluster serves", first}, nil)
 	for events := 0; ; events++ {
 		for i := 0; i < len(reached); i++ {
 			a := reached[i]
@@ -167,8 +174,12 @@ func (s *search) checkReaction(w *world, st step, before *history) {
 		s.breaks(stopsWithWrites, h)
 	}
 	intact := w.where(func(other node) bool { return other.cluster == n.cluster && !other.retired })
-	if st.what == retires && intact.isQuorumOf(n.voters) {
+	unreplaced := (intact & n.voters).size() - w.addedUnderNewNames(n).size()
+	if st.what == retires && unreplaced > n.voters.size()/2 {
 		s.breaks(retiresAQuorum, h)
+	}
+	if st.what == retires && (intact & (w.heardBy(st.machine) | only(st.machine))).isQuorumOf(n.voters) {
+		s.breaks(retiresInCompany, h)
 	}
 	unmounted := w.where(func(other node) bool {
 		return other.missesItsVolume() && other.aside.cluster == n.cluster && !other.aside.retired
@@ -177,6 +188,14 @@ func (s *search) checkReaction(w *world, st step, before *history) {
 	if st.what == retires && contenders != 0 && (intact | unmounted).isQuorumOf(n.voters) {
 		s.breaks(forgetsAVolume, h)
 	}
+}
+
+// addedUnderNewNames returns the nodes of the old node's successors that are not among its voters. It omits lone nodes.
+func (w *world) addedUnderNewNames(old node) set {
+	return w.where(func(n node) bool {
+		isAlone := w.where(func(other node) bool { return other.cluster == n.cluster }).size() == 1
+		return n.succeeds(old.cluster) && !isAlone
+	}) &^ old.voters
 }
 
 func (s *search) checkWarnings(w *world, h *history) {

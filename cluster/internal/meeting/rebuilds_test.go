@@ -61,6 +61,7 @@ func (s *search) checkRebuild(w world, h *history) {
 			s.breaks(neverReady, h)
 		}
 	}
+	s.checkMinorities(w, first, h)
 	leftOver := w.leftOver(first)
 	for _, end := range s.rest(w, w.machines(), h) {
 		if retired := end.where(func(n node) bool { return n.retired }); end.serves(first) && leftOver&^retired != 0 {
@@ -83,9 +84,9 @@ func (s *search) checkRebuild(w world, h *history) {
 }
 
 // leftOut returns the machines that have data of another cluster than the rebuilt one.
-func (w *world) leftOut() []int {
-	return slices.Collect(w.where(func(n node) bool { return n.cluster != 0 && n.cluster != rebuiltCluster }).all())
-}
+func (w *world) leftOut() []int { return slices.Collect(w.where(isLeftOut).all()) }
+
+func isLeftOut(n node) bool { return n.cluster != 0 && n.cluster != rebuiltCluster }
 
 // checkReplacements replaces the nodes that were left out one at a time, in every order, by a reset or a new disk.
 // Once the other old nodes are no quorum, each must join, and cluster add must find no split.
@@ -108,20 +109,69 @@ func (s *search) checkReplacements(w world, first int, h *history) {
 	}
 }
 
+// checkMinorities lets some of the nodes that were left out return, but no quorum. The others are dead.
+func (s *search) checkMinorities(w world, first int, h *history) {
+	leftOut := w.where(isLeftOut)
+	if !w.succeedsAllLeftOut(first) {
+		return
+	}
+	canStart := leftOut & w.where(func(n node) bool { return !n.retired && !n.waiting })
+	for returning := set(1); returning < leftOut; returning++ {
+		if returning&^canStart != 0 || w.hasQuorumAmong(returning) {
+			continue
+		}
+		dead, h := leftOut&^returning, &history{everyone, "only [" + words(returning) + "] return", h}
+		for _, end := range s.rest(w, w.machines()&^dead, h) {
+			if end.serves(first) {
+				s.replaceTheDead(end, first, dead, h)
+			}
+		}
+	}
+}
+
+// replaceTheDead starts an empty node for each dead one, under the same name or a new one. Each must join, cluster add
+// must find no split, and in the end no old node may run.
+func (s *search) replaceTheDead(w world, first int, dead set, h *history) {
+	if dead == 0 {
+		if w.where(func(n node) bool { return n.up && isLeftOut(n) }) != 0 {
+			s.breaks(minorityStays, h)
+		}
+		return
+	}
+	i := slices.Collect(dead.all())[0]
+	replacements := []step{{i, "is replaced by a new disk", w.with(i, disk{}, disk{})}}
+	if grown := w; w.size < maxNodes {
+		grown.size++
+		replacements = append(replacements, step{int(w.size), "replaces a dead node under a new name", grown})
+	}
+	for _, st := range replacements {
+		h := &history{st.machine, st.what, h}
+		for _, end := range s.rest(st.next, only(st.machine), h) {
+			if !end.comrades(first).has(st.machine) || end.reportsASplit(first) {
+				s.breaks(minorityBlocks, h)
+			}
+			s.replaceTheDead(end, first, dead&^only(i), h)
+		}
+	}
+}
+
 // hasQuorumAmong reports whether one of the machines takes them for a quorum of its cluster.
 func (w *world) hasQuorumAmong(machines set) bool {
 	return machines&w.where(func(n node) bool { return machines.isQuorumOf(n.voters) }) != 0
 }
 
-// replacesAllLeftOut reports whether the machines that were left out are of one cluster, which the rebuild on
-// one of its voters replaces.
-func (w *world) replacesAllLeftOut(first int) bool {
+// succeedsAllLeftOut reports whether the machines that were left out are of one cluster, which the rebuild replaces.
+func (w *world) succeedsAllLeftOut(first int) bool {
 	leftOut := w.leftOut()
 	return !slices.ContainsFunc(leftOut, func(i int) bool {
-		n := w.nodes[i]
-		isReplaced := n.cluster == w.nodes[leftOut[0]].cluster && w.nodes[first].replaces.has(int(n.cluster))
-		return !isReplaced || !n.voters.has(first)
+		cluster := w.nodes[i].cluster
+		return cluster != w.nodes[leftOut[0]].cluster || !w.nodes[first].replaces.has(int(cluster))
 	})
+}
+
+// replacesAllLeftOut is like succeedsAllLeftOut, but also requires that the rebuild is on a voter of that cluster.
+func (w *world) replacesAllLeftOut(first int) bool {
+	return w.succeedsAllLeftOut(first) && w.where(func(n node) bool { return isLeftOut(n) && !n.voters.has(first) }) == 0
 }
 
 // leftOver returns the machines that must retire: all that were left out, if the rebuild replaces them and they

@@ -8,51 +8,65 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// IsLeftOver reports whether this node's cluster has been replaced, and so many voters have moved to the successor
-// or are empty that the rest cannot form a quorum. The node then waits, so that it keeps no empty node from joining.
-func (v View) IsLeftOver() bool { return v.leftOverBy(anyNode).ClusterID != "" }
-
-// Successor returns the peer for whose cluster this node must retire, or "". The node is left over, and will stay so.
-// A voter that started without its volume looks like one with a new disk, so a node that has served beside its
-// successor counts only the voters whose data an operator's command has replaced.
-func (v View) Successor() member.ID {
-	isContested := slices.ContainsFunc(v.Peers, func(p discovery.Peer) bool {
-		return slices.Contains(strings.Fields(v.ServedBeside), p.ClusterID)
-	})
-	counts := anyNode
-	if isContested {
-		counts = wasReset
-	}
-	if by := v.leftOverBy(counts); by.ClusterID != "" {
-		return by.ID()
-	}
-	return ""
+// IsLeftOver reports whether this node has met a successor of its cluster, and cannot serve with the voters that
+// answer. The node then waits, so that it keeps no empty node from joining.
+func (v View) IsLeftOver() bool {
+	mayServe := v.HasLeader || v.keepsAQuorumWithout(len(v.absentVoters()))
+	return !mayServe && slices.ContainsFunc(v.Peers, v.isSuccessor)
 }
 
-func anyNode(discovery.Peer) bool    { return true }
-func wasReset(p discovery.Peer) bool { return p.Reset }
-
-// leftOverBy returns a voter's namesake in a successor if the remaining voters are no quorum, and otherwise the
-// zero value. A voter is gone if a namesake that counts is empty or in a successor.
-func (v View) leftOverBy(counts func(discovery.Peer) bool) (successor discovery.Peer) {
-	if v.HasLeader {
-		return discovery.Peer{}
+// Successor returns the peer for whose cluster this node must retire, or "". The node is left over, and the rebuild
+// has replaced so many voters that the rest are no quorum.
+func (v View) Successor() member.ID {
+	knowsItsVoters := len(v.Voters) > 0
+	if !v.IsLeftOver() || !knowsItsVoters {
+		return ""
 	}
-	hasLeft := func(p discovery.Peer) bool { return counts(p) && (isEmpty(p) || v.isSuccessor(p)) }
-	remaining := 0
-	for _, voter := range v.Voters {
-		namesakes := where(v.Peers, func(p discovery.Peer) bool { return p.NodeID == voter.Node() })
-		isStillHere := voter.Node() == v.Self.NodeID || slices.ContainsFunc(namesakes, v.isOurs)
-		if isStillHere || !slices.ContainsFunc(namesakes, hasLeft) {
-			remaining++
-		} else if moved := where(namesakes, v.isSuccessor); len(moved) > 0 {
-			successor = moved[0]
+	successors := where(v.Peers, v.isSuccessor)
+	replacements := v.namesakesOfAbsentVoters(successors)
+	if v.hasServedBesideAPeer() {
+		// A voter that started without its volume, or whose place a newcomer took, may still return with writes that only this cluster has.
+		replacements = where(replacements, func(p discovery.Peer) bool { return p.Reset })
+	} else {
+		replacements = append(replacements, v.newcomers(successors)...)
+	}
+	if v.keepsAQuorumWithout(countNames(replacements)) {
+		return ""
+	}
+	return replacements[0].ID()
+}
+
+func (v View) keepsAQuorumWithout(voters int) bool { return len(v.Voters)-voters > len(v.Voters)/2 }
+
+// absentVoters returns the other voters whose names do not answer from this cluster.
+func (v View) absentVoters() []member.ID {
+	return slices.DeleteFunc(slices.Clone(v.Voters), func(voter member.ID) bool {
+		answers := func(p discovery.Peer) bool { return p.NodeID == voter.Node() && v.isOurs(p) }
+		return answers(v.Self) || slices.ContainsFunc(v.Peers, answers)
+	})
+}
+
+func (v View) namesakesOfAbsentVoters(peers []discovery.Peer) []discovery.Peer {
+	absent := v.absentVoters()
+	return where(peers, func(p discovery.Peer) bool { return includesName(absent, p.NodeID) })
+}
+
+// newcomers returns the successors' nodes whose names no member has. Each takes the place of a silent voter.
+// A restored node that is still alone takes none, because its restore may be a mistake. Nor does a copy that was
+// built elsewhere.
+func (v View) newcomers(successors []discovery.Peer) (found []discovery.Peer) {
+	for _, nodes := range byCluster(successors) {
+		if countNames(nodes) > 1 && slices.ContainsFunc(nodes, v.isInOurPlace) {
+			found = append(found, where(nodes, func(p discovery.Peer) bool { return !includesName(v.Members, p.NodeID) })...)
 		}
 	}
-	if mayFormAQuorum := remaining > len(v.Voters)/2; mayFormAQuorum {
-		return discovery.Peer{}
-	}
-	return successor
+	return found
+}
+
+func (v View) hasServedBesideAPeer() bool {
+	return slices.ContainsFunc(v.Peers, func(p discovery.Peer) bool {
+		return slices.Contains(strings.Fields(v.ServedBeside), p.ClusterID)
+	})
 }
 
 // NextServedBeside returns the value that the node must save as [View.ServedBeside].

@@ -60,8 +60,8 @@ func (v View) Warnings() (texts []string) {
 		"Choose one cluster. Stop all nodes of the other, run spoolraft cluster reset on each, and start them again. " +
 		"Clusters that are meant to be separate need different node ids and --join addresses. " + storage.SeeRecovery}
 	if v.IsLeftOver() {
-		texts = append(texts, "this node is left over: its cluster has been replaced, and too few of its voters still have their data. "+
-			"It serves again if they return with that data. Otherwise, save this node's data and replace the node")
+		texts = append(texts, "this node is left over: its cluster has been replaced, and too few of its voters answer. "+
+			"It serves again if they return with their data. Otherwise, save this node's data and replace the node")
 	}
 	return texts
 }

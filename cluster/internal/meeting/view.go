@@ -33,9 +33,26 @@ func (v View) isRival(p discovery.Peer) bool {
 	if !p.Foreign(v.Self.ClusterID) {
 		return false
 	}
-	hasOurName := p.NodeID == v.Self.NodeID || slices.ContainsFunc(v.Members, func(id member.ID) bool { return id.Node() == p.NodeID })
 	oneReplacedTheOther := replaces(p, v.Self.ClusterID) || replaces(v.Self, p.ClusterID)
-	return p.Seed || hasOurName || oneReplacedTheOther
+	return v.isInOurPlace(p) || oneReplacedTheOther
+}
+
+// isInOurPlace reports whether p is at a join address of this node, or has the name of a member.
+func (v View) isInOurPlace(p discovery.Peer) bool {
+	return p.Seed || p.NodeID == v.Self.NodeID || includesName(v.Members, p.NodeID)
+}
+
+func includesName(members []member.ID, name string) bool {
+	return slices.ContainsFunc(members, func(id member.ID) bool { return id.Node() == name })
+}
+
+// countNames counts a name once, although gossip may still show an earlier process that had it.
+func countNames(peers []discovery.Peer) int {
+	names := make(map[string]bool)
+	for _, p := range peers {
+		names[p.NodeID] = true
+	}
+	return len(names)
 }
 
 func where(peers []discovery.Peer, match func(discovery.Peer) bool) (found []discovery.Peer) {

@@ -33,25 +33,34 @@ func TestWhichNamesCountTowardARetirement(t *testing.T) {
 	}
 	resetAndMoved := successor("c")
 	resetAndMoved.Reset = true
+	resetNewcomer, atAJoinAddress := successor("x"), successor("x")
+	resetNewcomer.Reset, atAJoinAddress.Seed = true, true
+	ours := discovery.Peer{NodeID: "c", ClusterID: "old"}
 	const stays, waits, retires = "stays", "waits", "retires"
 	for name, c := range map[string]struct {
 		View
 		want string
 	}{
-		"both others have moved":           {viewOfA(successor("b"), successor("c")), retires},
-		"one has moved, and one is empty":  {viewOfA(successor("b"), discovery.Peer{NodeID: "c"}), retires},
-		"one is empty after a split":       {beside("new", discovery.Peer{NodeID: "c"}), waits},
-		"that one has moved":               {beside("new", successor("c")), waits},
-		"one is reset after a split":       {beside("new", discovery.Peer{NodeID: "c", Reset: true}), retires},
-		"the reset one has moved":          {beside("new", resetAndMoved), retires},
-		"the split was with another":       {beside("third", discovery.Peer{NodeID: "c"}), retires},
-		"both are empty":                   {viewOfA(discovery.Peer{NodeID: "b"}, discovery.Peer{NodeID: "c"}), stays},
-		"one also answers from here":       {viewOfA(successor("b"), successor("c"), discovery.Peer{NodeID: "c", ClusterID: "old"}), stays},
-		"one is this node's namesake":      {viewOfA(successor("a"), successor("b")), stays},
-		"the new cluster has other names":  {viewOfA(successor("x"), successor("y")), stays},
-		"one is in an unrelated cluster":   {viewOfA(successor("b"), discovery.Peer{NodeID: "c", ClusterID: "third"}), stays},
-		"the node has a leader":            {leading, stays},
-		"the node has yet to learn voters": {joining, stays},
+		"both others have moved":            {viewOfA(successor("b"), successor("c")), retires},
+		"one has moved, and one is empty":   {viewOfA(successor("b"), discovery.Peer{NodeID: "c"}), waits},
+		"one has moved, and one is silent":  {viewOfA(successor("b")), waits},
+		"a newcomer has taken its place":    {viewOfA(successor("b"), successor("x")), retires},
+		"the other voter answers after all": {viewOfA(successor("b"), successor("x"), ours), stays},
+		"a newcomer joins after a split":    {beside("new", resetNewcomer), waits},
+		"one is empty after a split":        {beside("new", discovery.Peer{NodeID: "c"}), waits},
+		"that one has moved":                {beside("new", successor("c")), waits},
+		"one is reset after a split":        {beside("new", discovery.Peer{NodeID: "c", Reset: true}), waits},
+		"the reset one has moved":           {beside("new", resetAndMoved), retires},
+		"the split was with another":        {beside("third", successor("c")), retires},
+		"both are empty":                    {viewOfA(discovery.Peer{NodeID: "b"}, discovery.Peer{NodeID: "c"}), stays},
+		"one also answers from here":        {viewOfA(successor("b"), successor("c"), ours), stays},
+		"one is this node's namesake":       {viewOfA(successor("a"), successor("b")), waits},
+		"the new cluster has other names":   {viewOfA(atAJoinAddress, successor("y")), retires},
+		"it has other addresses too":        {viewOfA(successor("x"), successor("y")), waits},
+		"gossip shows a lone node twice":    {viewOfA(atAJoinAddress, atAJoinAddress), waits},
+		"one is in an unrelated cluster":    {viewOfA(successor("b"), discovery.Peer{NodeID: "c", ClusterID: "third"}), waits},
+		"the node has a leader":             {leading, stays},
+		"the node has yet to learn voters":  {joining, waits},
 	} {
 		got := stays
 		if c.Successor() != "" {

@@ -15,7 +15,7 @@ import (
 
 // This file models a few machines, their data directories and the links between them.
 
-const maxNodes = 5
+const maxNodes = 7 // five nodes, and two replacements under new names
 
 // set holds small numbers: of machines, clusters or writes.
 type set uint16
@@ -165,7 +165,7 @@ func (w world) canonical() world {
 		return r
 	}
 	var ranks [maxNodes]uint64
-	order := []int{0, 1, 2, 3, 4}[:w.size]
+	order := []int{0, 1, 2, 3, 4, 5, 6}[:w.size]
 	for i := range order {
 		ranks[i] = rank(i)
 	}

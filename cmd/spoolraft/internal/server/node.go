@@ -78,7 +78,11 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		traces = startTraces(ctx, config.NodeID, config.Version, config.Logger)
 	}
 	config.Tracer, api.Tracer = tracerOf(traces), tracerOf(traces)
-	apiListeners(at).suspend()
+	// A restored node is the only one of its cluster, so its clients have no other to turn to, and their requests wait.
+	refusesWhileLoading := !storage.IsUnstarted(config.DataDir)
+	if refusesWhileLoading {
+		apiListeners(at).suspend()
+	}
 	member, err := cluster.Start(ctx, config)
 	if err != nil {
 		stopTraces(traces)
@@ -98,7 +102,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))
-	if err == nil {
+	if err == nil && refusesWhileLoading {
 		err = apiListeners(at).resume()
 	}
 	if err != nil {

@@ -57,7 +57,11 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 		effect: func(i int) effect { return messages[i].effect() },
 		group:  func(i int) string { return messages[i].Group },
 		call: func(items []int) call {
-			body := appendBatch(nil, batchSends, items, func(b []byte, i int) []byte { return messages[i].append(b) })
+			sort, encode := byte(batchSends), (*Message).append
+			if slices.ContainsFunc(items, func(i int) bool { return messages[i].hasOptions() }) {
+				sort, encode = batchSendOptions, (*Message).appendWithOptions
+			}
+			body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&messages[i], b) })
 			return batchCall(path, q, body)
 		},
 	})

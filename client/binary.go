@@ -17,13 +17,14 @@ const (
 
 // The types of batches.
 const (
-	batchSends      = 1
-	batchSettles    = 2
-	batchOutcomes   = 3
-	batchDeliveries = 4
-	batchTraced     = 5 // deliveries with traceparents
-	batchOptions    = 6 // settlements with options
-	batchMetadata   = 7 // deliveries with metadata
+	batchSends       = 1
+	batchSettles     = 2
+	batchOutcomes    = 3
+	batchDeliveries  = 4
+	batchTraced      = 5 // deliveries with traceparents
+	batchOptions     = 6 // settlements with options
+	batchMetadata    = 7 // deliveries with metadata
+	batchSendOptions = 8 // messages to send, with options
 )
 
 // Flags for the optional fields of a message to send.
@@ -35,6 +36,11 @@ const (
 	sendAttributes
 	sendGroup
 	sendTenant
+)
+
+// Flags for the options that precede a message to send.
+const (
+	optionDeliverAt = 1 << iota
 )
 
 // Flags for the optional fields of a settlement.
@@ -117,6 +123,17 @@ func (m *Message) append(b []byte) []byte {
 		b = appendText(b, m.Tenant)
 	}
 	return append(b, m.Payload...)
+}
+
+// appendWithOptions encodes the message as an item of the type batchSendOptions.
+func (m *Message) appendWithOptions(b []byte) []byte {
+	at := len(b)
+	b = append(b, 0)
+	if !m.DeliverAt.IsZero() {
+		b[at] |= optionDeliverAt
+		b = binary.AppendUvarint(b, uint64(m.deliverAtMs()))
+	}
+	return m.append(b)
 }
 
 func (s *Settle) append(b []byte) []byte {

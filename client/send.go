@@ -36,6 +36,7 @@ const (
 	headerMovedFrom  = "Spooler-Moved-From"
 	headerBackoff    = "Spooler-Retry-Backoff"
 	headerTenant     = "Spooler-Tenant"
+	headerDeliverAt  = "Spooler-Deliver-At"
 	headerTopic      = "Spooler-Topic"
 	headerPublishID  = "Spooler-Publish-Id"
 	headerCopies     = "Spooler-Copies"
@@ -48,6 +49,8 @@ const (
 	typePayload = "application/octet-stream"
 
 	maxKeyText = 256 // the longest deduplication key that the API accepts as text
+
+	endOf9999Ms = 253_402_300_799_999
 )
 
 // Message is a message to send or publish.
@@ -82,7 +85,19 @@ type Message struct {
 	// the consumers of a queue fairly. The name has the syntax of a Group, and a
 	// message cannot have both.
 	Tenant string
+
+	// DeliverAt, if not zero, hides the message until that time, which may be ten years ahead. It is rounded up to
+	// a millisecond. A message cannot have both a DeliverAt and a Delay.
+	DeliverAt time.Time
 }
+
+// deliverAtMs returns DeliverAt as a Unix time. It rounds up, so that no message is delivered early.
+func (m *Message) deliverAtMs() int64 {
+	return max(m.DeliverAt.Add(time.Millisecond-1).UnixMilli(), 0)
+}
+
+// hasOptions reports whether the message needs a batch of the type batchSendOptions.
+func (m *Message) hasOptions() bool { return !m.DeliverAt.IsZero() }
 
 // dedupForms returns the deduplication key and its hash as the API takes them. A key that the API does not
 // accept as text becomes the equivalent hash. HTTP strips the surrounding spaces from the header of a single
@@ -178,6 +193,10 @@ func (m *Message) call(path string) call {
 		h.Set(headerTenant, m.Tenant)
 	}
 	setDelay(h, m.Delay)
+	if !m.DeliverAt.IsZero() {
+		// RFC 3339 ends with the year 9999. The server explains that such a time is too far ahead.
+		h.Set(headerDeliverAt, time.UnixMilli(min(m.deliverAtMs(), endOf9999Ms)).UTC().Format(time.RFC3339Nano))
+	}
 	m.setDedup(h)
 	if m.Traceparent != "" {
 		h.Set(headerTrace, m.Traceparent)

@@ -81,6 +81,32 @@ func (a *author) remember(c fsm.Command, r fsm.Result) {
 }
 
 func (a *author) command(t *rapid.T) fsm.Command {
+	c := a.commandOfItsKind(t)
+	if isRepeat := slices.Contains(a.settled, c); !isRepeat {
+		a.addOrderOptions(t, &c)
+	}
+	return c
+}
+
+// addOrderOptions may add the options of log version 31 that decide when a message is delivered. It seldom does
+// so while they are invalid.
+func (a *author) addOrderOptions(t *rapid.T, c *fsm.Command) {
+	if a.preview.Rules() < 31 && !seldom(t, "order options too early", 20) {
+		return
+	}
+	switch c.Op {
+	case fsm.OpSendInOrder:
+		for i := range c.Sends() {
+			a.addOrderOptions(t, &c.Ordered.Sends[i])
+		}
+	case fsm.OpSend, fsm.OpAckAndSend, fsm.OpClaimAndSend, fsm.OpMarkAndSend:
+		if seldom(t, "delivery time", 5) {
+			c.DeliverAtMs = max(1, a.preview.NowMs()+oneOf[int64](t, "ahead", 1_500, -5_000, 0, 1, 70_000, 700_000, 400*dayMs))
+		}
+	}
+}
+
+func (a *author) commandOfItsKind(t *rapid.T) fsm.Command {
 	if a.topics {
 		return a.topicCommand(t)
 	}

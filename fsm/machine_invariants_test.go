@@ -182,7 +182,7 @@ func (a *auditor) auditStorage(before, after view, c *fsm.Command, r *fsm.Result
 	expected := map[content]int{}
 	accept := func(id fsm.MessageID, send *fsm.Command) {
 		expected[contentOf(send)]++
-		a.notBefore[id] = after.atMs + int64(send.DelaySeconds)*1000
+		a.notBefore[id] = max(after.atMs+int64(send.DelaySeconds)*1000, send.DeliverAtMs)
 		a.require(1, after.messages[id].ID == id, "accepted message %v is not stored", id)
 	}
 	if (c.Op == fsm.OpSend || c.Op == fsm.OpAckAndSend) && r.Code == fsm.CodeOK {

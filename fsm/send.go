@@ -147,7 +147,7 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 	x := message{
 		payload:     payload,
 		createdAtMs: m.nowMs,
-		dueMs:       m.nowMs + int64(delaySeconds)*1000,
+		dueMs:       max(m.nowMs+int64(delaySeconds)*1000, c.DeliverAtMs),
 		state:       StateVisible,
 	}
 	if m.rules >= VisibleFirst {

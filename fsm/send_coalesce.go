@@ -45,6 +45,7 @@ func (q *queue) insertLatest(number uint64, x message, tenant, text string, plac
 	}
 	last, old, ok := q.lastToCoalesce(x.group, nowMs)
 	if !ok || old.moves > 0 {
+		q.retainBehind(&x, nowMs)
 		q.insert(number, x, tenant, text, placed, origin)
 		return
 	}

@@ -182,6 +182,10 @@ const (
 
 	// KeyScopes adds [Command.Scope].
 	KeyScopes Version = 31
+
+	// DeliveryTimes adds [Command.DeliverAtMs]. It also starts a message's retention no earlier than that of the
+	// message before it in its group.
+	DeliveryTimes Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -255,6 +259,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&(optWaited|optMayAbandon) != 0 {
 		v = max(v, AbandonedLeases)
+	}
+	if options&optDeliverAt != 0 {
+		v = max(v, DeliveryTimes)
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)

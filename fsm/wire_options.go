@@ -39,6 +39,7 @@ const (
 	optScope
 	optWaited
 	optMayAbandon
+	optDeliverAt
 
 	allOptions = 1<<iota - 1
 )
@@ -98,7 +99,8 @@ func (c *Command) options() optionSet {
 
 // messageOptions returns the options that all commands which store a message have in common.
 func (c *Command) messageOptions() optionSet {
-	return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "") | optCompressed.when(c.saved > 0)
+	return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "") | optCompressed.when(c.saved > 0) |
+		optDeliverAt.when(c.DeliverAtMs != 0)
 }
 
 func appendOptions(dst []byte, c *Command, set optionSet) []byte {
@@ -157,6 +159,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	}
 	if set&optWaited != 0 {
 		dst = binary.AppendUvarint(dst, uint64(c.WaitedMs))
+	}
+	if set&optDeliverAt != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.DeliverAtMs))
 	}
 	return dst
 }
@@ -230,6 +235,9 @@ func (d *decoder) options(c *Command) {
 		c.WaitedMs = d.Uint32()
 	}
 	c.MayAbandon = set&optMayAbandon != 0
+	if set&optDeliverAt != 0 {
+		c.DeliverAtMs = int64(d.Uvarint()) // Rejecting a time that is out of range is the state machine's job.
+	}
 	d.expect(set != 0 && set == c.options())
 }
 

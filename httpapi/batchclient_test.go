@@ -35,6 +35,8 @@ type sentItem struct {
 	attributes map[string]string
 	group      string
 	tenant     string
+
+	deliverAt time.Time
 }
 
 type settledItem struct {
@@ -142,6 +144,9 @@ func jsonSends(items []sentItem) string {
 		if i.tenant != "" {
 			m["tenant"] = i.tenant
 		}
+		if !i.deliverAt.IsZero() {
+			m["deliverAt"] = i.deliverAt
+		}
 		all = append(all, m)
 	}
 	return encodeJSON(map[string]any{"items": all})
@@ -190,9 +195,23 @@ func uv(b []byte, v uint64) []byte { return binary.AppendUvarint(b, v) }
 func text(b []byte, s string) []byte { return append(uv(b, uint64(len(s))), s...) }
 
 func binarySends(items []sentItem) string {
-	b := uv([]byte{1, 1}, uint64(len(items)))
+	plain, withOptions := uv([]byte{1, 1}, uint64(len(items))), uv([]byte{1, 8}, uint64(len(items)))
+	needsOptions := false
 	for _, i := range items {
-		b = text(b, i.bytes())
+		plain, withOptions = text(plain, i.bytes()), text(withOptions, i.options()+i.bytes())
+		needsOptions = needsOptions || i.options() != "\x00"
+	}
+	if needsOptions {
+		return string(withOptions)
+	}
+	return string(plain)
+}
+
+func (i sentItem) options() string {
+	b := []byte{0}
+	if !i.deliverAt.IsZero() {
+		b[0] |= 1
+		b = uv(b, uint64(i.deliverAt.UnixMilli()))
 	}
 	return string(b)
 }

@@ -42,6 +42,9 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.SparedMessages {
 		out.Features = append(out.Features, "sparing")
 	}
+	if c.s.delivery.Rules() >= fsm.DeliveryTimes {
+		out.Features = append(out.Features, "deliveryTimes")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

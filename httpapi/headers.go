@@ -33,6 +33,7 @@ const (
 	headerAttributesOmitted = "Spooler-Attributes-Omitted"
 	headerGroup             = "Spooler-Group"
 	headerTenant            = "Spooler-Tenant"
+	headerDeliverAt         = "Spooler-Deliver-At"
 	headerReason            = "Spooler-Reason"
 	headerMovedFrom         = "Spooler-Moved-From"
 	headerPublishID         = "Spooler-Publish-Id"
@@ -45,7 +46,7 @@ const (
 )
 
 // headerSet is the set of Spooler headers that an operation accepts.
-type headerSet uint8
+type headerSet uint16
 
 const (
 	takesDelay headerSet = 1 << iota
@@ -55,6 +56,10 @@ const (
 	takesTarget   // either a queue or a topic
 	takesEnvelope // the attributes, and the group or the tenant
 	takesReason
+	takesDeliverAt
+
+	// takesMessage is the set of the operations that store a message.
+	takesMessage = takesDelay | takesDedup | takesEnvelope | takesDeliverAt
 )
 
 // headerBit returns the bit for a header name in canonical form, or 0 if no operation accepts
@@ -75,6 +80,8 @@ func headerBit(name string) headerSet {
 		return takesEnvelope
 	case headerReason:
 		return takesReason
+	case headerDeliverAt:
+		return takesDeliverAt
 	default:
 		return 0
 	}
@@ -98,6 +105,11 @@ func (c *request) readHeaders() *problem {
 	}
 	if takes&takesDelay != 0 {
 		if p := c.readDelay(); p != nil {
+			return p
+		}
+	}
+	if takes&takesDeliverAt != 0 {
+		if p := c.readDeliverAt(); p != nil {
 			return p
 		}
 	}
@@ -203,7 +215,22 @@ func (c *request) readDelay() *problem {
 		return p
 	}
 	c.hasDelay = true
+	if c.op.headers&takesDeliverAt != 0 {
+		return problemOfInput(c.send.SetDelay("header "+headerDelay, headerDeliverAt, text))
+	}
 	return problemOfInput(input.Number("header "+headerDelay, text, 0, fsm.MaxDelaySeconds, &c.send.DelaySeconds))
+}
+
+// readDeliverAt must follow [request.readDelay].
+func (c *request) readDeliverAt() *problem {
+	text, given, p := c.header(headerDeliverAt)
+	if p != nil || !given {
+		return p
+	}
+	if err := c.send.SetDeliverAt("header "+headerDeliverAt, text); err != nil {
+		return problemOfInput(err)
+	}
+	return problemOfInput(c.send.CheckDue())
 }
 
 func (c *request) readDedup() *problem {

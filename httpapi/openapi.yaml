@@ -788,6 +788,8 @@ paths:
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the queue's window,
         nothing is stored and the response is 200 with the original message's id. A W3C `traceparent` header is stored with the
         message. `Idempotency-Key` is ignored.
+
+        Instead of a delay, the header `Spooler-Deliver-At` may give an RFC 3339 time with an offset, up to ten years ahead.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -1253,7 +1255,7 @@ paths:
       description: |
         Requires the scopes `send` and `receive`. The lease is checked first, so a repeat of a successful request stores nothing. It
         gets 200 with `repeatable=true`, and 410 `stale_token` without. If the deduplication key is already known, the response is 409
-        `dedup_claimed` and nothing is acked.
+        `dedup_claimed` and nothing is acked. As in a send, the header `Spooler-Deliver-At` is accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1708,6 +1710,7 @@ paths:
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
         is stored and the response is 200 with the original publish id. A W3C `traceparent` header is stored with every copy.
+        As in a send, the header `Spooler-Deliver-At` is accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2524,7 +2527,7 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. `topics`, `tenants` and `schedules` stand for those features. Ignore names that you do not know.
+        a whole group. `topics`, `tenants`, `schedules` and `deliveryTimes` stand for those features. Ignore names that you do not know.
       responses:
         "200":
           description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
@@ -2532,7 +2535,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing] }
+              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -3544,6 +3547,7 @@ components:
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        deliverAt: { type: string, format: date-time, description: "The delivery time, up to ten years ahead. It cannot be combined with a delay." }
     SettleBatch:
       type: object
       additionalProperties: false

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -96,12 +97,15 @@ func compareOperation(t *testing.T, op *operation, item, described *element) {
 			path += "/:" + name
 		}
 	}
+	// An operation that a release has had cannot list a new parameter, so its description names it.
+	for _, name := range regexp.MustCompile("the header `([A-Za-z-]+)`").FindAllStringSubmatch(described.text("description"), -1) {
+		headers |= headerBit(name[1])
+	}
 	if headers != op.headers {
 		t.Errorf("%s: headers %b, want %b", op.name, headers, op.headers)
 	}
 	for p := range paramCount {
 		taken := op.query&p.bit() != 0
-		// An operation that a release has had cannot list a new parameter, so its description names it.
 		inText := strings.Contains(described.text("description"), "the query parameter `"+paramNames[p]+"`")
 		if taken && !query[paramNames[p]] && !inText {
 			t.Errorf("%s: the query parameter %s is not described", op.name, paramNames[p])

@@ -14,7 +14,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: {}}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31}
 
 // featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {
@@ -158,6 +158,10 @@ var featuresOf30 = features{
 		_, err := c.PutSchedule(t.Context(), "monthly", api.ScheduleSettings{Cron: "0 0 L * *", Queue: "missing"})
 		return err
 	},
+}
+
+var featuresOf31 = features{
+	"delivery time": sends(api.Message{DeliverAt: time.Now().AddDate(1, 0, 0)}),
 }
 
 func changes(s api.Settings) func(*testing.T, *api.Client) error {

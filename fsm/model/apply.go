@@ -1,6 +1,8 @@
 package model
 
 import (
+	"slices"
+
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -488,8 +490,23 @@ func (m *Model) add(q *queue, c *fsm.Command) fsm.Result {
 		return m.publish(c)
 	}
 	msg := m.store(q, c)
-	m.coalesce(q, msg)
+	m.arrive(q, msg)
 	return fsm.Result{ID: q.id(msg), Ungrouped: q.settings.Coalesce != 0 && msg.group == ""}
+}
+
+// arrive applies the rules that relate a new message to the last one of its group. Unless it replaces that one,
+// its retention starts no earlier, from log version 31 on.
+func (m *Model) arrive(q *queue, msg *message) {
+	var last *message
+	for _, other := range q.messages {
+		if other != msg && msg.group != "" && other.group == msg.group {
+			last = other
+		}
+	}
+	m.coalesce(q, msg, last)
+	if m.rules >= 31 && slices.Contains(q.messages, last) {
+		msg.keptFromMs = max(msg.keptFromMs, last.keptFromMs)
+	}
 }
 
 func (m *Model) store(q *queue, c *fsm.Command) *message {
@@ -510,6 +527,9 @@ func (m *Model) store(q *queue, c *fsm.Command) *message {
 		msg.stableID = fsm.StableID{Queue: q.ids.Offset.Queue + q.number, Message: q.ids.Offset.Message + msg.number}
 	}
 	m.hide(msg, c.DelaySeconds)
+	if c.DeliverAtMs > msg.visibleAtMs {
+		msg.visibleAtMs, msg.keptFromMs = c.DeliverAtMs, c.DeliverAtMs
+	}
 	q.push(msg)
 	if c.Keyed {
 		q.claims = append(q.claims, claim{key: c.Key, message: q.messagesMade, atMs: m.nowMs, scoped: scoped(c), group: c.Envelope.Group()})

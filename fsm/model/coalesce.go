@@ -9,19 +9,13 @@ func lacksCoalescingTarget(s fsm.Settings, p fsm.Patch) bool {
 
 // coalesce lets a message that has just arrived replace the last one of its group, if that has never been
 // delivered. A moved message that was sent before that last one is replaced itself.
-func (m *Model) coalesce(q *queue, msg *message) {
+func (m *Model) coalesce(q *queue, msg, last *message) {
 	if q.settings.Coalesce == 0 {
 		return
 	}
 	if msg.group == "" {
 		q.totals.Ungrouped++
 		return
-	}
-	var last *message
-	for _, other := range q.messages {
-		if other != msg && other.group == msg.group {
-			last = other
-		}
 	}
 	if last == nil {
 		return

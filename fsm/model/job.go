@@ -356,7 +356,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 		moved.birth = from.birth(msg)
 	}
 	q.push(moved)
-	m.coalesce(q, moved)
+	m.arrive(q, moved)
 }
 
 // Jobs serves QueryJobs.

@@ -132,6 +132,9 @@ func (m *Model) enter(name string) {
 // NowMs returns log time.
 func (m *Model) NowMs() int64 { return m.nowMs }
 
+// Rules returns the log version that the model has adopted, or 0 for none.
+func (m *Model) Rules() fsm.Version { return m.rules }
+
 // LearnUID tells the model the uid that the real [fsm.Machine] has given to a queue. The model does not
 // generate uids itself.
 func (m *Model) LearnUID(spoolName, queueName, uid string) {

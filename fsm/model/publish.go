@@ -137,6 +137,6 @@ func (m *Model) addCopy(c *fsm.Command, s *fsm.SubscriptionRecord, id fsm.Messag
 	if q.name != s.Queue {
 		msg.origin = &fsm.Origin{Queue: s.Queue, FailedAtMs: m.nowMs, Reason: fsm.ReasonUndelivered}
 	}
-	m.coalesce(q, msg)
+	m.arrive(q, msg)
 	return q.number
 }

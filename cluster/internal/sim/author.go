@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
@@ -148,6 +149,9 @@ func (a *author) message(op fsm.Op) fsm.Command {
 	}
 	if a.oneIn(5) {
 		c.Queue, c.Topic = "", exploredTopic
+	}
+	if a.oneIn(8) {
+		c.DeliverAtMs = time.Now().UnixMilli() + oneOf[int64](a.dice, -1000, 1, 700, 3000, 400*24*3600*1000)
 	}
 	attributes := map[string]string{}
 	for i := range oneOf(a.dice, 0, 0, 1, 2, sometimes(a, 8, fsm.MaxAttributes)) {

@@ -111,8 +111,15 @@ func keyed(name string) fsm.Command {
 }
 
 var backlogs = map[string]func(*backlog, int){
-	"visible messages":         sending(plain),
-	"delayed messages":         sending(func(string) fsm.Command { return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour} }),
+	"visible messages": sending(plain),
+	"delayed messages": sending(func(string) fsm.Command { return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour} }),
+	"messages behind a distant one": sending(func(name string) fsm.Command {
+		c := send("g", "")
+		if name == "0" {
+			c.DeliverAtMs = startMs + 1000*hour*1000
+		}
+		return c
+	}),
 	"leased messages":          settling(0, plain),
 	"failed messages":          settling(fsm.OpFail, plain),
 	"keys and receipts":        settling(fsm.OpAck, keyed),

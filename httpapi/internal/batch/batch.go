@@ -89,6 +89,7 @@ const (
 	itemGroup        = "field group of the item"
 	itemTenant       = "field tenant of the item"
 	itemDelay        = "field delaySeconds of the item"
+	itemDeliverAt    = "field deliverAt of the item"
 	itemDedupString  = "field dedupString of the item"
 	itemLeaseSeconds = "field leaseSeconds of the item"
 )

@@ -33,6 +33,7 @@ const (
 	kindTraced      = 5 // deliveries with the traceparents of their senders
 	kindOptions     = 6 // settlements with options
 	kindMetadata    = 7 // deliveries with metadata
+	kindSendOptions = 8 // sends with options
 )
 
 // These flags mark the optional fields of a send.
@@ -46,6 +47,13 @@ const (
 	sendTenant
 
 	allSendFlags = 1<<iota - 1
+)
+
+// These flags mark the options that precede a send of kindSendOptions.
+const (
+	optionDeliverAt = 1 << iota
+
+	allSendOptions = 1<<iota - 1
 )
 
 // These flags mark the optional fields of a settlement of kindOptions.
@@ -166,10 +174,35 @@ func scanItems(body string, kind byte, start func(items int), yield func(i int, 
 var errBatchTruncated = input.Errorf("The batch ends before its last item, or a number in it is malformed")
 
 func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
-	err = scanItems(body, kindSends, func(n int) { items = make([]Send, n) }, func(i int, s scanner) {
-		items[i].Err = items[i].readBinary(s)
+	kind := kindOf(body, kindSends, kindSendOptions)
+	err = scanItems(body, kind, func(n int) { items = make([]Send, n) }, func(i int, s scanner) {
+		if item := &items[i]; kind == kindSends {
+			item.Err = item.readBinary(s)
+		} else {
+			item.Err = item.readBinaryWithOptions(s)
+		}
 	})
 	return items, err
+}
+
+// kindOf returns extended if the batch has items of that kind, and otherwise plain.
+func kindOf(body string, plain, extended byte) byte {
+	if len(body) > 1 && body[1] == extended {
+		return extended
+	}
+	return plain
+}
+
+// readBinaryWithOptions is like [Send.readBinary] for an item of kindSendOptions.
+func (item *Send) readBinaryWithOptions(s scanner) (err error) {
+	options := s.byte()
+	if options&^allSendOptions != 0 {
+		err = errItemFlags
+	}
+	if options&optionDeliverAt != 0 {
+		err = cmp.Or(err, item.SetDeliverAtMs(itemDeliverAt, s.uvarint()))
+	}
+	return cmp.Or(err, item.readBinary(s), item.CheckDue())
 }
 
 // readBinary decodes the item from s and returns the first error. It continues to decode after an error,
@@ -179,8 +212,8 @@ func (item *Send) readBinary(s scanner) (err error) {
 	if flags&^allSendFlags != 0 {
 		err = errItemFlags
 	}
-	if flags&sendDelay != 0 {
-		err = cmp.Or(err, s.delay(&item.DelaySeconds))
+	if flags&sendDelay != 0 && s.delay(&item.DelaySeconds) != nil {
+		err = cmp.Or(err, input.SendDelayError(itemDelay, "deliverAt"))
 	}
 	if flags&sendKey != 0 {
 		if flags&sendFingerprint != 0 {
@@ -235,10 +268,7 @@ func (s *scanner) delay(to *uint32) error {
 }
 
 func (binaryEncoding) DecodeSettlements(body string) (items []Settlement, err error) {
-	kind := byte(kindSettlements)
-	if len(body) > 1 && body[1] == kindOptions {
-		kind = kindOptions
-	}
+	kind := kindOf(body, kindSettlements, kindOptions)
 	err = scanItems(body, kind, func(n int) { items = make([]Settlement, n) }, func(i int, s scanner) {
 		items[i].Err = items[i].readBinary(s, kind)
 	})

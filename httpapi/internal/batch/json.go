@@ -93,7 +93,7 @@ func groupOfJSON(item string) string {
 	return ""
 }
 
-var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant"}
+var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt"}
 
 func (item *Send) readJSON(text string) error {
 	payloads := 0
@@ -113,7 +113,9 @@ func (item *Send) readJSON(text string) error {
 				return input.Errorf("The field payloadBase64 of the item must be a string in base64, padded and on one line")
 			}
 		case "delaySeconds":
-			return input.Number(itemDelay, value, 0, fsm.MaxDelaySeconds, &item.DelaySeconds)
+			return item.SetDelay(itemDelay, "deliverAt", value)
+		case "deliverAt":
+			return item.SetDeliverAtJSON(itemDeliverAt, value)
 		case "attributes":
 			var err error
 			attributes, err = input.Attributes(itemAttributes, value)
@@ -144,6 +146,9 @@ func (item *Send) readJSON(text string) error {
 	})
 	if err == nil && payloads != 1 {
 		err = input.Errorf("An item must have exactly one of payload and payloadBase64")
+	}
+	if err == nil {
+		err = item.CheckDue()
 	}
 	if err == nil {
 		err = item.SetEnvelope(itemAttributes, item.Group, attributes)

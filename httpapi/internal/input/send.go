@@ -15,6 +15,7 @@ const MaxKeyBytes = 256
 type Send struct {
 	Payload      string
 	DelaySeconds uint32
+	DeliverAtMs  int64 // 0 if the message has no delivery time
 	Keyed        bool
 	Key          fsm.Fingerprint // the deduplication key, if Keyed
 	Trace        fsm.TraceContext
@@ -24,6 +25,7 @@ type Send struct {
 // Fill copies the message and its options into a command.
 func (s *Send) Fill(c *fsm.Command) {
 	c.Payload, c.DelaySeconds, c.Keyed, c.Key, c.Trace, c.Envelope = s.Payload, s.DelaySeconds, s.Keyed, s.Key, s.Trace, s.Envelope
+	c.DeliverAtMs = s.DeliverAtMs
 }
 
 // SetDedupString sets the deduplication key from its text.

@@ -94,7 +94,7 @@ export function retentionChoice(expiresAt, n) {
   return {
     element: h('div', {},
       soon && notice('warn', `${n === 1 ? 'This message' : 'The first of these messages'} expires ${until(expiresAt)}.`, 'An expired message is deleted even while a consumer is processing it.'),
-      checkbox(input, h('b', {}, 'Restart retention.'), ' Otherwise a recovered message keeps its original expiry time. Later messages of its group are covered only if every node is upgraded.')),
+      checkbox(input, h('b', {}, 'Restart retention.'), ' Otherwise a recovered message keeps its original expiry time. The restart also covers the later messages of its group.')),
     restart: () => input.checked || undefined,
   };
 }

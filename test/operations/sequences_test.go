@@ -158,7 +158,7 @@ func (s *sequence) example(source, page, heading string) string {
 
 func (s *sequence) follow(heading, node string) {
 	s.t.Log(s.sent+1, heading, node)
-	s.run("N=%s", node)
+	s.run("N=%s ADDRESS=%s%s", node, pageMachines, strings.TrimPrefix(node, "n"))
 	s.script += s.example(s.manual, "maintenance.md", heading)
 }
 

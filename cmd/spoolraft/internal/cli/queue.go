@@ -39,8 +39,7 @@ func queueCreateCommand() *cobra.Command {
 		Use:   "create QUEUE",
 		Short: "Create a queue",
 		Long: `Create a queue. The defaults are a lease timeout of 5m, 10 retries, a retention of 4d,
-and no deduplication, backoff, dead-letter queue or rate limit. Clusters bootstrapped by
-the first release keep its defaults of 30s and 5 retries.`,
+and no deduplication, backoff, dead-letter queue or rate limit.`,
 		Example: `  spoolraft queue create jobs
   spoolraft queue create orders --dedup-window 1h --lease-timeout 2m --max-retries 10
   spoolraft queue create mails --retry-backoff 1s:5m --dead-letter-queue mails-dead --dead-letter-expired

@@ -78,7 +78,7 @@ These variables describe the message, and are empty if they do not apply:
   SPOOLER_PUBLISH_ID, SPOOLER_REASON, TRACEPARENT,
   SPOOLER_ATTRIBUTES (JSON), SPOOLER_ATTRIBUTES_OMITTED, SPOOLER_MOVED_FROM (JSON)
 SPOOLER_STABLE_ID stays the same through retries and redrives, so use it to skip repeats.
-It is unset if the cluster is too old to send it.
+It is unset if the delivery has none.
 
 With --url, each message is posted to a service instead, and the status settles it:
   2xx    ack

@@ -25,6 +25,7 @@ const (
 	batchOptions     = 6 // settlements with options
 	batchMetadata    = 7 // deliveries with metadata
 	batchSendOptions = 8 // messages to send, with options
+	batchPriorities  = 9 // deliveries with metadata and priorities
 )
 
 // Flags for the optional fields of a message to send.
@@ -41,6 +42,7 @@ const (
 // Flags for the options that precede a message to send.
 const (
 	optionDeliverAt = 1 << iota
+	optionPriority
 )
 
 // Flags for the optional fields of a settlement.
@@ -132,6 +134,10 @@ func (m *Message) appendWithOptions(b []byte) []byte {
 	if !m.DeliverAt.IsZero() {
 		b[at] |= optionDeliverAt
 		b = binary.AppendUvarint(b, uint64(m.deliverAtMs()))
+	}
+	if m.Priority != 0 {
+		b[at] |= optionPriority
+		b = binary.AppendUvarint(b, uint64(m.Priority)) // The server rejects a negative one, which becomes too large.
 	}
 	return m.append(b)
 }
@@ -286,10 +292,20 @@ func readDeliveries(body []byte) (deliveries []*Delivery, ok bool) {
 	if deliveries, ok = readBatch(body, batchMetadata, readMetadataDelivery); ok {
 		return deliveries, true
 	}
+	if deliveries, ok = readBatch(body, batchPriorities, readPriorityDelivery); ok {
+		return deliveries, true
+	}
 	if deliveries, ok = readBatch(body, batchTraced, readTracedDelivery); ok {
 		return deliveries, true
 	}
 	return readBatch(body, batchDeliveries, readDelivery)
+}
+
+func readPriorityDelivery(s *scan) *Delivery {
+	priority := int(s.number())
+	d := readMetadataDelivery(s)
+	d.Priority = priority
+	return d
 }
 
 func readMetadataDelivery(s *scan) *Delivery {

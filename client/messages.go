@@ -24,6 +24,7 @@ type MessageInfo struct {
 	Topic          string    `json:"topic,omitempty"`  // the topic that the message was published to, if any
 	PublishID      string    `json:"publishId,omitempty"`
 	Tenant         string    `json:"tenant,omitempty"`
+	Priority       int       `json:"priority,omitempty"`
 
 	StableID       string    `json:"stableId,omitempty"`      // see [Delivery.StableID]; empty if the server did not send it
 	FirstID        string    `json:"firstId,omitempty"`       // see [Delivery]

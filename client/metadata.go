@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -24,6 +25,8 @@ type Metadata struct {
 	Tenant    string `json:",omitempty"`
 	Topic     string `json:",omitempty"` // the topic that the message was published to; empty if it was sent to the queue
 	PublishID string `json:",omitempty"` // shared by the copies of a published message in all queues
+
+	Priority int `json:",omitempty"`
 }
 
 const (
@@ -35,6 +38,9 @@ func (a *response) metadata() Metadata {
 	m := Metadata{
 		Group: a.header.Get(headerGroup), AttributesOmitted: a.header.Get(headerOmitted) == "true",
 		Tenant: a.header.Get(headerTenant), Topic: a.header.Get(headerTopic), PublishID: a.header.Get(headerPublishID),
+	}
+	if text := a.header.Get(headerPriority); text != "" {
+		m.Priority, _ = strconv.Atoi(text)
 	}
 	m.Reason, _ = url.PathUnescape(a.header.Get(headerReason))
 	if text := a.header.Get(headerAttributes); text != "" && json.Unmarshal([]byte(text), &m.Attributes) != nil {

@@ -210,7 +210,7 @@ func (c *Client) receiveCall(queue, route string, o ReceiveOptions) call {
 func (c *Client) receiveBatchCall(queue string, max int, o ReceiveOptions) call {
 	k := c.receiveCall(queue, "/recv-batch", o)
 	k.query.Set("max", strconv.Itoa(max))
-	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1;stable=1")
+	k.header.Set("Accept", typeBatch+";traceparent=1;metadata=1;routing=1;stable=1;priority=1")
 	return k
 }
 

@@ -25,6 +25,7 @@ type ScheduleSettings struct {
 	Group        string            `json:"group,omitempty"`
 	Tenant       string            `json:"tenant,omitempty"`
 	DelaySeconds int               `json:"delaySeconds,omitempty"`
+	Priority     int               `json:"priority,omitempty"`
 }
 
 // Schedule describes an existing schedule. The cluster stores its message once for each tick, and adds the

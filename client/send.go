@@ -37,6 +37,7 @@ const (
 	headerBackoff    = "Spooler-Retry-Backoff"
 	headerTenant     = "Spooler-Tenant"
 	headerDeliverAt  = "Spooler-Deliver-At"
+	headerPriority   = "Spooler-Priority"
 	headerTopic      = "Spooler-Topic"
 	headerPublishID  = "Spooler-Publish-Id"
 	headerCopies     = "Spooler-Copies"
@@ -89,6 +90,10 @@ type Message struct {
 	// DeliverAt, if not zero, hides the message until that time, which may be ten years ahead. It is rounded up to
 	// a millisecond. A message cannot have both a DeliverAt and a Delay.
 	DeliverAt time.Time
+
+	// Priority is from 0 to 9. Of a tenant's waiting messages, the one with the highest priority is delivered
+	// first. In a group, only the first message's priority counts.
+	Priority int
 }
 
 // deliverAtMs returns DeliverAt as a Unix time. It rounds up, so that no message is delivered early.
@@ -97,7 +102,7 @@ func (m *Message) deliverAtMs() int64 {
 }
 
 // hasOptions reports whether the message needs a batch of the type batchSendOptions.
-func (m *Message) hasOptions() bool { return !m.DeliverAt.IsZero() }
+func (m *Message) hasOptions() bool { return !m.DeliverAt.IsZero() || m.Priority != 0 }
 
 // dedupForms returns the deduplication key and its hash as the API takes them. A key that the API does not
 // accept as text becomes the equivalent hash. HTTP strips the surrounding spaces from the header of a single
@@ -196,6 +201,9 @@ func (m *Message) call(path string) call {
 	if !m.DeliverAt.IsZero() {
 		// RFC 3339 ends with the year 9999. The server explains that such a time is too far ahead.
 		h.Set(headerDeliverAt, time.UnixMilli(min(m.deliverAtMs(), endOf9999Ms)).UTC().Format(time.RFC3339Nano))
+	}
+	if m.Priority != 0 {
+		h.Set(headerPriority, strconv.Itoa(m.Priority))
 	}
 	m.setDedup(h)
 	if m.Traceparent != "" {

@@ -38,7 +38,7 @@ const bundledOverheadBytes = 22
 //
 //   - There are 2 to [MaxBundled] commands.
 //   - The commands are all acks in one queue, or all sends to one queue.
-//   - No send has a group, a tenant, an attempt number, a [KeyScope] or a delivery time.
+//   - No send has a group, a tenant, an attempt number, a [KeyScope], a delivery time or a priority.
 //   - The commands hold at most maxBytes of data in total.
 func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if len(commands) < 2 || len(commands) > MaxBundled {
@@ -69,7 +69,7 @@ func (c *Command) bundlesWith(first *Command) bool {
 		return false
 	case c.Op == OpSend:
 		plainKey := !c.isAttempt() && !c.hasScope()
-		plainOrder := c.Envelope.Group() == "" && c.Envelope.Tenant() == "" && c.DeliverAtMs == 0
+		plainOrder := c.Envelope.Group() == "" && c.Envelope.Tenant() == "" && c.DeliverAtMs == 0 && c.Priority == 0
 		return c.Queue == first.Queue && c.Topic == "" && c.saved == 0 && plainKey && plainOrder
 	}
 	return c.Op == OpAck && c.Token.Queue == first.Token.Queue

@@ -103,6 +103,9 @@ func (a *author) addOrderOptions(t *rapid.T, c *fsm.Command) {
 		if seldom(t, "delivery time", 5) {
 			c.DeliverAtMs = max(1, a.preview.NowMs()+oneOf[int64](t, "ahead", 1_500, -5_000, 0, 1, 70_000, 700_000, 400*dayMs))
 		}
+		if seldom(t, "priority", 3) {
+			c.Priority = oneOf[uint8](t, "level", 1, 5, 9, 1, 5, 9, 2, 10)
+		}
 	}
 }
 

@@ -103,6 +103,7 @@ type Result struct {
 	Stored           bool      // for CodeStaleToken: the message is still in its queue; set from log version [DeliveryOptions] on
 	Collision        bool      // the send was stored although its key was in use, because it is a different message and not a retry; see [Command.Attempt]
 	Ungrouped        bool      // the send was stored in a coalescing queue, but has no group
+	Priority         uint8     // of a received message
 	ID               MessageID // the message's id; zero if OpMarkAndSend skipped a source record (such as a Kafka record) that was already handled
 	Moves            uint32    // the message's count of state changes, needed to build its handle after a send or its lease after a receive
 	Retries          uint32    // the message's retry count; for OpSendMany, the number of sends that were duplicates
@@ -144,6 +145,7 @@ type Delivery struct {
 	StableID          StableID // stays the same when the message moves to another queue; set from log version [StableIDs] on
 	Moves             uint32   // the message's count of state changes, needed to build its lease token
 	Retries           uint32
+	Priority          uint8
 	LeaseExpiresAtMs  int64 // 0 if the lease never expires
 	CreatedAtMs       int64 // when the message was created; 0 before log version [MessageTimes]
 	FirstReceivedAtMs int64 // when the message was first received from this queue; set from log version [DeliveryOptions] on

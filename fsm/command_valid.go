@@ -32,6 +32,7 @@ func (c *Command) valid() bool {
 		has&hasPatch != 0 && c.Patch.Set&FieldDeadLetterQueue != 0 && c.Patch.To.DeadLetterQueue == c.Queue,
 		options&optEnvelope != 0 && c.Envelope.Tenant() != "" && !ValidTenant(c.Envelope.Tenant()),
 		options&optDeliverAt != 0 && (c.DeliverAtMs < 0 || c.DeliverAtMs > maxTimeMs),
+		options&optPriority != 0 && c.Priority > MaxPriority,
 		options&optSubscribers != 0 && !c.Subscribers.valid(),
 		options&optLease != 0 && c.LeaseSeconds > MaxLeaseTimeoutSeconds,
 		options&optPerGroup != 0 && c.PerGroup > MaxReceiveCount,

@@ -36,8 +36,8 @@
 //	command   what a log entry can ask for, its bounds, and its result
 //	wire      how commands and results are encoded
 //	machine   applying a batch, log time, the sweep of expired state, and the hash
-//	send      which messages are accepted: quotas, deduplication and coalescing
-//	receive   which message is leased next: rate limits, receive keys, suspects, and waking long polls
+//	send      which messages are accepted: quotas, deduplication, coalescing and delivery times
+//	receive   which message is leased next: priorities, rate limits, receive keys, suspects, and waking long polls
 //	settle    how a lease is renewed or ends: tokens, acks, retries and backoff
 //	tenant    which tenant is served next, and the limit on its leases
 //	job       work in the background: bulk jobs, dead-lettering, and moves between queues

@@ -2,7 +2,7 @@ package fsm
 
 // moveTo moves a message to another queue, without copying its payload. Message numbers must follow
 // creation order, so the message gets a new number and the creation time nowMs in the target queue. It
-// keeps its remaining delay.
+// keeps its remaining delay and its priority.
 func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLetter bool) {
 	text, placed := q.shared.get(q, number, x.payload)
 	birth, stableID := q.birth(number, &x), q.stableID(number, &x)
@@ -21,7 +21,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 		visibleMs = max(nowMs, x.dueMs)
 	}
 	to.forgetExpiredTenants(nowMs)
-	moved := message{payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible}
+	moved := message{payload: x.payload, group: x.group, createdAtMs: nowMs, firstVisibleMs: visibleMs, dueMs: visibleMs, state: StateVisible, priority: x.priority}
 	outdated := to.hasNewerThan(x.group, birth, nowMs)
 	if outdated {
 		to.insert(to.nextMessage, moved, tenant, text, placed, origin)

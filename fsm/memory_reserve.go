@@ -11,6 +11,7 @@ const (
 	untouchedBytes = 14 // the size of a message's record and index entries before the message first changes
 	groupedBytes   = 24 // extra for a message in an ordered group, whose removal leaves unused capacity in [untouched]
 	namedBytes     = 24 // extra for a message with a tenant, which also has a row in the tenants' index
+	rankedBytes    = 12 // extra for a message with a priority, which also has a row in a [ranking]
 	tenantRowBytes = 80 // a tenant's record and its entries in the delivery order, without its name
 
 	// A queue's tables are trees, and in a small queue their leaves stay mostly empty. To cover that unused
@@ -30,6 +31,10 @@ func (q *queue) reserve() int64 {
 	charged := n*chargedBytes + q.groups.members.count*groupedBytes + queueBytes + min(n, startMessages)*startBytes
 	used := (n-all.others.Len())*untouchedBytes + all.others.Bytes() + all.ready.Bytes() + all.queued.Bytes() + all.failed.Bytes() +
 		q.leases.Bytes() + q.late.Bytes() + q.pending.Bytes() + q.sheltered.Bytes() + q.exhausted.Bytes() + q.failures.Bytes() + q.failedKept.Bytes()
+	if q.prioritized > 0 {
+		charged += q.prioritized * rankedBytes
+		used += q.ranked.Bytes()
+	}
 	if s := &q.tenants; s.len() > 0 {
 		charged += s.messages*namedBytes + s.len()*tenantRowBytes
 		used += all.namedReady.Bytes() + s.bytes()

@@ -67,10 +67,12 @@ func TestReserveCoversEveryState(t *testing.T) {
 	}{
 		{"one queue", 1, 0, 0}, {"small queues", 128, 0, 0}, {"tiny queues", n / 4, 0, 0}, {"interleaved groups", 1, 100, 0}, {"a group each", 1, n, 0},
 		{"interleaved tenants", 1, 0, 100}, {"a tenant each", 1, 0, n}, {"tiny queues with tenants", n / 4, 0, n}, {"compressed", 1, 0, 0},
+		{"priorities", 1, 0, 0}, {"priorities and tiny queues", n / 4, 0, 0}, {"priorities and groups", 1, n, 0}, {"priorities and tenants", 1, 0, 100},
 	} {
 		c := &churn{load: newLoad(t), random: rand.New(rand.NewPCG(1, 2)), tokens: make([]fsm.Token, 0, n)}
 		c.stepMs = yearMs / 20 / int64(n/50+tt.queues)
-		latest := tt.tenants > 0 || tt.name == "compressed"
+		prioritized := strings.HasPrefix(tt.name, "priorities")
+		latest := tt.tenants > 0 || tt.name == "compressed" || prioritized
 		if latest {
 			c.apply(fsm.AdoptRules(fsm.LastVersion, false))
 		}
@@ -91,6 +93,9 @@ func TestReserveCoversEveryState(t *testing.T) {
 			}
 			if tt.tenants > 0 {
 				s = withTenant(s, tenantNumber(i%tt.tenants))
+			}
+			if prioritized {
+				s.Priority = uint8(1 + i%fsm.MaxPriority)
 			}
 			if latest {
 				s = *s.Compressed()

@@ -23,6 +23,7 @@ type message struct {
 	// suspicion is 0 unless the message is a suspect (see receive_suspect.go), which can be postponed suspicion-1 more
 	// times. In a pending message, it is the value that applies if the lease expires.
 	suspicion uint8
+	priority  uint8
 }
 
 func (x message) digest(number uint64) uint64 {
@@ -44,6 +45,9 @@ func (x message) digest(number uint64) uint64 {
 	}
 	if x.spared {
 		d = d.flag(x.spared)
+	}
+	if x.priority > 0 {
+		d = d.word(uint64(x.priority) << 8)
 	}
 	if x.group != nil {
 		d = d.fingerprint(x.group)

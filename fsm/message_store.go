@@ -3,7 +3,7 @@ package fsm
 import "github.com/spoolraft/spoolraft/fsm/internal/table"
 
 // messageStore holds the messages of a queue by number. A message is "untouched" if it was sent without a
-// delay and has not changed since, and such messages are stored more compactly. A message is "waiting" if
+// delay or a priority and has not changed since, and such messages are stored more compactly. A message is "waiting" if
 // it is either visible or delayed. Waiting messages that are not untouched are indexed by the time at
 // which they become visible.
 type messageStore struct {

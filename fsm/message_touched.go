@@ -6,7 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/internal/table"
 )
 
-// touched holds those messages of a queue that have been delayed or received. The key of a row is the
+// touched holds those messages of a queue that have a priority, or have been delayed or received. The key of a row is the
 // message's sequence number in the queue.
 type touched struct {
 	table.Table[messageRow, *Fingerprint]
@@ -49,7 +49,7 @@ func (t *touched) put(number uint64, x *message) {
 	t.Set(&messageRow{
 		number, uint64(bits.RotateLeft32(x.payload.bytes, 2)), uint64(x.payload.saved)<<32 | uint64(x.payload.sum), uint64(x.createdAtMs),
 		since(x.createdAtMs, x.firstVisibleMs), since(x.createdAtMs, x.dueMs), since(x.createdAtMs, x.firstReceivedMs),
-		x.change, uint64(x.backoffMs), uint64(x.moves), retries, uint64(x.leaseMaxRetries), state,
+		x.change, uint64(x.backoffMs), uint64(x.moves), retries, uint64(x.priority)<<16 | uint64(x.leaseMaxRetries), state,
 	}, x.group)
 }
 
@@ -60,7 +60,7 @@ func (r *messageRow) message(group *Fingerprint) message {
 		firstVisibleMs: timeSince(createdAtMs, r[4]), dueMs: timeSince(createdAtMs, r[5]), firstReceivedMs: timeSince(createdAtMs, r[6]),
 		change: r[7], backoffMs: uint32(r[8]), moves: uint32(r[9]), retries: uint16(r[10] >> 6), leaseMaxRetries: uint16(r[11]),
 		tenant: tenantID(r[12] >> 4), state: MessageState(r[12] >> 1 & 7), unlimitedRetries: r[12]&1 != 0,
-		suspicion: uint8(r[10] >> 1 & 15), sheltered: r[10]&1 != 0, spared: r[10]>>5&1 != 0,
+		suspicion: uint8(r[10] >> 1 & 15), sheltered: r[10]&1 != 0, spared: r[10]>>5&1 != 0, priority: uint8(r[11] >> 16),
 	}
 }
 

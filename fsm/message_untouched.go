@@ -20,11 +20,11 @@ func newUntouched(epoch uint64) untouched {
 	return untouched{epoch: epoch, last: noChunk}
 }
 
-// isUntouched reports whether a message was sent without a delay and has not changed since, so that it can
-// be stored in the compact form of [untouched].
+// isUntouched reports whether a message was sent without a delay or a priority and has not changed since, so
+// that it can be stored in the compact form of [untouched].
 func (x *message) isUntouched() bool {
 	return x.state == StateVisible && x.dueMs == x.createdAtMs && x.moves == 0 && x.retries == 0 && x.leaseMaxRetries == 0 &&
-		(x.firstVisibleMs == 0 || x.firstVisibleMs == x.createdAtMs)
+		(x.firstVisibleMs == 0 || x.firstVisibleMs == x.createdAtMs) && x.priority == 0
 }
 
 // fork returns a copy that can change while u stays as it is.

@@ -161,30 +161,46 @@ func (r *Result) Load() error {
 	return failure
 }
 
+// One read may pass over bytes that no delivery needs, because copying a few pages costs less than another read.
+const (
+	maxGapBytes    = 8 << 10   // between two payloads
+	maxPassedBytes = 128 << 10 // in all
+)
+
 // loadTogether loads the payload of the first delivery. With the same read, it also loads the following
-// deliveries whose payloads are adjacent in the [Place]. Messages that were sent together are usually
-// adjacent. It returns how many deliveries it handled.
+// deliveries whose payloads come soon after it in the [Place]. Messages that were sent together are adjacent,
+// but priorities and tenants deliver only some of them at a time. It returns how many deliveries it handled.
 func loadTogether(all []Delivery) (n int, err error) {
 	first := all[0].placed
 	if first == nil {
 		return 1, nil
 	}
-	bytes := first.Bytes
+	end, passed := first.At+int64(first.Bytes), int64(0)
 	for n = 1; n < len(all); n++ {
 		next := all[n].placed
-		if next == nil || next.In != first.In || next.At != first.At+int64(bytes) {
+		if next == nil || next.In != first.In {
 			break
 		}
-		bytes += next.Bytes
+		gap := next.At - end
+		if gap < 0 || gap > min(maxGapBytes, maxPassedBytes-passed) {
+			break
+		}
+		end, passed = next.At+int64(next.Bytes), passed+gap
 	}
-	if d := &all[0]; n == 1 {
+	loadFirst := func() (int, error) {
+		d := &all[0]
 		return 1, load(&d.Trace, &d.Envelope, &d.Payload, &d.placed)
 	}
-	b, readErr := readPlace(first.In, first.At, bytes)
+	if n == 1 {
+		return loadFirst()
+	}
+	b, readErr := readPlace(first.In, first.At, uint32(end-first.At))
+	if readErr != nil && passed > 0 { // The fault may lie in a gap.
+		return loadFirst()
+	}
 	for i := range all[:n] {
 		d := &all[i]
-		text, failure := d.placed.text(b, readErr)
-		b = b[min(len(b), int(d.placed.Bytes)):]
+		text, failure := d.placed.text(b[min(int64(len(b)), d.placed.At-first.At):], readErr)
 		if failure == nil {
 			failure = fill(&d.Trace, &d.Envelope, &d.Payload, &d.placed, text)
 		}

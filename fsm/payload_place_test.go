@@ -71,6 +71,38 @@ func TestDamagedPayloadIsNeverDelivered(t *testing.T) {
 }
 
 // PayloadSizes stays correct when payloads are moved out of memory, and when their queue is deleted.
+// wornDisk counts its reads, and fails those that cover the offset bad.
+type wornDisk struct {
+	*strings.Reader
+	bad   int64
+	reads int
+}
+
+func (d *wornDisk) ReadAt(p []byte, offset int64) (int, error) {
+	if d.reads++; offset <= d.bad && d.bad < offset+int64(len(p)) {
+		return 0, errors.New("a bad sector")
+	}
+	return d.Reader.ReadAt(p, offset)
+}
+
+func TestOneReadPassesOverOtherPayloadsUnlessItFails(t *testing.T) {
+	for bad, wantReads := range map[int64]int{-1: 1, 1: 3} {
+		r := newOrderRig(t, nil)
+		for i, payload := range strings.Split("abcdef", "") {
+			r.ok(urgent(send("q", payload), uint8(1-i%2)))
+		}
+		disk := &wornDisk{Reader: strings.NewReader("abcdef"), bad: bad}
+		for run := range r.m.Image().Oldest() {
+			r.m.Move(run, disk, 0)
+		}
+		got := r.ok(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 3, MaxBytes: 100})
+		err := got.Load()
+		if d := got.Deliveries; err != nil || d[0].Payload+d[1].Payload+d[2].Payload != "ace" || disk.reads != wantReads {
+			t.Errorf("with a fault at %d, %d reads gave %+v and %v", bad, disk.reads, d, err)
+		}
+	}
+}
+
 func TestPayloadSizes(t *testing.T) {
 	r := newRig(t)
 	r.create("q", nil)

@@ -119,6 +119,7 @@ type MessageInfo struct {
 	Tenant           string       `json:",omitempty"`
 	StableID         StableID     `json:",omitzero"`  // set from log version [Trails] on
 	First            *Birth       `json:",omitempty"` // see [Delivery.First]
+	Priority         uint8        `json:",omitempty"`
 }
 
 // Failure is why a message has failed. The numeric values are part of the snapshot format.

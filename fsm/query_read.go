@@ -295,7 +295,7 @@ func (q *queue) describe(number uint64, x message, nowMs int64) MessageInfo {
 	info := MessageInfo{
 		ID: MessageID{q.number, number}, State: x.state, Retries: uint32(x.retries), Moves: x.moves,
 		CreatedAtMs: x.createdAtMs, ExpiresAtMs: q.expiresAtMs(x), Origin: q.origin(number), Reason: q.reason(number),
-		Publication: q.publication(number, &x), Tenant: q.tenants.name(x.tenant),
+		Publication: q.publication(number, &x), Tenant: q.tenants.name(x.tenant), Priority: x.priority,
 	}
 	if q.rules >= Trails {
 		info.StableID, info.First = q.stableID(number, &x), q.first(number, &x)

@@ -53,6 +53,9 @@ type queue struct {
 	keyed   keyedLeases
 	trail   trail
 
+	ranked      ranking // the waiting messages that have a priority and no group
+	prioritized int     // the number of messages in any state that have a priority
+
 	exhausted  timeline // messages that failed because a lease expired, ordered by failure time
 	failures   timeline // the other failed messages that can be dead-lettered now, ordered by failure time
 	failedKept timeline // failed messages, ordered by the start of their retention
@@ -129,6 +132,7 @@ func (q *queue) clearMessages() {
 	q.origins, q.births, q.reasons = table.New[[8]uint64, *originText](q.epoch), table.New[[4]uint64, struct{}](q.epoch), tree.NewMap[uint64, string]()
 	q.groups, q.tenants, q.keyed = newGroups(q.epoch), newTenants(q.epoch, q.rules), newKeyedLeases()
 	q.sheltered, q.restart = newTimeline(q.epoch), Restart{}
+	q.ranked, q.prioritized = newRanking(q.epoch), 0
 	q.dataBytes, q.content, q.lateCount, q.spared = 0, 0, 0, 0
 }
 
@@ -142,7 +146,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.epoch = epoch
 	c.messages = q.messages.fork(epoch)
 	c.payloads = q.payloads.fork(epoch)
-	c.leases = q.leases.fork(epoch)
+	c.leases, c.ranked = q.leases.fork(epoch), q.ranked.fork(epoch)
 	c.late, c.sheltered = q.late.fork(epoch), q.sheltered.fork(epoch)
 	c.origins, c.births, c.reasons = q.origins.Fork(epoch), q.births.Fork(epoch), q.reasons.Copy()
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
@@ -307,6 +311,11 @@ func (q *queue) index(number uint64, x message) {
 	if x.spared {
 		q.spared++
 	}
+	if x.priority > 0 {
+		if q.prioritized++; x.state == StateVisible && x.group == nil {
+			q.ranked.add(&x, timed{x.dueMs, number})
+		}
+	}
 	if x.expiresLate() {
 		q.lateCount++
 	}
@@ -330,6 +339,11 @@ func (q *queue) unindex(number uint64, x message) {
 	q.content -= x.digest(number)
 	if x.spared {
 		q.spared--
+	}
+	if x.priority > 0 {
+		if q.prioritized--; x.state == StateVisible && x.group == nil {
+			q.ranked.drop(&x, timed{x.dueMs, number})
+		}
 	}
 	if x.expiresLate() {
 		q.lateCount--

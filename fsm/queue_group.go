@@ -7,6 +7,7 @@ import "github.com/spoolraft/spoolraft/fsm/internal/tree"
 type groups struct {
 	members members
 	ready   timeline // the first message of each group, if visible or delayed, ordered by when it is ready for delivery
+	ranked  ranking  // those of them that have a priority
 	failed  int      // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
@@ -20,13 +21,14 @@ type groups struct {
 }
 
 func newGroups(epoch uint64) groups {
-	return groups{members: members{segments: tree.NewSet(lessSegment)}, ready: newTimeline(epoch), unblocked: tree.NewMap[uint64, int64]()}
+	return groups{members: members{segments: tree.NewSet(lessSegment)}, ready: newTimeline(epoch), ranked: newRanking(epoch), unblocked: tree.NewMap[uint64, int64]()}
 }
 
 // fork returns a copy that can change while g stays as it is.
 func (g *groups) fork(epoch uint64) groups {
 	c := *g
 	c.members.segments, c.ready, c.unblocked = g.members.segments.Copy(), g.ready.fork(epoch), g.unblocked.Copy()
+	c.ranked = g.ranked.fork(epoch)
 	return c
 }
 
@@ -84,7 +86,9 @@ func (g *groups) remove(number uint64, x *message, atMs int64, all *messageStore
 func (g *groups) indexHead(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
-		g.ready.Set(g.readyAt(number, x))
+		ready := g.readyAt(number, x)
+		g.ready.Set(ready)
+		g.ranked.add(x, ready)
 	case StateFailed:
 		g.failed++
 	}
@@ -93,7 +97,9 @@ func (g *groups) indexHead(number uint64, x *message) {
 func (g *groups) unindexHead(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
-		g.ready.Delete(g.readyAt(number, x))
+		ready := g.readyAt(number, x)
+		g.ready.Delete(ready)
+		g.ranked.drop(x, ready)
 	case StateFailed:
 		g.failed--
 	}

@@ -26,7 +26,7 @@ func (m *Machine) receive(sp *spool, c *Command) Result {
 		d := &all[0]
 		r.ID, r.Moves, r.Retries, r.LeaseExpiresAtMs, r.CreatedAtMs = d.ID, d.Moves, d.Retries, d.LeaseExpiresAtMs, d.CreatedAtMs
 		r.Trace, r.Envelope, r.Payload, r.placed, r.Reason, r.Origin = d.Trace, d.Envelope, d.Payload, d.placed, d.Reason, d.Origin
-		r.Publication = d.Publication
+		r.Publication, r.Priority = d.Publication, d.Priority
 		if m.rules >= Trails {
 			r.StableID, r.First = d.StableID, d.First
 		}
@@ -93,7 +93,7 @@ func (q *queue) granted(nowMs int64) Result {
 // (see receive_suspect.go) may have to be delivered alone. Unless described is set, the deliveries have only their ids.
 func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever, described bool, work *int) []Delivery {
 	takesTurns := q.takesTurns()
-	if takesTurns && !q.applyOverdue(nowMs, work) {
+	if (takesTurns || q.prioritized > 0) && !q.applyOverdue(nowMs, work) {
 		return all
 	}
 	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
@@ -123,6 +123,9 @@ func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, fore
 				x, _ = q.messages.get(number)
 			} else {
 				number, x, ok = q.nextVisible(nowMs, work)
+			}
+			if ok && q.prioritized > 0 {
+				number, x = q.mostUrgent(number, x, nowMs)
 			}
 		}
 		considered := ok || q.rules < DeliverableSuspects
@@ -206,7 +209,7 @@ func (q *queue) leaseEndMs(c *Command, nowMs int64) int64 {
 
 // delivery describes a leased message to its consumer.
 func (q *queue) delivery(number uint64, x *message) Delivery {
-	d := Delivery{ID: MessageID{q.number, number}, Moves: x.moves, Retries: uint32(x.retries), LeaseExpiresAtMs: x.dueMs}
+	d := Delivery{ID: MessageID{q.number, number}, Moves: x.moves, Retries: uint32(x.retries), Priority: x.priority, LeaseExpiresAtMs: x.dueMs}
 	d.Trace, d.Envelope, d.Payload, d.placed = q.shared.read(q, number, x.payload)
 	if q.rules >= MessageTimes {
 		d.CreatedAtMs = x.createdAtMs

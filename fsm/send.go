@@ -149,6 +149,7 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 		createdAtMs: m.nowMs,
 		dueMs:       max(m.nowMs+int64(delaySeconds)*1000, c.DeliverAtMs),
 		state:       StateVisible,
+		priority:    c.Priority,
 	}
 	if m.rules >= VisibleFirst {
 		x.firstVisibleMs = x.dueMs

@@ -38,7 +38,7 @@ func ParseCoalescing(name string) (Coalescing, bool) {
 func (q *queue) coalesces() bool { return q.settings.Coalesce != 0 }
 
 // insertLatest is like [queue.insert]. In a coalescing queue, x replaces the waiting message of its group, and
-// takes its place in line.
+// takes its place in line and the higher of both priorities.
 func (q *queue) insertLatest(number uint64, x message, tenant, text string, placed *Placed, origin *Origin, nowMs int64) {
 	if q.coalesces() && x.group == nil {
 		q.totals.Ungrouped++
@@ -52,7 +52,7 @@ func (q *queue) insertLatest(number uint64, x message, tenant, text string, plac
 	if q.settings.Coalesce == Throttle || x.dueMs == nowMs {
 		x.dueMs = min(x.dueMs, old.dueMs)
 	}
-	x.group = old.group
+	x.group, x.priority = old.group, max(x.priority, old.priority)
 	q.groups.replaceLast(last, &old, number, &x)
 	q.removeOutsideGroups(last, old, q.countReplaced(nowMs))
 	q.insertOutsideGroups(number, x, tenant, text, placed, origin)

@@ -128,7 +128,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		r.Change > q.changes, r.UnblockedAtMs != 0 && r.Group == Fingerprint{}, r.ReceiveKey != Fingerprint{} && r.State != StatePending,
 		r.Tenant != "" && (!ValidTenant(r.Tenant) || r.Group != Fingerprint{}), r.TurnMs > b.m.nowMs,
 		!r.Share.valid(b.m.nowMs), r.Suspicion > suspectedOnLastAttempt, r.Sheltered && r.State == StatePending && r.DueMs == 0,
-		r.Spared && r.Moves == 0:
+		r.Spared && r.Moves == 0, r.Priority > MaxPriority:
 		return fmt.Errorf("message %d of queue %d has an impossible state", r.Number, q.number)
 	}
 	b.lastNumber, b.lastCreatedAtMs = r.Number, r.CreatedAtMs
@@ -137,7 +137,7 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 		payload: payload, createdAtMs: r.CreatedAtMs, firstVisibleMs: r.FirstVisibleMs, dueMs: r.DueMs, moves: r.Moves,
 		retries: uint16(r.Retries), leaseMaxRetries: uint16(r.LeaseMaxRetries), state: r.State,
 		change: r.Change, backoffMs: r.BackoffMs, unlimitedRetries: r.UnlimitedRetries, firstReceivedMs: r.FirstReceivedAtMs,
-		sheltered: r.Sheltered, spared: r.Spared, suspicion: r.Suspicion,
+		sheltered: r.Sheltered, spared: r.Spared, suspicion: r.Suspicion, priority: r.Priority,
 	}
 	if r.Group != (Fingerprint{}) {
 		group := r.Group

@@ -204,6 +204,7 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 				Enveloped: x.payload.bytes&enveloped != 0, UnlimitedRetries: x.unlimitedRetries, BackoffMs: x.backoffMs, Change: x.change, Reason: s.q.reason(number),
 				FirstReceivedAtMs: x.firstReceivedMs, Birth: s.q.recordedBirth(number), KeptID: s.q.keptID(number),
 				Publication: s.q.recordedPublication(number), Sheltered: x.sheltered, Spared: x.spared, Suspicion: x.suspicion, Saved: x.payload.saved,
+				Priority: x.priority,
 			}
 			if x.group != nil {
 				r.Group = *x.group

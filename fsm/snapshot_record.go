@@ -109,7 +109,8 @@ type MessageRecord struct {
 	// Share is set in the tenant's earliest waiting message, or in all of its messages if none is waiting.
 	Share Share
 
-	Sheltered bool  // see [ShelteredLeases]
+	Sheltered bool // see [ShelteredLeases]
+	Priority  uint8
 	Spared    bool  // see [SparedMessages]
 	Suspicion uint8 // 0, or one more than the postponements that remain; see [Suspects]
 

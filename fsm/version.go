@@ -186,6 +186,9 @@ const (
 	// DeliveryTimes adds [Command.DeliverAtMs]. It also starts a message's retention no earlier than that of the
 	// message before it in its group.
 	DeliveryTimes Version = 31
+
+	// Priorities adds [Command.Priority].
+	Priorities Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -262,6 +265,9 @@ func (c *Command) Needs() Version {
 	}
 	if options&optDeliverAt != 0 {
 		v = max(v, DeliveryTimes)
+	}
+	if options&optPriority != 0 {
+		v = max(v, Priorities)
 	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)

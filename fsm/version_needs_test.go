@@ -77,6 +77,7 @@ func everyCargo() []cargo {
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
 		{"MayAbandon", 31, receives, func(c *fsm.Command) { c.MayAbandon = true }},
 		{"DeliverAtMs", 31, sends, func(c *fsm.Command) { c.DeliverAtMs = startMs }},
+		{"Priority", 31, sends, func(c *fsm.Command) { c.Priority = 1 }},
 		{"Permit", 31, slices.Concat(sends, receives, settlements, jobs), func(c *fsm.Command) { c.Permit = fsm.PermitOf(fsm.APIKeyDocument, "k", 1) }},
 		{"ToOrigin", 27, jobs, func(c *fsm.Command) { c.ToOrigin = true }},
 		{"PerSecond", 27, jobs, func(c *fsm.Command) { c.PerSecond = 1 }},

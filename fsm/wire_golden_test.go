@@ -54,7 +54,7 @@ type namedCommand struct {
 // everyCommand returns every command with every field that it takes, in each form that the
 // field can have.
 func everyCommand() []namedCommand {
-	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands(), compressedCommands(), refusalCommands(), permitCommands(), keyScopeCommands(), consumerCommands(), deliveryTimeCommands())
+	return slices.Concat(queueCommands(), channelCommands(), spoolCommands(), laterCommands(), deliveryCommands(), expiryCommands(), topicCommands(), tenantCommands(), bundleCommands(), subscriptionCommands(), compressedCommands(), refusalCommands(), permitCommands(), keyScopeCommands(), consumerCommands(), deliveryTimeCommands(), priorityCommands())
 }
 
 // laterCommands returns the commands that are valid only after the cluster has upgraded to log version 26,
@@ -204,6 +204,7 @@ func TestGoldenLog(t *testing.T) {
 	commands(keyScopeCommands())
 	commands(consumerCommands())
 	commands(deliveryTimeCommands())
+	commands(priorityCommands())
 	golden(t, "log.golden", lines)
 
 	checkDecoded(t, fsm.Batch{NowMs: nowMs, Commands: commandsOf(everyCommand())})
@@ -303,7 +304,7 @@ func everyResult() []namedResult {
 		{"received with a trace context", fsm.Result{ID: fsm.MessageID{Queue: 7, Message: 1}, Moves: 1, CreatedAtMs: 1_700_000_000_123, Trace: aTrace(1), Payload: "x"}},
 		{"received many, one with a trace context", fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 7, Message: 300}, Moves: 70_000, Trace: aTrace(2)}, {Moves: 1}}}},
 		{"received many with theirs", fsm.Result{Deliveries: []fsm.Delivery{{ID: fsm.MessageID{Queue: 7, Message: 300}, Moves: 70_000, CreatedAtMs: 1_700_000_000_123}}}},
-	}, slices.Concat(deliveryResults(), expiryResults(), topicResults())...)
+	}, slices.Concat(deliveryResults(), expiryResults(), topicResults(), priorityResults())...)
 }
 
 func TestGoldenResults(t *testing.T) {

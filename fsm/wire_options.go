@@ -40,6 +40,7 @@ const (
 	optWaited
 	optMayAbandon
 	optDeliverAt
+	optPriority
 
 	allOptions = 1<<iota - 1
 )
@@ -100,7 +101,7 @@ func (c *Command) options() optionSet {
 // messageOptions returns the options that all commands which store a message have in common.
 func (c *Command) messageOptions() optionSet {
 	return optEnvelope.when(c.Envelope.Len() > 0) | optTopic.when(c.Topic != "") | optCompressed.when(c.saved > 0) |
-		optDeliverAt.when(c.DeliverAtMs != 0)
+		optDeliverAt.when(c.DeliverAtMs != 0) | optPriority.when(c.Priority > 0)
 }
 
 func appendOptions(dst []byte, c *Command, set optionSet) []byte {
@@ -162,6 +163,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	}
 	if set&optDeliverAt != 0 {
 		dst = binary.AppendUvarint(dst, uint64(c.DeliverAtMs))
+	}
+	if set&optPriority != 0 {
+		dst = append(dst, c.Priority)
 	}
 	return dst
 }
@@ -238,6 +242,9 @@ func (d *decoder) options(c *Command) {
 	if set&optDeliverAt != 0 {
 		c.DeliverAtMs = int64(d.Uvarint()) // Rejecting a time that is out of range is the state machine's job.
 	}
+	if set&optPriority != 0 {
+		c.Priority = d.Byte()
+	}
 	d.expect(set != 0 && set == c.options())
 }
 
@@ -260,7 +267,7 @@ func (d *decoder) orderedSends() *OrderedSends {
 // introduced. The encoding of results has no flag bit left for these fields. An extended result is
 // therefore marked by an encoded id of zero, and its real id and the new fields follow at the end.
 func (r *Result) extended() bool {
-	if r.Ungrouped || r.hasIdentity() {
+	if r.Ungrouped || r.hasIdentity() || r.hasPriorities() {
 		return true
 	}
 	if r.AtMs != 0 || r.Backoff || r.Stored || r.Collision || len(r.Sent) > 0 || r.Envelope.Len() > 0 || r.Reason != "" || r.Origin != nil || r.Holder != (Owner{}) {
@@ -309,18 +316,35 @@ func appendExtension(dst []byte, r *Result) []byte {
 		dst[end] |= endsWithIdentity
 		dst = appendIdentity(dst, r)
 	}
+	if r.hasPriorities() {
+		dst[end] |= endsWithPriorities
+		dst = append(dst, r.Priority)
+		for i := range r.Deliveries {
+			dst = append(dst, r.Deliveries[i].Priority)
+		}
+	}
 	return dst
 }
 
 // These flags say which optional parts follow an extended result. No result has both a [Result.Holder] and
 // a [StableID].
 const (
-	endsWithHolder    = 1
-	endsWithStableIDs = 2
-	endsWithTopics    = 4
-	endsWithIdentity  = 8
-	endsUngrouped     = 16
+	endsWithHolder     = 1
+	endsWithStableIDs  = 2
+	endsWithTopics     = 4
+	endsWithIdentity   = 8
+	endsUngrouped      = 16
+	endsWithPriorities = 32
 )
+
+func (r *Result) hasPriorities() bool {
+	for i := range r.Deliveries {
+		if r.Deliveries[i].Priority > 0 {
+			return true
+		}
+	}
+	return r.Priority > 0
+}
 
 func (r *Result) hasStableIDs() bool {
 	return len(r.Deliveries) > 0 && r.Deliveries[0].StableID != StableID{}
@@ -339,7 +363,7 @@ func (d *decoder) extension(r *Result) {
 		r.Sent = append(r.Sent, Sent{d.id(), d.Bool()})
 	}
 	end := d.Byte()
-	const independent = endsWithTopics | endsWithIdentity | endsUngrouped
+	const independent = endsWithTopics | endsWithIdentity | endsUngrouped | endsWithPriorities
 	switch end &^ independent {
 	case endsWithHolder:
 		copy(r.Holder[:], d.Fixed(len(r.Holder)))
@@ -357,6 +381,13 @@ func (d *decoder) extension(r *Result) {
 	}
 	if end&endsWithIdentity != 0 {
 		d.identity(r)
+	}
+	if end&endsWithPriorities != 0 {
+		r.Priority = d.Byte()
+		for i := range r.Deliveries {
+			r.Deliveries[i].Priority = d.Byte()
+		}
+		d.expect(r.hasPriorities())
 	}
 	r.Ungrouped = end&endsUngrouped != 0
 	d.expect(r.extended())

@@ -37,6 +37,7 @@ type sentItem struct {
 	tenant     string
 
 	deliverAt time.Time
+	priority  int
 }
 
 type settledItem struct {
@@ -147,6 +148,9 @@ func jsonSends(items []sentItem) string {
 		if !i.deliverAt.IsZero() {
 			m["deliverAt"] = i.deliverAt
 		}
+		if i.priority != 0 {
+			m["priority"] = i.priority
+		}
 		all = append(all, m)
 	}
 	return encodeJSON(map[string]any{"items": all})
@@ -212,6 +216,10 @@ func (i sentItem) options() string {
 	if !i.deliverAt.IsZero() {
 		b[0] |= 1
 		b = uv(b, uint64(i.deliverAt.UnixMilli()))
+	}
+	if i.priority != 0 {
+		b[0] |= 2
+		b = uv(b, uint64(i.priority))
 	}
 	return string(b)
 }

@@ -45,6 +45,9 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.DeliveryTimes {
 		out.Features = append(out.Features, "deliveryTimes")
 	}
+	if c.s.delivery.Rules() >= fsm.Priorities {
+		out.Features = append(out.Features, "priorities")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

@@ -34,6 +34,7 @@ const (
 	headerGroup             = "Spooler-Group"
 	headerTenant            = "Spooler-Tenant"
 	headerDeliverAt         = "Spooler-Deliver-At"
+	headerPriority          = "Spooler-Priority"
 	headerReason            = "Spooler-Reason"
 	headerMovedFrom         = "Spooler-Moved-From"
 	headerPublishID         = "Spooler-Publish-Id"
@@ -57,9 +58,10 @@ const (
 	takesEnvelope // the attributes, and the group or the tenant
 	takesReason
 	takesDeliverAt
+	takesPriority
 
 	// takesMessage is the set of the operations that store a message.
-	takesMessage = takesDelay | takesDedup | takesEnvelope | takesDeliverAt
+	takesMessage = takesDelay | takesDedup | takesEnvelope | takesDeliverAt | takesPriority
 )
 
 // headerBit returns the bit for a header name in canonical form, or 0 if no operation accepts
@@ -82,6 +84,8 @@ func headerBit(name string) headerSet {
 		return takesReason
 	case headerDeliverAt:
 		return takesDeliverAt
+	case headerPriority:
+		return takesPriority
 	default:
 		return 0
 	}
@@ -110,6 +114,11 @@ func (c *request) readHeaders() *problem {
 	}
 	if takes&takesDeliverAt != 0 {
 		if p := c.readDeliverAt(); p != nil {
+			return p
+		}
+	}
+	if takes&takesPriority != 0 {
+		if p := c.readPriority(); p != nil {
 			return p
 		}
 	}
@@ -231,6 +240,14 @@ func (c *request) readDeliverAt() *problem {
 		return problemOfInput(err)
 	}
 	return problemOfInput(c.send.CheckDue())
+}
+
+func (c *request) readPriority() *problem {
+	text, given, p := c.header(headerPriority)
+	if p != nil || !given {
+		return p
+	}
+	return problemOfInput(input.Priority("header "+headerPriority, text, &c.send.Priority))
 }
 
 func (c *request) readDedup() *problem {

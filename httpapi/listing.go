@@ -85,6 +85,7 @@ type messageJSON struct {
 	Reason         string         `json:"reason,omitempty"`
 	MovedFrom      *format.Origin `json:"movedFrom,omitempty"`
 	Tenant         string         `json:"tenant,omitempty"`
+	Priority       uint8          `json:"priority,omitempty"`
 	Topic          string         `json:"topic,omitempty"`
 	PublishID      string         `json:"publishId,omitempty"`
 	format.Identity
@@ -186,6 +187,7 @@ func (c *request) messageOf(m *fsm.MessageInfo) messageJSON {
 		FailedBy:       format.Failure(m.Failure),
 		Reason:         m.Reason,
 		Tenant:         m.Tenant,
+		Priority:       m.Priority,
 		MovedFrom:      format.OriginOf(m.Origin),
 		Identity:       format.IdentityOf(m.StableID, m.First),
 	}

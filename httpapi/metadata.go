@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 
@@ -104,8 +105,8 @@ func encodeReason(reason string) string {
 
 // setMetadata sets the headers that describe a received or inspected message. All values are
 // printable ASCII.
-func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin, publication *fsm.Publication) {
-	if e.Len() == 0 && reason == "" && origin == nil && publication == nil {
+func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin, publication *fsm.Publication, priority uint8) {
+	if e.Len() == 0 && priority == 0 && reason == "" && origin == nil && publication == nil {
 		return
 	}
 	room := maxMetadataHeaders
@@ -127,6 +128,10 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 		// maxMetadataHeaders counts only values, and leaves a fixed margin for the names of the headers. That
 		// margin does not include these two names, so count them here.
 		room -= len(headerTopic+": \r\n") + len(headerPublishID+": \r\n")
+	}
+	if priority > 0 {
+		set(headerPriority, strconv.Itoa(int(priority)))
+		room -= headerBytes(headerPriority, "")
 	}
 	attributes := e.Attributes()
 	if attributes == nil {

@@ -790,6 +790,7 @@ paths:
         message. `Idempotency-Key` is ignored.
 
         Instead of a delay, the header `Spooler-Deliver-At` may give an RFC 3339 time with an offset, up to ten years ahead.
+        With the header `Spooler-Priority`, from 0 to 9, the message passes those of its tenant that have a lower priority.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -860,6 +861,7 @@ paths:
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Priority: { $ref: "#/components/headers/Priority" }
             Spooler-Topic: { $ref: "#/components/headers/Topic" }
             Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
@@ -1170,6 +1172,7 @@ paths:
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Priority: { $ref: "#/components/headers/Priority" }
             Spooler-Topic: { $ref: "#/components/headers/Topic" }
             Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
@@ -1223,6 +1226,7 @@ paths:
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
+            Spooler-Priority: { $ref: "#/components/headers/Priority" }
             Spooler-Topic: { $ref: "#/components/headers/Topic" }
             Spooler-Publish-Id: { $ref: "#/components/headers/PublishId" }
             Spooler-Reason: { $ref: "#/components/headers/Reason" }
@@ -1255,7 +1259,7 @@ paths:
       description: |
         Requires the scopes `send` and `receive`. The lease is checked first, so a repeat of a successful request stores nothing. It
         gets 200 with `repeatable=true`, and 410 `stale_token` without. If the deduplication key is already known, the response is 409
-        `dedup_claimed` and nothing is acked. As in a send, the header `Spooler-Deliver-At` is accepted.
+        `dedup_claimed` and nothing is acked. As in a send, the header `Spooler-Deliver-At` and the header `Spooler-Priority` are accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/leaseToken"
@@ -1710,7 +1714,7 @@ paths:
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
         is stored and the response is 200 with the original publish id. A W3C `traceparent` header is stored with every copy.
-        As in a send, the header `Spooler-Deliver-At` is accepted.
+        As in a send, the header `Spooler-Deliver-At` and the header `Spooler-Priority` are accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/topicName"
@@ -2527,7 +2531,7 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. `topics`, `tenants`, `schedules` and `deliveryTimes` stand for those features. Ignore names that you do not know.
+        a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes` and `priorities` stand for those features. Ignore names that you do not know.
       responses:
         "200":
           description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
@@ -2535,7 +2539,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes] }
+              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes, priorities] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -2853,6 +2857,9 @@ components:
     Tenant:
       description: The message's tenant, if any.
       schema: { $ref: "#/components/schemas/TenantName" }
+    Priority:
+      description: The message's priority, unless it is 0.
+      schema: { $ref: "#/components/schemas/Priority" }
     Topic:
       description: The topic that the message was published to, if any.
       schema: { $ref: "#/components/schemas/TopicName" }
@@ -3025,6 +3032,7 @@ components:
           properties:
             attributes: { type: object, additionalProperties: { type: string } }
             tags: { type: object, additionalProperties: { type: string } }
+    Priority: { type: integer, minimum: 0, maximum: 9, description: "Of a tenant's messages, those with a higher priority are delivered first. The default is 0, which responses omit." }
     Tenant:
       type: object
       additionalProperties: true
@@ -3341,6 +3349,7 @@ components:
         topic: { $ref: "#/components/schemas/TopicName" }
         publishId: { $ref: "#/components/schemas/MessageId" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
     Origin:
       description: Where and how a message failed before it was dead-lettered or moved.
       type: object
@@ -3397,6 +3406,7 @@ components:
         topic: { $ref: "#/components/schemas/TopicName" }
         publishId: { $ref: "#/components/schemas/MessageId" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
     FoundMessages:
       type: object
       additionalProperties: true
@@ -3501,6 +3511,7 @@ components:
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
     Schedule:
       description: Only a key with the scope `admin` gets the payload and the attributes.
@@ -3520,6 +3531,7 @@ components:
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
         changedAt: { type: string, format: date-time }
         state: { type: string, enum: [active, paused, blocked] }
@@ -3547,6 +3559,7 @@ components:
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
         deliverAt: { type: string, format: date-time, description: "The delivery time, up to ten years ahead. It cannot be combined with a delay." }
     SettleBatch:
       type: object
@@ -3626,6 +3639,7 @@ components:
         attributes: { $ref: "#/components/schemas/Attributes" }
         group: { $ref: "#/components/schemas/Group" }
         tenant: { $ref: "#/components/schemas/TenantName" }
+        priority: { $ref: "#/components/schemas/Priority" }
         reason: { $ref: "#/components/schemas/Reason" }
         movedFrom: { $ref: "#/components/schemas/Origin" }
         stableId: { $ref: "#/components/schemas/StableId" }

@@ -138,7 +138,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setTime(headerCreatedAt, r.CreatedAtMs)
 	c.setTrace(r.Trace)
 	c.linkTo(r.Trace)
-	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication)
+	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
 	c.setRetryBackoff(r)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {

@@ -18,7 +18,7 @@ const (
 )
 
 var scheduleFields = []string{
-	"cron", "timeZone", "everySeconds", "missed", "queue", "topic", "payload", "payloadBase64", "attributes", "group", "tenant", "delaySeconds",
+	"cron", "timeZone", "everySeconds", "missed", "queue", "topic", "payload", "payloadBase64", "attributes", "group", "tenant", "delaySeconds", "priority",
 }
 
 // ParseSchedule parses the body of a request that declares a schedule. The error states only what is
@@ -57,6 +57,8 @@ func readScheduleField(d *schedule.Definition, name, value string) (err error) {
 		return input.Number(what, value, 1, maxEverySeconds, &d.EverySeconds)
 	case "delaySeconds":
 		return input.Number(what, value, 0, fsm.MaxDelaySeconds, &d.DelaySeconds)
+	case "priority":
+		return input.Priority(what, value, &d.Priority)
 	case "attributes":
 		d.Attributes, err = input.Attributes(what, value)
 		return err

@@ -194,7 +194,7 @@ func New(config Config) (*Server, error) {
 		Times:          plain.Times{Header: readHeaderTimeout, Idle: idleTimeout, Write: writeTimeout, Closing: closingTimeout, LastCalls: brokerTimeout},
 		MaxConnections: config.MaxConnections,
 		Spare:          config.SpareConnections,
-		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerDeliverAt, headerReason, echo.HeaderXForwardedFor}, sigv4.Headers...),
+		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerDeliverAt, headerPriority, headerReason, echo.HeaderXForwardedFor}, sigv4.Headers...),
 		Logger:         s.logger,
 		Metrics:        s.registry,
 		Draining:       s.draining,

@@ -59,7 +59,7 @@ func inspect(c *request) *problem {
 	}
 	c.setTime(headerLeaseExpiresAt, m.LeaseExpiresAtMs)
 	c.setTrace(answer.Trace)
-	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication)
+	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
 	c.setIdentity(format.IdentityOf(answer.StableID, m.First))
 	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
 	return nil

@@ -9,7 +9,8 @@ const (
 	withShare      = 1
 	sheltered      = 2
 	suspicionShift = 2
-	spared         = 64 // from format 8 on
+	spared         = 64  // from format 8 on
+	withPriority   = 128 // from format 8 on
 )
 
 func appendShare(dst []byte, s fsm.Share) []byte {
@@ -38,16 +39,28 @@ func appendMessageSchedule(dst []byte, m *fsm.MessageRecord) []byte {
 	if m.Spared {
 		flags |= spared
 	}
-	if m.Share == (fsm.Share{}) {
-		return append(dst, flags)
+	at := len(dst)
+	dst = append(dst, flags)
+	if m.Priority > 0 {
+		dst[at] |= withPriority
+		dst = append(dst, m.Priority)
 	}
-	return appendShare(append(dst, flags|withShare), m.Share)
+	if m.Share != (fsm.Share{}) {
+		dst[at] |= withShare
+		dst = appendShare(dst, m.Share)
+	}
+	return dst
 }
 
 func (d *decoder) messageSchedule(m *fsm.MessageRecord) {
 	flags := d.Byte()
 	if d.version >= 8 {
-		m.Spared, flags = flags&spared != 0, flags&^spared
+		if flags&withPriority != 0 {
+			if m.Priority = d.Byte(); m.Priority == 0 {
+				d.Fail()
+			}
+		}
+		m.Spared, flags = flags&spared != 0, flags&^(spared|withPriority)
 	}
 	m.Sheltered, m.Suspicion = flags&sheltered != 0, flags>>suspicionShift
 	if flags&withShare != 0 {

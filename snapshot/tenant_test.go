@@ -40,7 +40,7 @@ func scheduledMachine(t testing.TB, rules fsm.Version) *fsm.Machine {
 	return f.m
 }
 
-// probationMachine has a spared message, overlapping consumers, a probation with one ack, and a key with its group.
+// probationMachine has a spared message, priorities, overlapping consumers, a probation with one ack, and a key with its group.
 func probationMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(fsm.SparedMessages, false))
@@ -49,7 +49,7 @@ func probationMachine(t testing.TB) *fsm.Machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	send := fsm.Command{Op: fsm.OpSend, Queue: "q", Envelope: envelope}
+	send := fsm.Command{Op: fsm.OpSend, Queue: "q", Envelope: envelope, Priority: 3}
 	f.do(send)
 	for range 2 {
 		f.receive("q")

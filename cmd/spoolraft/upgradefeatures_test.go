@@ -162,6 +162,15 @@ var featuresOf30 = features{
 
 var featuresOf31 = features{
 	"delivery time": sends(api.Message{DeliverAt: time.Now().AddDate(1, 0, 0)}),
+	"priority":      sends(api.Message{Priority: 5}),
+	"batch with a priority and a time": func(t *testing.T, c *api.Client) error {
+		_, err := c.SendBatch(t.Context(), "features", []api.Message{{Priority: 5}, {DeliverAt: time.Now().AddDate(1, 0, 0)}})
+		return err
+	},
+	"schedule with a priority": func(t *testing.T, c *api.Client) error { // Its queue is missing, so it never sends.
+		_, err := c.PutSchedule(t.Context(), "urgent", api.ScheduleSettings{Cron: "@yearly", Queue: "missing", Priority: 5})
+		return err
+	},
 }
 
 func changes(s api.Settings) func(*testing.T, *api.Client) error {

@@ -261,7 +261,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for a consumer"
-          description: "Its queue is paused or has too few consumers. `spoolraft_queue_waiting_seconds` and the console show which queue it is."
+          description: "Its queue is paused or has too few consumers, or messages with a higher priority keep passing it. `spoolraft_queue_waiting_seconds` and the console show which queue it is."
 
       - alert: SpoolraftNothingAcked
         expr: max by (job, spool) (spoolraft_spool_unacked_seconds) > 1800 # twice what the default retries of a worker span

@@ -526,6 +526,7 @@ func (m *Model) store(q *queue, c *fsm.Command) *message {
 	if m.rules >= 28 {
 		msg.stableID = fsm.StableID{Queue: q.ids.Offset.Queue + q.number, Message: q.ids.Offset.Message + msg.number}
 	}
+	msg.priority = c.Priority
 	m.hide(msg, c.DelaySeconds)
 	if c.DeliverAtMs > msg.visibleAtMs {
 		msg.visibleAtMs, msg.keptFromMs = c.DeliverAtMs, c.DeliverAtMs

@@ -37,6 +37,9 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if c.DeliverAtMs < 0 || c.DeliverAtMs > 1<<50 || m.rules < 31 && c.DeliverAtMs != 0 {
 		return false
 	}
+	if c.Priority > 9 || m.rules < 31 && c.Priority != 0 {
+		return false
+	}
 	if c.LeaseSeconds > 31_536_000 || c.PerGroup > 1_000 || len(c.Reason) > 256 || !utf8.ValidString(c.Reason) {
 		return false
 	}

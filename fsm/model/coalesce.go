@@ -31,6 +31,7 @@ func (m *Model) coalesce(q *queue, msg, last *message) {
 	case q.settings.Coalesce == fsm.Throttle, !delayed:
 		msg.visibleAtMs = min(msg.visibleAtMs, last.visibleAtMs)
 	}
+	msg.priority = max(msg.priority, last.priority)
 	q.totals.Replaced++
 	q.totals.Discarded++
 	m.remove(q, loser, ending{how: fsm.EndedReplaced, atMs: m.nowMs})

@@ -350,7 +350,7 @@ func (m *Model) move(from, q *queue, msg *message, deadLetter bool) {
 	moved := &message{
 		number: q.messagesMade, createdAtMs: m.nowMs, state: fsm.StateVisible, visibleAtMs: at, keptFromMs: at,
 		payload: msg.payload, trace: msg.trace, envelope: msg.envelope, group: msg.group, origin: origin, stableID: msg.stableID,
-		publication: msg.publication,
+		publication: msg.publication, priority: msg.priority,
 	}
 	if m.rules >= 28 {
 		moved.birth = from.birth(msg)

@@ -74,6 +74,7 @@ type message struct {
 	leasedUnder fsm.Settings     // for StatePending: the queue's settings when the lease was granted or last renewed, which apply if it expires
 	moves       uint32
 	retries     uint32
+	priority    uint8
 	payload     string
 	trace       fsm.TraceContext
 	failedAtMs  int64 // for StateFailed; 0 before log version 26

@@ -182,6 +182,7 @@ func (m *Model) item(q *queue, msg *message) fsm.MessageInfo {
 		CreatedAtMs: msg.createdAtMs,
 		ExpiresAtMs: m.expiresAtMs(q, msg),
 		Reason:      msg.reason,
+		Priority:    msg.priority,
 		Origin:      msg.origin,
 		Publication: msg.publication,
 		Tenant:      msg.tenant(),

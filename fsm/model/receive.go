@@ -141,7 +141,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 		d := fsm.Delivery{
 			ID: q.id(msg), StableID: msg.stableID, Moves: msg.moves, Retries: msg.retries, LeaseExpiresAtMs: msg.leaseEndMs,
 			Trace: msg.trace, Payload: msg.payload, Envelope: msg.envelope, Reason: msg.reason, FirstReceivedAtMs: msg.firstReceivedAtMs,
-			Publication: msg.publication, First: m.first(q, msg),
+			Publication: msg.publication, First: m.first(q, msg), Priority: msg.priority,
 		}
 		if m.rules >= 26 {
 			d.CreatedAtMs = msg.createdAtMs
@@ -161,7 +161,7 @@ func (m *Model) deliver(q *queue, c *fsm.Command, leased []*message) fsm.Result 
 	return fsm.Result{
 		ID: d.ID, Moves: d.Moves, Retries: d.Retries, LeaseExpiresAtMs: d.LeaseExpiresAtMs, CreatedAtMs: d.CreatedAtMs,
 		Trace: d.Trace, Payload: d.Payload, Envelope: d.Envelope, Reason: d.Reason, Origin: d.Origin, AtMs: r.AtMs, Backoff: r.Backoff,
-		Publication: d.Publication, StableID: d.StableID, First: d.First,
+		Publication: d.Publication, StableID: d.StableID, First: d.First, Priority: d.Priority,
 	}
 }
 
@@ -173,7 +173,7 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 		for {
 			head, waited := m.selected(q, out.wary, out.room == 1)
 			if head != nil || !m.postponeUndeliverable(q, c) {
-				return head, waited
+				return m.mostUrgent(q, head), waited
 			}
 		}
 	}
@@ -196,6 +196,16 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 			}
 		}
 	}
+}
+
+// mostUrgent returns the message that passes head in its tenant's turn, or head itself.
+func (m *Model) mostUrgent(q *queue, head *message) *message {
+	for _, msg := range m.deliverable(q) {
+		if head != nil && msg.tenant() == head.tenant() && msg.priority > head.priority {
+			head = msg
+		}
+	}
+	return head
 }
 
 func instant(c *fsm.Command) bool { return c.HasLease && c.LeaseSeconds == 0 }

@@ -99,6 +99,11 @@ var MachineBugs = []Bug{
 	{Name: "outage-shrinks-batches", Test: "TestResponsesGrowAgainOnceSuspectsAreAcked", Says: "the sizes", Edits: []Edit{{"fsm/receive_suspect.go", "p.SinceMs != 0 &&", disabled}}},
 	{Name: "suspects-run-together", Test: "TestAFatalMessageFailsAlone", Says: "failed and", Edits: []Edit{{"fsm/receive_suspect.go", "x.suspicion == 1", enabled}}},
 
+	{Name: "follower-expires-behind-a-distant-head", Test: "TestADistantMessageAndItsFollowersWaitThroughMovesAndRestarts", Says: "the queue has", Edits: []Edit{{"fsm/send_coalesce.go", "q.retainBehind(&x, nowMs)", unless}}},
+	{Name: "expired-lease-loses-its-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/receive.go", "q.prioritized > 0) && !q.applyOverdue", "q.prioritized > 0 && !BUG) && !q.applyOverdue"}}},
+	{Name: "move-forgets-the-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/job_move.go", "outdated := to.hasNewerThan", "if BUG { moved.priority = 0 }; OLD"}}},
+	{Name: "priority-ignores-the-delay", Test: "TestHigherPrioritiesGoFirstAndEqualOnesInOrder", Says: "later", Edits: []Edit{{"fsm/receive_priority.go", "int64(k.Second) <= nowMs", "OLD || BUG"}}},
+
 	// These bugs break the invariants of topics in fsm/DESIGN.md.
 	{Name: "copy-for-an-excluded-queue", Test: topics, Says: "Targets is", Edits: []Edit{{"fsm/topic_publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", disabled}}},
 	{Name: "rejected-publish-claims-its-key", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/send.go", "copies, r = m.checkCopies(q, c); r.Code != CodeOK {", "OLD if BUG && c.Keyed { q.remember(dedupClaim{key: c.Key, message: 1, atMs: m.nowMs}) }"}}},

@@ -211,3 +211,13 @@ func TestANewScheduleFollowsClocksThatWereSetBack(t *testing.T) {
 	r.put("s", every(10))
 	r.at(20, 20)
 }
+
+func TestATickHasItsSchedulesPriority(t *testing.T) {
+	r, d := newRig(t), every(60)
+	d.Priority = 7
+	r.put("s", d)
+	r.at(60, 60)
+	if got := r.apply([]fsm.Command{{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q"}})[0].Result; got.Priority != 7 {
+		t.Errorf("received %+v", got)
+	}
+}

@@ -47,6 +47,15 @@ type Definition struct {
 	Group        string            `json:"group,omitempty"`
 	Tenant       string            `json:"tenant,omitempty"`
 	DelaySeconds uint32            `json:"delaySeconds,omitempty"`
+	Priority     uint8             `json:"priority,omitempty"`
+}
+
+// needs returns the log version from which every node understands the definition.
+func (d *Definition) needs() fsm.Version {
+	if d.Priority > 0 {
+		return max(d.Timing.needs(), fsm.Priorities)
+	}
+	return d.Timing.needs()
 }
 
 // Envelope returns the attributes, group and tenant of a tick's message.
@@ -139,7 +148,7 @@ func (s *Schedule) NextTicks(now int64, count int) (ticks []int64) {
 func (s *Schedule) command(previous, tick int64) fsm.Command {
 	c := fsm.Command{
 		Op: fsm.OpMarkAndSend, Name: s.id, Generation: s.version, Offset: uint64(tick),
-		Spool: s.Spool, Queue: s.Queue, Topic: s.Topic, Payload: string(s.Payload), DelaySeconds: s.DelaySeconds,
+		Spool: s.Spool, Queue: s.Queue, Topic: s.Topic, Payload: string(s.Payload), DelaySeconds: s.DelaySeconds, Priority: s.Priority,
 	}
 	if previous > 0 {
 		c.After = uint64(previous) + 1

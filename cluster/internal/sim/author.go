@@ -145,6 +145,7 @@ func (a *author) message(op fsm.Op) fsm.Command {
 	c := fsm.Command{
 		Op: op, Spool: a.spool, Queue: a.queue(), Payload: a.payload(oneOf(a.dice, 0, 10, 10, 127, 128, a.below(600))),
 		DelaySeconds: sometimes(a, 4, a.seconds(fsm.MaxDelaySeconds)),
+		Priority:     sometimes(a, 4, oneOf[uint8](a.dice, 1, 5, fsm.MaxPriority)),
 		Trace:        sometimes(a, 4, fsm.ParseTraceContext(fmt.Sprintf("00-%032x-%016[1]x-01", 1+a.below(1e9)))),
 	}
 	if a.oneIn(5) {

@@ -110,6 +110,15 @@ func keyed(name string) fsm.Command {
 	return c
 }
 
+// prioritized gives the sends ten interleaved priorities.
+func prioritized(command func(name string) fsm.Command) func(string) fsm.Command {
+	return func(name string) fsm.Command {
+		c := command(name)
+		c.Priority = name[len(name)-1] - '0'
+		return c
+	}
+}
+
 var backlogs = map[string]func(*backlog, int){
 	"visible messages": sending(plain),
 	"delayed messages": sending(func(string) fsm.Command { return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour} }),
@@ -120,6 +129,13 @@ var backlogs = map[string]func(*backlog, int){
 		}
 		return c
 	}),
+	"messages with priorities":        sending(prioritized(plain)),
+	"leased messages with priorities": settling(0, prioritized(plain)),
+	"groups with priorities":          sending(prioritized(func(name string) fsm.Command { return send(name, "") })),
+	"tenants with priorities":         sending(prioritized(func(name string) fsm.Command { return send("", name) })),
+	"delayed messages with priorities": sending(prioritized(func(name string) fsm.Command {
+		return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour * uint32(min(len(name)-1, 1))}
+	})),
 	"leased messages":          settling(0, plain),
 	"failed messages":          settling(fsm.OpFail, plain),
 	"keys and receipts":        settling(fsm.OpAck, keyed),

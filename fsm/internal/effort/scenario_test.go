@@ -44,11 +44,13 @@ func scenarios() []scenario {
 	deadLetters := update(fsm.FieldDeadLetterQueue|fsm.FieldDeadLetterExpired, fsm.Settings{DeadLetterQueue: "other", DeadLetterExpired: true})
 	inSpool, attempt := keyed("new"), keyed("attempt")
 	inSpool.Spool, attempt.Attempt = spool, 1
+	urgent := plain("")
+	urgent.Priority, urgent.DeliverAtMs = fsm.MaxPriority, 1
 	mark := fsm.Command{Op: fsm.OpMoveMark, Name: "c"}
 	marked := claim(fsm.OpMarkAndSend, "marked")
 	marked.Generation, marked.MaxKeys = 1, 2
 	sends := always(
-		keyed("new"), attempt, send("g", ""), send("", "a"), bundled(plain("")), fsm.SendInOrder([]fsm.Command{inSpool}),
+		keyed("new"), attempt, urgent, send("g", ""), send("", "a"), bundled(plain("")), fsm.SendInOrder([]fsm.Command{inSpool}),
 		fsm.Command{Op: fsm.OpSend, Topic: "t"}, claim(fsm.OpClaimAndSend, "sent"), mark, marked,
 	)
 	receives := always(

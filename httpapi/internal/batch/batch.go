@@ -90,6 +90,7 @@ const (
 	itemTenant       = "field tenant of the item"
 	itemDelay        = "field delaySeconds of the item"
 	itemDeliverAt    = "field deliverAt of the item"
+	itemPriority     = "field priority of the item"
 	itemDedupString  = "field dedupString of the item"
 	itemLeaseSeconds = "field leaseSeconds of the item"
 )

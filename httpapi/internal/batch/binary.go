@@ -18,6 +18,7 @@ type binaryEncoding struct {
 	metadata bool // If set, deliveries include all metadata, including trace contexts.
 	routing  bool // If set, the metadata includes each delivery's tenant and topic. Older clients would mistake these fields for the start of the payload.
 	stable   bool // If set, the metadata includes the ids that survive a move.
+	priority bool // If set, the metadata includes priorities.
 }
 
 func (binaryEncoding) MediaType() string { return BinaryType }
@@ -34,6 +35,7 @@ const (
 	kindOptions     = 6 // settlements with options
 	kindMetadata    = 7 // deliveries with metadata
 	kindSendOptions = 8 // sends with options
+	kindPriorities  = 9 // deliveries with metadata and priorities
 )
 
 // These flags mark the optional fields of a send.
@@ -52,6 +54,7 @@ const (
 // These flags mark the options that precede a send of kindSendOptions.
 const (
 	optionDeliverAt = 1 << iota
+	optionPriority
 
 	allSendOptions = 1<<iota - 1
 )
@@ -201,6 +204,12 @@ func (item *Send) readBinaryWithOptions(s scanner) (err error) {
 	}
 	if options&optionDeliverAt != 0 {
 		err = cmp.Or(err, item.SetDeliverAtMs(itemDeliverAt, s.uvarint()))
+	}
+	if options&optionPriority != 0 {
+		priority := s.uvarint()
+		if item.Priority = uint8(priority); priority > fsm.MaxPriority {
+			err = cmp.Or(err, input.PriorityError(itemPriority))
+		}
 	}
 	return cmp.Or(err, item.readBinary(s), item.CheckDue())
 }
@@ -357,25 +366,31 @@ func (r *Result) appendBinary(b []byte) []byte {
 
 func (e binaryEncoding) EncodeDeliveries(deliveries []Delivery, _ func(int) bool) []byte {
 	size, kind := 16, byte(kindDeliveries)
-	if e.metadata {
+	switch {
+	case e.metadata && e.priority && slices.ContainsFunc(deliveries, func(d Delivery) bool { return d.Priority > 0 }):
+		kind = kindPriorities
+	case e.metadata:
 		kind = kindMetadata
-	} else if e.traced {
+	case e.traced:
 		kind = kindTraced
 	}
 	for i := range deliveries {
-		size += 113 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
+		size += 114 + len(deliveries[i].Payload) + deliveries[i].Envelope.Len()
 	}
 	b := appendBatchHead(make([]byte, 0, size), kind, len(deliveries))
 	var head []byte
 	for i := range deliveries {
 		d := &deliveries[i]
-		head = binary.AppendUvarint(head[:0], d.ID.Queue)
+		if head = head[:0]; kind == kindPriorities {
+			head = binary.AppendUvarint(head, uint64(d.Priority))
+		}
+		head = binary.AppendUvarint(head, d.ID.Queue)
 		head = binary.AppendUvarint(head, d.ID.Message)
 		head = binary.AppendUvarint(head, uint64(d.Retries))
 		head = binary.AppendUvarint(head, uint64(d.LeaseExpiresAtMs))
 		head = appendBatchText(head, d.Lease)
 		switch kind {
-		case kindMetadata:
+		case kindMetadata, kindPriorities:
 			head = d.appendMetadata(head, e)
 		case kindTraced:
 			head = appendBatchText(head, d.Trace.String())

@@ -93,7 +93,7 @@ func groupOfJSON(item string) string {
 	return ""
 }
 
-var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt"}
+var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority"}
 
 func (item *Send) readJSON(text string) error {
 	payloads := 0
@@ -114,6 +114,8 @@ func (item *Send) readJSON(text string) error {
 			}
 		case "delaySeconds":
 			return item.SetDelay(itemDelay, "deliverAt", value)
+		case "priority":
+			return input.Priority(itemPriority, value, &item.Priority)
 		case "deliverAt":
 			return item.SetDeliverAtJSON(itemDeliverAt, value)
 		case "attributes":
@@ -286,7 +288,7 @@ func (jsonEncoding) EncodeDeliveries(deliveries []Delivery, reserve func(bytes i
 // estimateJSON returns approximately how many bytes appendJSON appends. Because of escapes, the JSON can
 // be six times as large as the message.
 func (d *Delivery) estimateJSON() int {
-	size := 282 + jsonscan.TextLen(d.Envelope.Group()) + jsonscan.TextLen(d.Envelope.Tenant()) + jsonscan.TextLen(d.Reason)
+	size := 295 + jsonscan.TextLen(d.Envelope.Group()) + jsonscan.TextLen(d.Envelope.Tenant()) + jsonscan.TextLen(d.Reason)
 	for name, value := range d.Envelope.Attributes() {
 		size += jsonscan.TextLen(name) + jsonscan.TextLen(value) + len(":,")
 	}
@@ -323,6 +325,9 @@ func (d *Delivery) appendJSON(b []byte) []byte {
 	}
 	if tenant := d.Envelope.Tenant(); tenant != "" {
 		b = jsonscan.AppendText(append(b, `,"tenant":`...), tenant)
+	}
+	if d.Priority > 0 {
+		b = strconv.AppendUint(append(b, `,"priority":`...), uint64(d.Priority), 10)
 	}
 	if d.Reason != "" {
 		b = jsonscan.AppendText(append(b, `,"reason":`...), d.Reason)

@@ -35,6 +35,7 @@ func ForAccept(values []string) Encoding {
 					metadata: parameter(parameters, "metadata") == "1",
 					routing:  parameter(parameters, "routing") == "1",
 					stable:   parameter(parameters, "stable") == "1",
+					priority: parameter(parameters, "priority") == "1",
 				}
 			}
 		}

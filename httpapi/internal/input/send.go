@@ -16,6 +16,7 @@ type Send struct {
 	Payload      string
 	DelaySeconds uint32
 	DeliverAtMs  int64 // 0 if the message has no delivery time
+	Priority     uint8
 	Keyed        bool
 	Key          fsm.Fingerprint // the deduplication key, if Keyed
 	Trace        fsm.TraceContext
@@ -25,7 +26,22 @@ type Send struct {
 // Fill copies the message and its options into a command.
 func (s *Send) Fill(c *fsm.Command) {
 	c.Payload, c.DelaySeconds, c.Keyed, c.Key, c.Trace, c.Envelope = s.Payload, s.DelaySeconds, s.Keyed, s.Key, s.Trace, s.Envelope
-	c.DeliverAtMs = s.DeliverAtMs
+	c.DeliverAtMs, c.Priority = s.DeliverAtMs, s.Priority
+}
+
+// PriorityError is the error for a priority that is not a number in range.
+func PriorityError(what string) error {
+	return Errorf("%v. A higher priority is delivered first, and the default is 0", RangeError(what, 0, fsm.MaxPriority))
+}
+
+// Priority parses a priority from its digits.
+func Priority(what, digits string, to *uint8) error {
+	var priority uint32
+	if Number(what, digits, 0, fsm.MaxPriority, &priority) != nil {
+		return PriorityError(what)
+	}
+	*to = uint8(priority)
+	return nil
 }
 
 // SetDedupString sets the deduplication key from its text.

@@ -33,6 +33,8 @@ type commandLine struct {
 	Group         string         `json:"group,omitempty"`
 	Token         *tokenLine     `json:"token,omitempty"`
 	DelaySeconds  uint32         `json:"delaySeconds,omitempty"`
+	DeliverAtMs   int64          `json:"deliverAtMs,omitempty"`
+	Priority      uint8          `json:"priority,omitempty"`
 	Max           uint32         `json:"max,omitempty"` // the maximum number of messages to receive
 	Fingerprint   string         `json:"fingerprint,omitempty"`
 	PayloadBytes  *int           `json:"payloadBytes,omitempty"`
@@ -166,7 +168,7 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	c = c.Expanded()
 	l := commandLine{
 		Op: opNames[c.Op], Spool: c.Spool, Queue: c.Queue, DelaySeconds: c.DelaySeconds, Max: c.Count, UID: c.UID, ClusterID: c.ClusterID, Version: c.Rules,
-		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Group: c.Envelope.Group(),
+		Settings: settingsOf(c.Patch), Topic: c.Topic, Name: c.Name, Group: c.Envelope.Group(), DeliverAtMs: c.DeliverAtMs, Priority: c.Priority,
 	}
 	if l.Op == "" {
 		l.Op = fmt.Sprintf("command %d", c.Op)

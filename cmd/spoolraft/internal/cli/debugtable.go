@@ -144,6 +144,12 @@ func details(c commandLine) (d []string) {
 	if c.DelaySeconds > 0 {
 		d = append(d, "delay "+span(int(c.DelaySeconds)))
 	}
+	if c.DeliverAtMs > 0 {
+		d = append(d, "at "+time.UnixMilli(c.DeliverAtMs).UTC().Format(time.RFC3339Nano))
+	}
+	if c.Priority > 0 {
+		d = append(d, fmt.Sprint("priority ", c.Priority))
+	}
 	if c.Group != "" {
 		d = append(d, fmt.Sprintf("group %q", c.Group))
 	}

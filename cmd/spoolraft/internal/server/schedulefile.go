@@ -33,7 +33,7 @@ func readSchedule(name, path string) (*schedule.Definition, error) {
 	fields := make([]string, len(settings))
 	for i, setting := range settings {
 		var value []byte
-		if strings.HasSuffix(setting.Name, "Seconds") {
+		if isNumber := strings.HasSuffix(setting.Name, "Seconds") || setting.Name == "priority"; isNumber {
 			if value, err = setting.JSON(); err != nil {
 				return nil, &textfile.Error{File: path, Line: setting.Line, Cause: err.Error()}
 			}

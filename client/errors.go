@@ -50,6 +50,7 @@ const (
 	JobLimit             Kind = "job_limit"
 	JobNotFound          Kind = "job_not_found"
 	NodeFull             Kind = "node_full"
+	NotDelayed           Kind = "not_delayed"
 	NotFailed            Kind = "not_failed"
 	OperationUnconfirmed Kind = "operation_unconfirmed"
 	PayloadTooLarge      Kind = "payload_too_large"

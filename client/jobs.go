@@ -10,7 +10,7 @@ import (
 // The actions that a [Job] can apply to its messages.
 const (
 	DiscardAll = "discard"
-	RecoverAll = "recover" // applies only to failed messages
+	RecoverAll = "recover" // applies to failed messages or, with the State "delayed", runs the messages in a backoff now
 	MoveAll    = "move"
 )
 
@@ -32,6 +32,7 @@ type Job struct {
 	ToOrigin         bool `json:"toOrigin,omitempty"`         // for MoveAll, instead of To: move each message back to the queue that it failed in
 	PerSecond        int  `json:"perSecond,omitempty"`        // for MoveAll: the maximum rate, or 0 for no limit
 	RestartRetention bool `json:"restartRetention,omitempty"` // for RecoverAll: retention counts from the recovery
+	IncludeLater     bool `json:"includeLater,omitempty"`     // for RecoverAll of delayed messages: also run those that were sent for later
 
 	Tenant string `json:"tenant,omitempty"` // selects only this tenant's messages; if it is empty, the job selects those of all tenants
 
@@ -43,7 +44,7 @@ type Job struct {
 	Status   string    `json:"status"`            // running, done, stopped, or target_gone
 	Expected int64     `json:"expected"`          // the estimated number of messages to process
 	Done     int64     `json:"done"`              // the number of messages processed
-	Skipped  int64     `json:"skipped,omitempty"` // messages that could not be moved
+	Skipped  int64     `json:"skipped,omitempty"` // messages that could not be moved, or that RecoverAll left for later
 	OpenedAt time.Time `json:"openedAt"`
 	EndedAt  time.Time `json:"endedAt"`
 }
@@ -69,7 +70,8 @@ func (c *Client) OpenJob(ctx context.Context, queue string, j Job) (Job, error) 
 		Tenant           string `json:"tenant,omitempty"`
 		FirstID          string `json:"firstId,omitempty"`
 		LastID           string `json:"lastId,omitempty"`
-	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID}
+		IncludeLater     bool   `json:"includeLater,omitempty"`
+	}{j.Action, j.State, j.To, j.AsOf, j.ToOrigin, j.PerSecond, j.RestartRetention, j.Tenant, j.FirstID, j.LastID, j.IncludeLater}
 	return fetch[Job](ctx, c, call{effect: once, method: http.MethodPut, path: c.jobPath(queue, j.ID)}.withJSON(body))
 }
 

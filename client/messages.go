@@ -128,6 +128,14 @@ func (c *Client) Recover(ctx context.Context, handle string, delay time.Duration
 	return c.RecoverWith(ctx, handle, RecoverOptions{Delay: delay})
 }
 
+// RunNow ends the delay or the backoff of a message. The message keeps its retry count, its retention and its
+// place in its group. A message that is visible already stays as it is, and one that is leased or has failed
+// gives [NotDelayed]. To run many messages now, see [RecoverAll].
+func (c *Client) RunNow(ctx context.Context, handle string) error {
+	_, err := c.do(ctx, c.tokenCall("run-now", headerHandle, handle))
+	return err
+}
+
 // RecoverOptions are the options of [Client.RecoverWith].
 type RecoverOptions struct {
 	Delay            time.Duration // rounded up to whole seconds; a delay always restarts retention

@@ -106,6 +106,17 @@ func (a *author) addOrderOptions(t *rapid.T, c *fsm.Command) {
 		if seldom(t, "priority", 3) {
 			c.Priority = oneOf[uint8](t, "level", 1, 5, 9, 1, 5, 9, 2, 10)
 		}
+	case fsm.OpRecover:
+		if c.RunNow = seldom(t, "run now", 2); c.RunNow && !seldom(t, "odd run", 10) {
+			c.Token, c.DelaySeconds, c.RestartRetention = a.inState(t, fsm.Handle, oneOf(t, "state", fsm.StateDelayed, fsm.StateDelayed, fsm.AnyState)), 0, false
+		}
+	case fsm.OpOpenJob:
+		if seldom(t, "end delays", 3) {
+			c.JobOrder = &fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateDelayed, Tenant: c.Tenant, AsOf: c.AsOf, Range: c.Range}
+			c.IncludeLater, c.RestartRetention = oneOf(t, "include later", true, false), seldom(t, "odd restart", 20)
+		} else {
+			c.IncludeLater = seldom(t, "odd inclusion", 30)
+		}
 	}
 }
 
@@ -392,6 +403,11 @@ func (a *author) living(t *rapid.T, op fsm.Op, fitting bool) fsm.Token {
 	if !fitting {
 		state = fsm.AnyState
 	}
+	return a.inState(t, sort, state)
+}
+
+// inState draws a token for an existing message in a state, or returns a fixed token if there is none.
+func (a *author) inState(t *rapid.T, sort fsm.TokenSort, state fsm.MessageState) fsm.Token {
 	var tokens []fsm.Token
 	for _, name := range queueNames {
 		query := fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: name, State: state, Limit: 1000}

@@ -80,6 +80,7 @@ const (
 
 	CodeStalePermit Code = 59 // a document has changed since a node allowed the request; see [Permit]
 	CodeCatchingUp  Code = 60 // overdue expiries must be applied first; the command changed nothing, and should be proposed again
+	CodeNotDelayed  Code = 61 // the message to run now is leased or has failed
 )
 
 // Changed reports whether the command changed anything. It is false for a duplicate.

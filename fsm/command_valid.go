@@ -33,6 +33,7 @@ func (c *Command) valid() bool {
 		options&optEnvelope != 0 && c.Envelope.Tenant() != "" && !ValidTenant(c.Envelope.Tenant()),
 		options&optDeliverAt != 0 && (c.DeliverAtMs < 0 || c.DeliverAtMs > maxTimeMs),
 		options&optPriority != 0 && c.Priority > MaxPriority,
+		options&optRunNow != 0 && (c.DelaySeconds > 0 || c.RestartRetention),
 		options&optSubscribers != 0 && !c.Subscribers.valid(),
 		options&optLease != 0 && c.LeaseSeconds > MaxLeaseTimeoutSeconds,
 		options&optPerGroup != 0 && c.PerGroup > MaxReceiveCount,

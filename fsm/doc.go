@@ -38,7 +38,7 @@
 //	machine   applying a batch, log time, the sweep of expired state, and the hash
 //	send      which messages are accepted: quotas, deduplication, coalescing and delivery times
 //	receive   which message is leased next: priorities, rate limits, receive keys, suspects, and waking long polls
-//	settle    how a lease is renewed or ends: tokens, acks, retries and backoff
+//	settle    how a lease is renewed or ends: tokens, acks, retries, backoff, and ending a delay early
 //	tenant    which tenant is served next, and the limit on its leases
 //	job       work in the background: bulk jobs, dead-lettering, and moves between queues
 //	queue     a queue's settings and indexes, its spool, its ordered groups, and its trail of ended messages

@@ -21,7 +21,7 @@ type Action uint8
 // The actions.
 const (
 	ActionDiscard Action = 1
-	ActionRecover Action = 2 // makes failed messages visible again
+	ActionRecover Action = 2 // makes failed messages visible again, or delayed ones visible now
 	ActionMove    Action = 3 // moves the messages to the end of another queue in the spool
 )
 
@@ -83,6 +83,9 @@ type Job struct {
 	ToOrigin         bool   `json:",omitempty"` // each message returns to the queue of its [Origin] (a redrive)
 	PerSecond        uint32 `json:",omitempty"`
 	RestartRetention bool   `json:",omitempty"` // recovered messages get a full retention period
+	// IncludeLater makes a job that recovers delayed messages take all of them. Without it, the job takes those in
+	// a backoff, and counts the others as Skipped.
+	IncludeLater bool `json:",omitempty"`
 	// Skipped counts the messages that a move left in place, because their origin queue was unavailable or an
 	// earlier message of their group was not moved. In a redrive (see ToOrigin), it also counts the leased
 	// messages.
@@ -102,14 +105,14 @@ func (j *Job) valid() bool {
 	switch {
 	case !ValidName(j.ID), j.State == StatePending, j.State > StateFailed, (j.Action == ActionMove) != (j.To != "" || j.ToOrigin),
 		j.PerSecond > MaxJobPerSecond, j.PerSecond > 0 && j.Action != ActionMove, j.RestartRetention && j.Action != ActionRecover,
-		j.Tenant != "" && !ValidTenant(j.Tenant), !j.Range.valid():
+		j.Tenant != "" && !ValidTenant(j.Tenant), !j.Range.valid(), j.IncludeLater && !j.endsDelays():
 		return false
 	case j.ToOrigin:
 		return j.To == ""
 	case j.Action == ActionMove:
 		return ValidName(j.To)
 	case j.Action == ActionRecover:
-		return j.State == StateFailed
+		return j.State == StateFailed || j.endsDelays() && !j.RestartRetention
 	}
 	return j.Action == ActionDiscard
 }
@@ -133,6 +136,9 @@ func (j *Job) digest() uint64 {
 	}
 	if j.Blocked > 0 {
 		h = h.word(j.Blocked)
+	}
+	if j.IncludeLater {
+		h = h.flag(j.IncludeLater)
 	}
 	return uint64(h)
 }
@@ -217,7 +223,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 	}
 	if i := q.jobs.find(c.Name); i >= 0 {
 		if was := &q.jobs.all[i]; was.Action != c.Action || was.State != c.State || was.To != c.To || was.Tenant != c.Tenant ||
-			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range {
+			was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range || was.IncludeLater != c.IncludeLater {
 			return Result{Code: CodeJobExists}
 		}
 		return Result{Code: CodeDuplicate}
@@ -269,7 +275,7 @@ func (m *Machine) openJob(sp *spool, c *Command) Result {
 func (c *Command) job() Job {
 	return Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Tenant: c.Tenant, Range: c.Range, AsOf: c.AsOf, Expected: c.Expected,
-		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
+		ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention, IncludeLater: c.IncludeLater,
 	}
 }
 

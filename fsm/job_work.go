@@ -73,13 +73,15 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 	work := receiveWork
 	for _, number := range numbers {
 		x, _, _ := q.live(number, m.nowMs)
-		switch j.Action {
-		case ActionMove:
+		switch {
+		case j.Action == ActionMove:
 			if !m.moveOrSkip(sp, q, j, number, x, &work) {
 				j.Through = number - 1
 				return true
 			}
-		case ActionRecover:
+		case j.endsDelays():
+			q.runOrSkip(j, number, x, m.nowMs)
+		case j.Action == ActionRecover:
 			q.recover(number, x, m.nowMs, j.RestartRetention)
 			if j.RestartRetention {
 				m.restartSuccessors(q, x.group, number, m.nowMs, j)

@@ -26,6 +26,7 @@ type auditor struct {
 	author  author
 	view    view
 
+	hastened  map[string]bool               // whether a job that ends delays was opened in the queue
 	spared    map[fsm.MessageID]bool        // whether it was released with KeepRetention under [fsm.SparedMessages]
 	notBefore map[fsm.MessageID]int64       // the earliest time of the next delivery
 	backoff   map[fsm.MessageID]fsm.Backoff // the backoff settings that were in effect when the message was leased
@@ -331,6 +332,9 @@ func (a *auditor) auditReceive(before view, c *fsm.Command, r *fsm.Result) {
 // auditRetries checks each message's count of retries. It also records in a.notBefore when the message may
 // be delivered next.
 func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result) {
+	if c.Op == fsm.OpOpenJob && r.Code == fsm.CodeOK && c.Action == fsm.ActionRecover && c.State == fsm.StateDelayed {
+		a.hastened[c.Queue] = true
+	}
 	for id, x := range after.messages {
 		was, ok := before.messages[id]
 		if !ok {
@@ -343,6 +347,9 @@ func (a *auditor) auditRetries(before, after view, c *fsm.Command, r *fsm.Result
 				was.Retries -= min(was.Retries, 1)
 			}
 			was.State, a.backoff[id], a.notBefore[id] = fsm.StatePending, backoff, 0
+		}
+		if mayRunNow := named && c.RunNow || c.Op == fsm.OpWork && c.Queue == x.queue && a.hastened[x.queue]; mayRunNow && x.State == fsm.StateVisible {
+			a.notBefore[id] = 0
 		}
 		retry := func(atMs int64, b fsm.Backoff) {
 			if x.State != fsm.StateFailed {
@@ -496,7 +503,7 @@ func audit(t *rapid.T, tenants bool) {
 	a := &auditor{
 		T: t, machine: newSubject("machine", oneOf(t, "sweep", 0, noSweep)), author: author{preview: model.New(), delivery: true, tenants: tenants},
 		spared: map[fsm.MessageID]bool{}, notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
-		receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{},
+		receipts: map[fsm.Command]auditedReceipt{}, jobs: map[[2]string]view{}, hastened: map[string]bool{},
 	}
 	a.author.adapter = oneOf(t, "adapter", false, false, true)
 	a.machine.lean = oneOf(t, "lean", 0, 2)

@@ -32,6 +32,9 @@ func (m *Machine) settle(sp *spool, c *Command) Result {
 	case OpRelease:
 		after := q.restarted(x.returned(m.nowMs+int64(c.DelaySeconds)*1000), c.DelaySeconds > 0 && !c.KeepRetention)
 		after.spared = x.spared || c.KeepRetention && m.rules >= SparedMessages
+		if c.KeepRetention && m.rules >= EndedDelays {
+			after.backoffMs = c.DelaySeconds * 1000
+		}
 		q.change(number, x, after)
 		if c.KeepRetention {
 			q.setReason(number, c.Reason)
@@ -77,6 +80,10 @@ func (m *Machine) settleHandle(sp *spool, c *Command) Result {
 		q.remove(number, x, m.ends(EndedDiscarded))
 		q.totals.Discarded++
 		m.receipts.repay()
+	case c.RunNow && x.state != StateVisible:
+		return Result{Code: CodeNotDelayed}
+	case c.RunNow:
+		q.runNow(number, x, m.nowMs)
 	case x.state != StateFailed:
 		return Result{Code: CodeNotFailed}
 	default:

@@ -168,8 +168,8 @@ func (v view) grantable(x seenMessage) bool {
 }
 
 // auditTurns checks, one delivery at a time, that a receive obeyed the tenants' lease limit. It also
-// checks that the receive served each named tenant's messages in the order in which they became visible
-// and, before [fsm.FairShares], a tenant with the fewest leases first.
+// checks that the receive served each tenant's messages by priority, and those of a named tenant then in the
+// order in which they became visible. Before [fsm.FairShares], a tenant with the fewest leases must come first.
 func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 	settings := v.queues[c.Queue].Settings
 	v.messages = maps.Clone(v.messages)
@@ -188,7 +188,8 @@ func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 			rival := other.content.envelope.Tenant()
 			a.requireRule(1, a.machine.m.Rules() >= fsm.FairShares || loads[rival] >= loads[tenant], "tenant %q was served before %q, with the loads %v", tenant, rival, loads)
 			inOrder := x.VisibleAtMs < other.VisibleAtMs || x.VisibleAtMs == other.VisibleAtMs && d.ID.Message <= id.Message
-			a.requireRule(4, tenant == "" || rival != tenant || inOrder, "message %v overtook %v", d.ID, id)
+			a.requireRule(4, rival != tenant || x.Priority >= other.Priority, "message %v overtook the more urgent %v", d.ID, id)
+			a.requireRule(4, tenant == "" || rival != tenant || x.Priority > other.Priority || inOrder, "message %v overtook %v", d.ID, id)
 		}
 		x.State = fsm.StatePending
 		v.messages[d.ID] = x

@@ -189,6 +189,10 @@ const (
 
 	// Priorities adds [Command.Priority].
 	Priorities Version = 31
+
+	// EndedDelays adds [Command.RunNow] and jobs that recover delayed messages. It also records the delay of a
+	// release with [Command.KeepRetention] as a backoff, so that jobs on delayed messages select it.
+	EndedDelays Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -269,6 +273,9 @@ func (c *Command) Needs() Version {
 	if options&optPriority != 0 {
 		v = max(v, Priorities)
 	}
+	if options&(optRunNow|optIncludeLater) != 0 {
+		v = max(v, EndedDelays)
+	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)
 	}
@@ -282,6 +289,10 @@ func (c *Command) Needs() Version {
 	case OpSendInOrder:
 		for i := range c.Sends() {
 			v = max(v, c.Ordered.Sends[i].Needs())
+		}
+	case OpOpenJob:
+		if c.JobOrder != nil && c.Action == ActionRecover && c.State == StateDelayed {
+			v = max(v, EndedDelays)
 		}
 	case OpPutDocument, OpSubscribe:
 		v = max(v, c.Since)

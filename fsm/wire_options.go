@@ -41,6 +41,8 @@ const (
 	optMayAbandon
 	optDeliverAt
 	optPriority
+	optRunNow
+	optIncludeLater
 
 	allOptions = 1<<iota - 1
 )
@@ -89,11 +91,11 @@ func (c *Command) options() optionSet {
 	case OpSettleClaim:
 		return optSettledAs.when(c.SettledAs != Owner{})
 	case OpRecover:
-		return optRestartRetention.when(c.RestartRetention)
+		return optRestartRetention.when(c.RestartRetention) | optRunNow.when(c.RunNow)
 	case OpOpenJob:
 		return optRestartRetention.when(c.RestartRetention) | optRedrive.when(c.JobOrder != nil && (c.ToOrigin || c.PerSecond > 0)) |
 			optChanges.when(c.JobOrder != nil && c.AsOf.Changes > 0) | optTenant.when(c.JobOrder != nil && c.Tenant != "") |
-			optRange.when(c.JobOrder != nil && c.Range != IDRange{})
+			optRange.when(c.JobOrder != nil && c.Range != IDRange{}) | optIncludeLater.when(c.JobOrder != nil && c.IncludeLater)
 	}
 	return 0
 }
@@ -244,6 +246,10 @@ func (d *decoder) options(c *Command) {
 	}
 	if set&optPriority != 0 {
 		c.Priority = d.Byte()
+	}
+	c.RunNow = set&optRunNow != 0
+	if c.JobOrder != nil {
+		c.IncludeLater = set&optIncludeLater != 0
 	}
 	d.expect(set != 0 && set == c.options())
 }

@@ -82,7 +82,9 @@ var (
 	problemQueueDeleting = &problem{status: 409, kind: "queue_deleting",
 		message: "The queue is being deleted and does not accept this request. Nothing was changed. Wait until the deletion is complete, or use another queue."}
 	problemNotFailed = &problem{status: 409, kind: "not_failed",
-		message: "This message has not failed, so it cannot be recovered. Nothing was changed."}
+		message: "This message has not failed, so it cannot be recovered. Nothing was changed. To end a delay or a backoff, use run-now."}
+	problemNotDelayed = &problem{status: 409, kind: "not_delayed",
+		message: "This message is leased or has failed, so it has no delay to end. Nothing was changed. Use take-back for a leased message, and recover for a failed one."}
 	problemJobExists = &problem{status: 409, kind: "job_exists",
 		message: "A different job in this queue already has this id. Nothing was changed. Start the job with a new id."}
 	problemDedupInFlight = &problem{status: 409, kind: "dedup_in_flight",
@@ -404,6 +406,8 @@ func problemOfCode(code fsm.Code, queue string) *problem {
 		return problemJobExists
 	case fsm.CodeNotFailed:
 		return problemNotFailed
+	case fsm.CodeNotDelayed:
+		return problemNotDelayed
 	case fsm.CodeDedupDisabled:
 		return problemDedupDisabled
 	case fsm.CodeDedupInFlight:

@@ -48,6 +48,7 @@ func TestProblemsOfResults(t *testing.T) {
 		{name: "queue exists", request: method("PUT", testQueue), result: fsm.Result{Code: fsm.CodeQueueExists}, status: 409, kind: "queue_exists"},
 		{name: "queue deleting", request: send(), result: fsm.Result{Code: fsm.CodeQueueDeleting}, status: 409, kind: "queue_deleting"},
 		{name: "queue replaced", request: method("DELETE", testQueue+"?mode=force&uid=1"), result: fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &fsm.QueueInfo{UID: "2"}}, status: 412, kind: "queue_replaced", details: map[string]any{"uid": "2"}},
+		{name: "not delayed", request: post(spool+"/run-now", handle), result: fsm.Result{Code: fsm.CodeNotDelayed}, status: 409, kind: "not_delayed"},
 		{name: "not failed", request: post(spool+"/recover", handle), result: fsm.Result{Code: fsm.CodeNotFailed}, status: 409, kind: "not_failed"},
 		{name: "in flight", request: send(headerDedupString, "k"), result: fsm.Result{Code: fsm.CodeDedupInFlight}, status: 409, kind: "dedup_in_flight"},
 		{name: "claimed", request: post(spool+"/ack-and-send", append([]string{headerQueue, "bills"}, lease...)), result: fsm.Result{Code: fsm.CodeDedupClaimed, ID: fsm.MessageID{Queue: 3, Message: 9}}, status: 409, kind: "dedup_claimed", details: map[string]any{"id": "3-9"}},

@@ -48,6 +48,9 @@ func listFeatures(c *request) *problem {
 	if c.s.delivery.Rules() >= fsm.Priorities {
 		out.Features = append(out.Features, "priorities")
 	}
+	if c.s.delivery.Rules() >= fsm.EndedDelays {
+		out.Features = append(out.Features, "runNow")
+	}
 	c.respondJSON(http.StatusOK, out)
 	return nil
 }

@@ -27,6 +27,7 @@ type jobJSON struct {
 	ToOrigin         bool   `json:"toOrigin,omitempty"`
 	PerSecond        uint32 `json:"perSecond,omitempty"`
 	RestartRetention bool   `json:"restartRetention,omitempty"`
+	IncludeLater     bool   `json:"includeLater,omitempty"`
 	Skipped          uint64 `json:"skipped,omitempty"`
 	Tenant           string `json:"tenant,omitempty"`
 }
@@ -41,10 +42,11 @@ func jobOf(j *fsm.Job) jobJSON {
 		ID: j.ID, Action: actionNames[j.Action], State: stateNames[j.State], To: j.To, Status: jobStatusNames[j.Status],
 		Expected: j.Expected, Done: j.Done, OpenedAt: format.Time(j.OpenedAtMs), EndedAt: format.OptionalTime(j.EndedAtMs),
 		ToOrigin: j.ToOrigin, PerSecond: j.PerSecond, RestartRetention: j.RestartRetention, Skipped: j.Skipped, Tenant: j.Tenant,
+		IncludeLater: j.IncludeLater,
 	}
 }
 
-var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant", "firstId", "lastId"}
+var jobFields = []string{"action", "state", "to", "asOf", "toOrigin", "perSecond", "restartRetention", "tenant", "firstId", "lastId", "includeLater"}
 
 // readJob parses the body of a job request into a command.
 func readJob(body string, to *fsm.Command) *problem {
@@ -69,6 +71,8 @@ func readJob(body string, to *fsm.Command) *problem {
 			return input.Number("field perSecond", value, 1, fsm.MaxJobPerSecond, &to.PerSecond)
 		case "restartRetention":
 			return input.Bool("field restartRetention", value, &to.RestartRetention)
+		case "includeLater":
+			return input.Bool("field includeLater", value, &to.IncludeLater)
 		case "firstId":
 			first, ok = parseID(text)
 		case "lastId":
@@ -90,6 +94,7 @@ func readJob(body string, to *fsm.Command) *problem {
 		return nil
 	})
 	to.Range = fsm.IDRange{Queue: first.Queue, First: first.Message, Last: last.Message}
+	endsDelays := to.Action == fsm.ActionRecover && to.State == fsm.StateDelayed
 	switch {
 	case err != nil:
 		return problemOfInput(err)
@@ -103,10 +108,14 @@ func readJob(body string, to *fsm.Command) *problem {
 		return badRequest("The fields to, toOrigin and perSecond require the action move")
 	case to.Action != fsm.ActionRecover && to.RestartRetention:
 		return badRequest("The field restartRetention requires the action recover")
+	case endsDelays && to.RestartRetention:
+		return badRequest("The field restartRetention applies only to failed messages. Delayed ones keep their retention when they are run now")
+	case !endsDelays && to.IncludeLater:
+		return badRequest("The field includeLater requires the action recover and the state delayed")
 	case to.Action == fsm.ActionRecover && to.State == fsm.AnyState:
 		to.State = fsm.StateFailed
-	case to.Action == fsm.ActionRecover && to.State != fsm.StateFailed:
-		return badRequest("Only failed messages can be recovered")
+	case to.Action == fsm.ActionRecover && to.State == fsm.StateVisible:
+		return badRequest("Only failed and delayed messages can be recovered")
 	}
 	return nil
 }

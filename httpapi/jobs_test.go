@@ -74,7 +74,7 @@ func TestJobFlow(t *testing.T) {
 	for body, says := range map[string]string{
 		``: "The field action is missing", `{"action":"purge"}`: "discard, recover or move", `{"action":"discard","state":"pending"}`: "failed, visible or delayed",
 		`{"action":"move"}`: "action move", `{"action":"discard","to":"other"}`: "action move", `{"action":"move","to":"orders"}`: "the name of another queue",
-		`{"action":"recover","state":"visible"}`: "Only failed messages", `{"action":"discard","asOf":"now"}`: "The field asOf", `{"action":7}`: "The field action",
+		`{"action":"recover","state":"visible"}`: "Only failed and delayed messages", `{"action":"discard","asOf":"now"}`: "The field asOf", `{"action":7}`: "The field action",
 		`{"action":"move","to":"other","toOrigin":true}`: "toOrigin", `{"action":"move","toOrigin":false}`: "toOrigin", `{"action":"move","toOrigin":"yes"}`: "toOrigin",
 		`{"action":"discard","toOrigin":true}`: "toOrigin", `{"action":"discard","perSecond":1}`: "perSecond", `{"action":"move","toOrigin":true,"perSecond":0}`: "perSecond",
 		`{"action":"move","toOrigin":true,"perSecond":1000001}`: "perSecond", `{"action":"discard","restartRetention":true}`: "restartRetention",

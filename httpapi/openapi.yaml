@@ -1143,6 +1143,31 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/run-now:
+    post:
+      operationId: runNow
+      tags: [messages]
+      summary: End a message's delay or backoff, and keep its retry count.
+      description: Requires the scope `receive`. The request has no body, and is safe to repeat. A visible message stays as it is.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/handleToken"
+      responses:
+        "204":
+          description: The operation succeeded.
+          headers:
+            X-Request-Id: { $ref: "#/components/headers/RequestId" }
+            Spooler-Leader: { $ref: "#/components/headers/Leader" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "409": { $ref: "#/components/responses/Conflict" }
+        "410": { $ref: "#/components/responses/Stale" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/inspect:
     post:
       operationId: inspect
@@ -2531,7 +2556,7 @@ paths:
       description: |
         Accepts any valid API key and works without a leader. `delivery` stands for attributes, groups, backoff, dead-letter queues,
         receive keys and repeatable settlements. `expiry` stands for `deadLetterExpired` and for restarts of retention that cover
-        a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes` and `priorities` stand for those features. Ignore names that you do not know.
+        a whole group. `topics`, `tenants`, `schedules`, `deliveryTimes`, `priorities` and `runNow` stand for those features. Ignore names that you do not know.
       responses:
         "200":
           description: The features. The list lacks new ones during an upgrade, and while the node replays its log.
@@ -2539,7 +2564,7 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Features" }
-              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes, priorities] }
+              example: { features: [delivery, expiry, topics, tenants, schedules, trail, coalescing, sparing, deliveryTimes, priorities, runNow] }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "403": { $ref: "#/components/responses/Forbidden" }
@@ -3442,7 +3467,8 @@ components:
         asOf: { $ref: "#/components/schemas/AsOf" }
         toOrigin: { type: boolean, description: "For a move, instead of `to`, redrives each message to the queue in its `movedFrom`." }
         perSecond: { type: integer, minimum: 1, maximum: 1000000, description: "For a move, the maximum rate." }
-        restartRetention: { type: boolean, description: "For a recovery, restarts each message's retention." }
+        restartRetention: { type: boolean, description: "For a recovery of failed messages, restarts each message's retention." }
+        includeLater: { type: boolean, description: "A recovery of delayed messages runs those in a backoff now. With this field, it also runs those that were sent for later." }
         firstId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `lastId`, selects only the messages from this id on." }
         lastId: { allOf: [{ $ref: "#/components/schemas/MessageId" }], description: "With `firstId`, selects only the messages up to this id." }
         tenant: { $ref: "#/components/schemas/TenantName" }
@@ -3454,8 +3480,11 @@ components:
             else: { required: [to] }
           else: { properties: { to: false, toOrigin: { const: false }, perSecond: false } }
         - if: { properties: { action: { const: recover } } }
-          then: { properties: { state: { const: failed } } }
+          then: { properties: { state: { enum: [failed, delayed] } } }
           else: { properties: { restartRetention: { const: false } } }
+        - if: { required: [state], properties: { action: { const: recover }, state: { const: delayed } } }
+          then: { properties: { restartRetention: { const: false } } }
+          else: { properties: { includeLater: { const: false } } }
     Job:
       description: Fields that do not apply are absent.
       type: object
@@ -3474,8 +3503,9 @@ components:
         toOrigin: { type: boolean }
         perSecond: { type: integer }
         restartRetention: { type: boolean }
+        includeLater: { type: boolean }
         tenant: { $ref: "#/components/schemas/TenantName" }
-        skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. A redrive of all states also counts leased messages. Absent if 0." }
+        skipped: { type: integer, format: int64, minimum: 0, description: "Messages that could not move, because their origin is unavailable or an earlier message of their group stayed. A redrive of all states also counts leased messages, and a recovery of delayed messages counts those that it leaves for later. Absent if 0." }
     Jobs:
       type: object
       additionalProperties: true
@@ -4217,7 +4247,7 @@ components:
           example: {"message": "The request body did not arrive in time. Nothing was changed. Retry with a faster connection or a smaller body."}
     Conflict:
       description: |
-        The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`,
+        The request conflicts with the current state. The kind is `queue_exists`, `queue_deleting`, `queue_busy`, `not_failed`, `not_delayed`,
         `job_exists`, `dedup_in_flight`, `dedup_claimed`, `receive_key_spent`, `topic_exists` or `no_subscription`.
       headers:
         X-Request-Id: { $ref: "#/components/headers/RequestId" }

@@ -116,6 +116,7 @@ var operations = []operation{
 	{name: "discard", method: http.MethodPost, path: spoolPath + "/discard", scope: ScopeReceive, headers: takesLease | takesHandle, query: paramRepeatable.bit(), command: fsm.OpDiscard, run: settle},
 	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew", scope: ScopeReceive, headers: takesLease, query: paramLease.bit(), command: fsm.OpRenew, run: settle},
 	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), command: fsm.OpRecover, run: settle},
+	{name: "run_now", method: http.MethodPost, path: spoolPath + "/run-now", scope: ScopeReceive, headers: takesHandle, command: fsm.OpRecover, run: settle},
 	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", scope: ScopeReceive, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,

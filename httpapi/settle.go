@@ -25,6 +25,7 @@ func settle(c *request) *problem {
 		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
 		Repeatable: c.query.repeatable, RestartRetention: c.query.restartRetention, KeepRetention: c.op.name == "postpone",
+		RunNow: c.op.name == "run_now",
 	})
 	if p != nil {
 		return p

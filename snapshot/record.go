@@ -160,6 +160,9 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.LoneFromMs))
 		dst = appendUvarints(dst, uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
 		dst = appendRestart(dst, &q.Restart)
+		for _, j := range q.Jobs {
+			dst = appendBool(dst, j.IncludeLater)
+		}
 	}
 	return dst
 }
@@ -415,6 +418,9 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), LoneFromMs: d.Int63()}
 		q.Probation = fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
 		q.Restart = d.restart()
+		for i := range q.Jobs {
+			q.Jobs[i].IncludeLater = d.Bool()
+		}
 	}
 	return q
 }

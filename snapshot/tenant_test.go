@@ -40,7 +40,7 @@ func scheduledMachine(t testing.TB, rules fsm.Version) *fsm.Machine {
 	return f.m
 }
 
-// probationMachine has a spared message, priorities, overlapping consumers, a probation with one ack, and a key with its group.
+// probationMachine has a spared message, priorities, overlapping consumers, a probation with one ack, a job that ends delays, and a key with its group.
 func probationMachine(t testing.TB) *fsm.Machine {
 	f := newFeeder(t)
 	f.apply(fsm.AdoptRules(fsm.SparedMessages, false))
@@ -68,6 +68,7 @@ func probationMachine(t testing.TB) *fsm.Machine {
 			t.Fatalf("the queue is %+v", r)
 		}
 	}
+	f.do(fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "now", JobOrder: &fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateDelayed, IncludeLater: true}})
 	f.do(fsm.Command{Op: fsm.OpCreateQueue, Queue: "fifo", Patch: fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 300}}})
 	f.do(enveloped(t, fsm.Command{Op: fsm.OpSend, Queue: "fifo", Keyed: true, Key: fsm.FingerprintOf("id"), Scope: &fsm.KeyScope{}}, "a"))
 	return f.m

@@ -161,8 +161,9 @@ var featuresOf30 = features{
 }
 
 var featuresOf31 = features{
-	"delivery time": sends(api.Message{DeliverAt: time.Now().AddDate(1, 0, 0)}),
-	"priority":      sends(api.Message{Priority: 5}),
+	"delivery time":        sends(api.Message{DeliverAt: time.Now().AddDate(1, 0, 0)}),
+	"priority":             sends(api.Message{Priority: 5}),
+	"job that ends delays": opens(api.Job{ID: "now", Action: api.RecoverAll, State: "delayed"}),
 	"batch with a priority and a time": func(t *testing.T, c *api.Client) error {
 		_, err := c.SendBatch(t.Context(), "features", []api.Message{{Priority: 5}, {DeliverAt: time.Now().AddDate(1, 0, 0)}})
 		return err

@@ -37,6 +37,10 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if c.DeliverAtMs < 0 || c.DeliverAtMs > 1<<50 || m.rules < 31 && c.DeliverAtMs != 0 {
 		return false
 	}
+	endsDelays := c.Op == fsm.OpOpenJob && c.Action == fsm.ActionRecover && c.State == fsm.StateDelayed
+	if m.rules < 31 && (c.RunNow || endsDelays) || c.RunNow && (c.DelaySeconds > 0 || c.RestartRetention) {
+		return false
+	}
 	if c.Priority > 9 || m.rules < 31 && c.Priority != 0 {
 		return false
 	}

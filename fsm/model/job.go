@@ -6,8 +6,8 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// wellFormedJob reports whether the options of a bulk job are valid. Only failed messages can be recovered
-// (made visible again), a job cannot select the leased state, and a move needs a target queue that differs
+// wellFormedJob reports whether the options of a bulk job are valid. Only failed and delayed messages can be
+// recovered (made visible), a job cannot select the leased state, and a move needs a target queue that differs
 // from its source.
 func wellFormedJob(c *fsm.Command) bool {
 	some := c.State == fsm.AnyState || c.State == fsm.StateDelayed || c.State == fsm.StateVisible || c.State == fsm.StateFailed
@@ -18,6 +18,12 @@ func wellFormedJob(c *fsm.Command) bool {
 		return false
 	}
 	if r := c.Range; r != (fsm.IDRange{}) && (r.Queue == 0 || r.First == 0 || r.Last < r.First) {
+		return false
+	}
+	if c.Action == fsm.ActionRecover && c.State == fsm.StateDelayed {
+		return c.To == "" && !c.RestartRetention
+	}
+	if c.IncludeLater {
 		return false
 	}
 	switch c.Action {
@@ -55,14 +61,15 @@ func (m *Model) openJob(c *fsm.Command) fsm.Result {
 	}
 	if was := q.job(c.Name); was != nil {
 		if was.To != c.To || was.Tenant != c.Tenant || was.Action != c.Action || was.State != c.State ||
-			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range {
+			was.ToOrigin != c.ToOrigin || was.PerSecond != c.PerSecond || was.RestartRetention != c.RestartRetention || was.Range != c.Range ||
+			was.IncludeLater != c.IncludeLater {
 			return refuse(fsm.CodeJobExists)
 		}
 		return refuse(fsm.CodeDuplicate)
 	}
 	j := fsm.Job{
 		ID: c.Name, Action: c.Action, State: c.State, To: c.To, Status: fsm.JobRunning, AsOf: m.point(q), OpenedAtMs: m.nowMs, Expected: c.Expected,
-		Tenant: c.Tenant, Range: c.Range, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention,
+		Tenant: c.Tenant, Range: c.Range, ToOrigin: c.ToOrigin, PerSecond: c.PerSecond, RestartRetention: c.RestartRetention, IncludeLater: c.IncludeLater,
 	}
 	switch asked := c.AsOf; {
 	case asked == fsm.Point{}:
@@ -214,6 +221,12 @@ func (m *Model) handle(j *fsm.Job, q, to *queue, msg *message) bool {
 		to = m.originOf(q, msg)
 	}
 	switch {
+	case j.Action == fsm.ActionRecover && j.State == fsm.StateDelayed:
+		if backsOff := msg.retriedAtMs != 0 && msg.retriedAtMs < msg.visibleAtMs; !backsOff && !j.IncludeLater {
+			j.Skipped++
+			return true
+		}
+		m.hasten(q, msg)
 	case j.Action == fsm.ActionRecover:
 		m.revive(q, msg, 0, j.RestartRetention, j)
 	case j.Action == fsm.ActionDiscard:

@@ -90,7 +90,7 @@ type message struct {
 	unblockedAtMs     int64  // when an earlier message of its group was last removed
 	change            uint64 // the value of the queue's change counter (queue.changes) when this message last changed
 	firstReceivedAtMs int64
-	retriedAtMs       int64 // when a nack or an expired lease returned the message to the queue; 0 if the message has changed since
+	retriedAtMs       int64 // when a nack, an expired lease or, from log version 31 on, a postponement returned the message to the queue; 0 if the message has changed since
 
 	sheltered     bool // its leases outlast its retention
 	spared        bool // a consumer has postponed it, from log version 31 on

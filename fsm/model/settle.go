@@ -45,7 +45,7 @@ func (m *Model) settle(c *fsm.Command) fsm.Result {
 		if !c.KeepRetention {
 			m.hide(msg, c.DelaySeconds)
 		} else if m.rules >= 31 {
-			msg.spared = true
+			msg.spared, msg.retriedAtMs = true, m.nowMs
 		}
 	case fsm.OpFail:
 		m.fail(q, msg, m.nowMs, fsm.FailedByCall)
@@ -95,11 +95,26 @@ func (m *Model) recover(c *fsm.Command) fsm.Result {
 	if code != fsm.CodeOK {
 		return m.refuseToken(code, c.Token)
 	}
+	if c.RunNow {
+		if msg.state != fsm.StateVisible {
+			return refuse(fsm.CodeNotDelayed)
+		}
+		m.hasten(q, msg)
+		return fsm.Result{}
+	}
 	if msg.state != fsm.StateFailed {
 		return refuse(fsm.CodeNotFailed)
 	}
 	m.revive(q, msg, c.DelaySeconds, c.RestartRetention, nil)
 	return fsm.Result{}
+}
+
+// hasten makes a waiting message visible now, unless it is already.
+func (m *Model) hasten(q *queue, msg *message) {
+	if !m.visible(msg) {
+		q.changes++
+		msg.change, msg.visibleAtMs = q.changes, m.nowMs
+	}
 }
 
 // revive returns a failed message to its queue, at its old position in its group. From log version 28 on,

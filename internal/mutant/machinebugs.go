@@ -103,6 +103,8 @@ var MachineBugs = []Bug{
 	{Name: "expired-lease-loses-its-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/receive.go", "q.prioritized > 0) && !q.applyOverdue", "q.prioritized > 0 && !BUG) && !q.applyOverdue"}}},
 	{Name: "move-forgets-the-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/job_move.go", "outdated := to.hasNewerThan", "if BUG { moved.priority = 0 }; OLD"}}},
 	{Name: "priority-ignores-the-delay", Test: "TestHigherPrioritiesGoFirstAndEqualOnesInOrder", Says: "later", Edits: []Edit{{"fsm/receive_priority.go", "int64(k.Second) <= nowMs", "OLD || BUG"}}},
+	{Name: "reminders-run-with-the-backoffs", Test: "TestRunningAllNowLeavesWhatIsWantedLater", Says: "received", Edits: []Edit{{"fsm/settle_runnow.go", "!x.inBackoff()", disabled}}},
+	{Name: "running-now-resets-the-retries", Test: "TestRunningNowChangesOnlyTheDueTime", Says: "the message is", Edits: []Edit{{"fsm/settle_runnow.go", "after := x", "OLD; if BUG { after.retries = 0 }"}}},
 
 	// These bugs break the invariants of topics in fsm/DESIGN.md.
 	{Name: "copy-for-an-excluded-queue", Test: topics, Says: "Targets is", Edits: []Edit{{"fsm/topic_publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", disabled}}},

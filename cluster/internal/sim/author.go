@@ -232,6 +232,9 @@ func (a *author) settle() fsm.Command {
 		sort, state = oneOf(a.dice, fsm.Lease, fsm.Handle), fsm.AnyState
 	case fsm.OpRecover:
 		sort, state, c.DelaySeconds, c.RestartRetention = fsm.Handle, fsm.StateFailed, delay, a.oneIn(2)
+		if a.oneIn(2) {
+			state, c.DelaySeconds, c.RestartRetention, c.RunNow = fsm.StateDelayed, 0, false, true
+		}
 	case fsm.OpAckAndSend:
 		c = a.send()
 		c.Op, c.Attempt = fsm.OpAckAndSend, 0
@@ -274,7 +277,8 @@ func (a *author) job(queue string) *fsm.JobOrder {
 	}
 	switch j.Action {
 	case fsm.ActionRecover:
-		j.State = fsm.StateFailed
+		j.State = oneOf(a.dice, fsm.StateFailed, fsm.StateDelayed)
+		j.IncludeLater = j.State == fsm.StateDelayed && a.oneIn(2)
 	case fsm.ActionMove:
 		if j.To, j.PerSecond = oneOf(a.dice, exploredQueues...), sometimes[uint32](a, 3, 10); j.To == queue {
 			j.To, j.ToOrigin = "", true

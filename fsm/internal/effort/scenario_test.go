@@ -28,7 +28,7 @@ func onLease(c fsm.Command) func(*backlog) []fsm.Command {
 
 func job(order fsm.JobOrder) func(*backlog) []fsm.Command {
 	return always(
-		fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "j", JobOrder: &order, RestartRetention: order.Action == fsm.ActionRecover},
+		fsm.Command{Op: fsm.OpOpenJob, Queue: "q", Name: "j", JobOrder: &order, RestartRetention: order.State == fsm.StateFailed},
 		fsm.Command{Op: fsm.OpWork, Queue: "q", Count: batch}, fsm.Command{Op: fsm.OpStopJob, Queue: "q", Name: "j"},
 	)
 }
@@ -86,6 +86,12 @@ func scenarios() []scenario {
 			return append([]fsm.Command{{Op: fsm.OpRecover, Token: b.handle, DelaySeconds: 60}}, again...)
 		}},
 		{name: "recover in a job", commands: job(fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateFailed})},
+		{name: "run now", commands: func(b *backlog) []fsm.Command {
+			firstOfBacklog := fsm.Token{Sort: fsm.Handle, Queue: b.handle.Queue, Message: b.handle.Message + 1}
+			return []fsm.Command{{Op: fsm.OpRecover, Token: firstOfBacklog, RunNow: true}, {Op: fsm.OpReceive, Queue: "q"}}
+		}},
+		{name: "end backoffs in a job", commands: job(fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateDelayed})},
+		{name: "end all delays in a job", commands: job(fsm.JobOrder{Action: fsm.ActionRecover, State: fsm.StateDelayed, IncludeLater: true})},
 		{name: "move in a job", commands: job(fsm.JobOrder{Action: fsm.ActionMove, State: fsm.StateVisible, To: "other"})},
 		{name: "discard in a job", commands: job(fsm.JobOrder{Action: fsm.ActionDiscard, Tenant: "a"})},
 		{name: "purge", commands: always(fsm.Command{Op: fsm.OpPurge, Queue: "q"})},

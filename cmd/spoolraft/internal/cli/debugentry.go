@@ -101,7 +101,8 @@ var opNames = map[fsm.Op]string{
 var refusalKinds = map[fsm.Code]string{
 	fsm.CodeQueueNotFound: "queue_not_found", fsm.CodeSpoolNotFound: "spool_not_found", fsm.CodeSpoolSuspended: "spool_suspended",
 	fsm.CodeQueueExists: "queue_exists", fsm.CodeQueueDeleting: "queue_deleting", fsm.CodeQueueReplaced: "queue_replaced",
-	fsm.CodeNotFailed: "not_failed", fsm.CodeDedupDisabled: "dedup_disabled", fsm.CodeDedupInFlight: "dedup_in_flight",
+	fsm.CodeNotDelayed: "not_delayed",
+	fsm.CodeNotFailed:  "not_failed", fsm.CodeDedupDisabled: "dedup_disabled", fsm.CodeDedupInFlight: "dedup_in_flight",
 	fsm.CodeDedupClaimed: "dedup_claimed", fsm.CodeStaleToken: "stale_token", fsm.CodeInvalidToken: "invalid_token",
 	fsm.CodeRateLimited: "rate_limited", fsm.CodeSpoolFull: "spool_full", fsm.CodeRetentionLimit: "retention_limit",
 	fsm.CodeQueueLimit: "queue_limit", fsm.CodeInvalidCommand: "invalid_command", fsm.CodeNotInitialised: "not_initialised",
@@ -172,6 +173,9 @@ func describeCommand(c *fsm.Command, payloads bool) commandLine {
 	}
 	if l.Op == "" {
 		l.Op = fmt.Sprintf("command %d", c.Op)
+	}
+	if c.RunNow {
+		l.Op = "run_now"
 	}
 	if c.Keyed || c.Owner != (fsm.Owner{}) {
 		l.Fingerprint = hex.EncodeToString(c.Key[:])

@@ -14,7 +14,7 @@ import (
 // BenchmarkPriorities fills a queue of a three-node cluster and drains it, in batches of 100 from eight clients.
 // The messages have 256 random bytes, and the nodes have room for less than a quarter of them in memory.
 func BenchmarkPriorities(b *testing.B) {
-	const messages, batch = 500_000, 100
+	const messages, batch = 200_000, 100
 	for _, mix := range []struct {
 		name     string
 		priority func(i int) int
@@ -25,7 +25,7 @@ func BenchmarkPriorities(b *testing.B) {
 	} {
 		b.Run(mix.name, func(b *testing.B) {
 			ctx := b.Context()
-			c, err := client.New(client.Config{Nodes: parts.URLs(parts.StartCluster(b, 3, "--memory", "256MiB")), Key: "dev"})
+			c, err := client.New(client.Config{Nodes: parts.URLs(parts.StartCluster(b, 3, "--memory", "128MiB")), Key: "dev"})
 			if err == nil {
 				_, err = c.CreateQueue(ctx, "q", client.Settings{})
 			}

@@ -52,7 +52,7 @@ func TestWorkers(t *testing.T) {
 				for name, scenario := range map[string]func(*testing.T, kind, target){
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
-					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob,
+					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}

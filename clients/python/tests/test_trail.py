@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from unittest import mock
 
 import pytest
 from conftest import Observed, Scripted, Spool
@@ -45,6 +46,11 @@ def test_a_search_falls_back_at_an_older_node(scripted: Callable[..., Scripted])
 def test_a_missing_stable_id_is_an_error() -> None:
     with pytest.raises(RuntimeError, match="Upgrade"):
         _ = Delivery("1-1", b"", "lease").stable_id
+
+
+def test_a_delivery_without_a_stable_id_or_json_can_be_mocked() -> None:
+    for build in mock.Mock, mock.create_autospec:
+        assert isinstance(build(spec=Delivery("1-1", b"plain text", "lease")), Delivery)
 
 
 def test_coalescing_counts_and_warns_once(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:

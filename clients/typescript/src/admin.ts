@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { checkMs, checkOptions, checkText } from "./check.js";
 import { type ClientOptions, type Config, configure } from "./config.js";
+import type { Inspected } from "./delivery.js";
 import { hasKind, OutcomeUnknownError, requestError, SpoolraftError } from "./errors.js";
 import type { Fields } from "./link.js";
 import { encode, type MessageOptions } from "./message.js";
-import { expectStatus, Requests, resource } from "./requests.js";
+import { expectStatus, flag, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
 import { History } from "./retry.js";
 import { sleep, TICK } from "./time.js";
@@ -24,6 +25,11 @@ export interface DeleteOptions extends CallOptions {
   missingOk?: boolean;
 }
 
+interface HandleOptions extends CallOptions {
+  /** Gives each stored message a `handle`, for `inspect`, `cancel` and `runNow`. */
+  handles?: boolean;
+}
+
 /** `id` is a message id, a stable id or a publish id. A key can be found until its window ends. */
 export type Lookup = { id: string; dedupKey?: never } | { dedupKey: string; id?: never };
 
@@ -41,7 +47,7 @@ export interface Cancellation {
 
 export type ScheduleDefinition<Q extends string = string, T = unknown> = Omit<
   MessageOptions,
-  "dedupKey" | "traceparent"
+  "dedupKey" | "traceparent" | "deliverAt"
 > &
   ({ cron: string; timeZone?: string; everyMs?: never } | { everyMs: number; cron?: never; timeZone?: never }) &
   ({ queue: Q; topic?: never } | { topic: Q; queue?: never }) & {
@@ -171,7 +177,7 @@ export class Admin<P extends object> {
   /** Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`. */
   async listMessages(
     queue: string,
-    options: CallOptions & {
+    options: HandleOptions & {
       tenant?: string;
       group?: string;
       state?: api.MessageState;
@@ -179,24 +185,45 @@ export class Admin<P extends object> {
       after?: string;
     } = {},
   ): Promise<api.MessageInfo[]> {
-    checkOptions(options, "tenant", "group", "state", "limit", "after", "signal");
-    const { signal, ...query } = options;
+    checkOptions(options, "tenant", "group", "state", "limit", "after", "handles", "signal");
+    const { signal, handles, ...filter } = options;
+    const query = { ...filter, handle: flag(handles) };
     return (await this.#page<api.MessageInfo>(`${this.requests.queue(queue)}/messages`, query, { signal })).items;
   }
 
   /** Searches the spool for a message, follows it through its moves, and says how it ended. */
-  async find(lookup: Lookup, options?: CallOptions): Promise<api.Trail> {
+  async find(lookup: Lookup, options: HandleOptions = {}): Promise<api.Trail> {
+    checkOptions(options, "handles", "signal");
+    const { handles, signal } = options;
     checkOptions(lookup, "id", "dedupKey");
     const { id, dedupKey } = lookup;
     if ((id === undefined) === (dedupKey === undefined)) throw new TypeError("Pass either id or dedupKey.");
-    const { items, publishes = [] } = await this.call(this.requests.find("trail", id, dedupKey), options).catch(
-      (error: unknown) => {
-        const lacksRoute = error instanceof SpoolraftError && error.status === 404 && !error.kind;
-        if (!lacksRoute) throw error;
-        return this.call(this.requests.find("messages", id, dedupKey), options); // An older node follows no moves.
-      },
-    );
+    const { items, publishes = [] } = await this.call(this.requests.find("trail", id, dedupKey, handles), {
+      signal,
+    }).catch((error: unknown) => {
+      const lacksRoute = error instanceof SpoolraftError && error.status === 404 && !error.kind;
+      if (!lacksRoute) throw error;
+      return this.call(this.requests.find("messages", id, dedupKey, handles), { signal }); // An older node follows no moves.
+    });
     return { items, publishes };
+  }
+
+  /** Reads a stored message without leasing it. After the error `stale_token`, look for the message again. */
+  async inspect<T = unknown>(handle: string, options?: CallOptions): Promise<Inspected<T>> {
+    return this.call(this.requests.inspect<T>(handle), options);
+  }
+
+  /**
+   * Discards a stored message, even a leased one, whose worker notices that at its next renewal. If a response is lost,
+   * the retry gets `stale_token` and throws an OutcomeUnknownError. `find` tells what happened.
+   */
+  async cancel(handle: string, options?: CallOptions): Promise<void> {
+    return this.call(this.requests.discardByHandle(handle), options);
+  }
+
+  /** Ends a message's backoff, delay or wait for its delivery time. It keeps its retry count. */
+  async runNow(handle: string, options?: CallOptions): Promise<void> {
+    return this.call(this.requests.runNow(handle), options);
   }
 
   /**
@@ -299,6 +326,7 @@ export class Admin<P extends object> {
       "group",
       "tenant",
       "delayMs",
+      "priority",
     );
     const { cron, timeZone, everyMs, queue, topic, missed, payload = "", ...message } = definition;
     checkMs("everyMs", everyMs);

@@ -162,9 +162,9 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     return this.#endLease(settlement.delivery, this.requests.settle(checked(settlement)), { signal });
   }
 
-  #endLease<T>({ state }: Delivery, request: Request<T>, options: CallOptions): Promise<T> {
+  #endLease<T>({ leaseState }: Delivery, request: Request<T>, options: CallOptions): Promise<T> {
     const result = this.call(request, options);
-    state.track(result);
+    leaseState.track(result);
     return result;
   }
 
@@ -173,7 +173,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     checkOptions(options, "signal");
     const listed = [...settlements];
     const results = new Batch(this.transport, this.requests.settleBatch, options).run(listed.map(checked));
-    for (const [i, { delivery }] of listed.entries()) delivery.state.track(results.then((all) => orThrow(all[i])));
+    for (const [i, { delivery }] of listed.entries()) delivery.leaseState.track(results.then((all) => orThrow(all[i])));
     allOrThrow((await results).map((result) => (result instanceof SpoolraftError ? result : undefined)));
   }
 
@@ -213,14 +213,15 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     const { leaseMs, signal } = options;
     checkMs("leaseMs", leaseMs);
     await this.call(this.requests.renew(leaseOf(delivery), leaseMs), { signal }).catch((error) => {
-      delivery.state.note(error);
+      delivery.leaseState.note(error);
       throw error;
     });
   }
 }
 
 function leaseOf(delivery: Delivery): string {
-  if (!delivery?.state) throw new TypeError("Pass the Delivery that was received, and not a copy or a part of it.");
+  if (!delivery?.leaseState)
+    throw new TypeError("Pass the Delivery that was received, and not a copy or a part of it.");
   return delivery.lease;
 }
 

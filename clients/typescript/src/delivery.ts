@@ -1,7 +1,7 @@
 // Received messages, and what this thread knows about their leases.
 
 import { hasKind, leaseIsGone, PermanentError } from "./errors.js";
-import type { MovedFrom } from "./resources.js";
+import type { MessageState, MovedFrom } from "./resources.js";
 
 /** An item of a batch receive. */
 export interface Received {
@@ -23,16 +23,26 @@ export interface Received {
   stableId?: string;
   firstId?: string;
   firstCreatedAt?: string;
+  priority?: number;
 }
 
 /** Strings and bytes are not encoded as JSON, so their type says nothing about the parsed value. */
 export type Parsed<T> = T extends string | ArrayBufferView | ArrayBuffer ? unknown : T;
+
+export type CancelReason = "shutdown" | "timeout" | "lost";
+
+const ABORT_ERRORS = {
+  shutdown: ["The worker is shutting down.", "AbortError"],
+  timeout: ["The handler timed out.", "TimeoutError"],
+  lost: ["The lease was lost.", "AbortError"],
+} as const;
 
 /** A received message, which is leased until it is settled or the lease expires. */
 export class Delivery<T = unknown> {
   readonly id: string;
   /** It is 0 for the first attempt. */
   readonly retries: number;
+  readonly priority: number;
   readonly attributes: Readonly<Record<string, string>>;
   readonly group?: string;
   readonly tenant?: string;
@@ -55,6 +65,7 @@ export class Delivery<T = unknown> {
     this.#item = item;
     this.id = item.id;
     this.retries = item.retries;
+    this.priority = item.priority ?? 0;
     this.attributes = item.attributes ?? {};
     this.group = item.group;
     this.tenant = item.tenant;
@@ -117,14 +128,40 @@ export class Delivery<T = unknown> {
     return this.#state.controller.signal;
   }
 
+  /**
+   * Why `signal` was aborted, if it was. "lost" means that the lease ended, through `Client.cancel` or a long outage.
+   * `Client.find` tells whether the message was discarded.
+   */
+  get cancelReason(): CancelReason | undefined {
+    return this.#state.cancelReason;
+  }
+
   /** @internal */
-  get state(): LeaseState {
+  get leaseState(): LeaseState {
     return this.#state;
+  }
+}
+
+/** A stored message that was read without being leased, so it cannot be settled. */
+export class Inspected<T = unknown> extends Delivery<T> {
+  readonly state: MessageState;
+  /** When a delayed message is due. */
+  readonly visibleAt?: Date;
+  /** The attributes exceed 2 KiB, so only a receive returns them. */
+  readonly attributesOmitted: boolean;
+
+  /** @internal */
+  constructor(item: Received & { state: MessageState; visibleAt?: string; attributesOmitted: boolean }) {
+    super(item);
+    this.state = item.state;
+    this.visibleAt = item.visibleAt ? new Date(item.visibleAt) : undefined;
+    this.attributesOmitted = item.attributesOmitted;
   }
 }
 
 export class LeaseState {
   settled = false;
+  cancelReason: CancelReason | undefined;
   /** The error which says that an ack-and-send found its message stored already. */
   duplicate: unknown;
   /** It resolves when the application's own settlements have ended. */
@@ -140,7 +177,14 @@ export class LeaseState {
   /** Cancels the handler, unless its own settlement is what ended the lease. */
   async lose(): Promise<void> {
     await this.settling;
-    if (!this.settled) this.controller.abort(new DOMException("The lease was lost.", "AbortError"));
+    if (!this.settled) this.cancel("lost");
+  }
+
+  /** Tells the handler to stop. The first reason stays. */
+  cancel(reason: CancelReason): void {
+    const [message, name] = ABORT_ERRORS[reason];
+    this.cancelReason ??= reason;
+    this.controller.abort(new DOMException(message, name));
   }
 
   /** Records the failure of a request that carried the lease. */

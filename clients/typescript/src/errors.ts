@@ -103,7 +103,7 @@ export function describe(error: unknown): string {
   return text;
 }
 
-function isError(value: unknown): value is Error {
+export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
 }
 

@@ -8,7 +8,7 @@
 export type { CallOptions, Cancellation, DeleteOptions, Lookup, ScheduleDefinition } from "./admin.js";
 export { Client, type ReceiveOptions, type SendOptions, type Settlement } from "./client.js";
 export type { ClientOptions } from "./config.js";
-export type { Delivery } from "./delivery.js";
+export type { CancelReason, Delivery, Inspected } from "./delivery.js";
 export {
   BatchError,
   OutcomeUnknownError,

@@ -41,6 +41,12 @@ export interface Exchange {
   wait?: number;
   /** It is called repeatedly while the body of a 200 arrives. */
   onProgress?: (head: Head) => void;
+  /** It changes nothing, although it is no GET. */
+  readOnly?: boolean;
+}
+
+export function isChange({ method, readOnly }: Exchange): boolean {
+  return method !== "GET" && !readOnly;
 }
 
 /** The connections to one node. */
@@ -182,12 +188,11 @@ export class Link {
       const message = `${this.address} could not be reached, so nothing was sent: ${why}`;
       return new Failure(new UnavailableError(message, { cause }), { timedOut });
     }
-    const error =
-      request.method === "GET"
-        ? new UnavailableError(`No response arrived from ${this.address}: ${why}`, { cause })
-        : new OutcomeUnknownError(`No response arrived from ${this.address}, so the outcome is unknown: ${why}`, {
-            cause,
-          });
+    const error = isChange(request)
+      ? new OutcomeUnknownError(`No response arrived from ${this.address}, so the outcome is unknown: ${why}`, {
+          cause,
+        })
+      : new UnavailableError(`No response arrived from ${this.address}: ${why}`, { cause });
     return new Failure(error, { timedOut });
   }
 }

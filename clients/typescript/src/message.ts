@@ -1,15 +1,22 @@
 // Outgoing messages.
 
 import { createHash } from "node:crypto";
-import { types } from "node:util";
+import { inspect, types } from "node:util";
 import { checkMs, checkOptions, checkText, typeOf } from "./check.js";
+import { isError } from "./errors.js";
 import { wholeSeconds } from "./time.js";
+
+const MAX_PRIORITY = 9;
 
 export interface MessageOptions {
   /** With a key, the message is retried until its outcome is known, and is stored once. */
   dedupKey?: string;
   /** Hides the message for this long, rounded up to whole seconds. */
   delayMs?: number;
+  /** Hides the message until this time, which may be up to ten years ahead. A time in the past means now. */
+  deliverAt?: Date;
+  /** An integer from 0 to 9. A higher priority is delivered first, and the default is 0. */
+  priority?: number;
   attributes?: Readonly<Record<string, string>>;
   /** The messages of a group are delivered in order, one at a time. */
   group?: string;
@@ -38,17 +45,33 @@ export interface Encoded {
   body: Buffer;
   keyed: boolean;
   attributesHeader?: string;
-  fields: Omit<MessageOptions, "dedupKey" | "delayMs"> & {
+  fields: Omit<MessageOptions, "dedupKey" | "delayMs" | "deliverAt"> & {
     dedupString?: string;
     dedupHash?: string;
     delaySeconds?: number;
+    deliverAt?: string;
   };
 }
 
 export function encode(message: Message): Encoded {
-  checkOptions(message, "payload", "dedupKey", "delayMs", "attributes", "group", "tenant", "traceparent");
-  const { payload, dedupKey, delayMs, attributes = {}, group, tenant, traceparent } = message;
+  checkOptions(
+    message,
+    "payload",
+    "dedupKey",
+    "delayMs",
+    "deliverAt",
+    "priority",
+    "attributes",
+    "group",
+    "tenant",
+    "traceparent",
+  );
+  const { payload, dedupKey, delayMs, deliverAt, priority = 0, attributes = {}, group, tenant, traceparent } = message;
   checkMs("delayMs", delayMs, { zero: true });
+  if (deliverAt !== undefined && delayMs) throw new TypeError("Pass either delayMs or deliverAt, not both.");
+  if (!Number.isInteger(priority) || priority < 0 || priority > MAX_PRIORITY) {
+    throw new TypeError(`priority must be an integer from 0 to ${MAX_PRIORITY}, but is ${inspect(priority)}.`);
+  }
   for (const [name, value] of Object.entries({ group, tenant, traceparent })) {
     if (value === undefined) continue;
     checkText(name, value);
@@ -58,14 +81,29 @@ export function encode(message: Message): Encoded {
     throw new TypeError("attributes must be a plain object whose values are strings.");
   }
   const copy = Object.keys(attributes).length > 0 ? { ...attributes } : undefined;
-  const delaySeconds = wholeSeconds(delayMs) || undefined;
+  const timing = {
+    delaySeconds: wholeSeconds(delayMs) || undefined,
+    deliverAt: encodeTime(deliverAt),
+    priority: priority || undefined,
+  };
   return {
     body: encodePayload(payload),
     keyed: dedupKey !== undefined,
     attributesHeader:
       copy && JSON.stringify(copy).replace(/[^ -~]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`),
-    fields: { ...encodeKey(dedupKey), delaySeconds, attributes: copy, group, tenant, traceparent },
+    fields: { ...encodeKey(dedupKey), ...timing, attributes: copy, group, tenant, traceparent },
   };
+}
+
+function encodeTime(deliverAt: Date | undefined): string | undefined {
+  if (deliverAt === undefined) return undefined;
+  if (!types.isDate(deliverAt) || Number.isNaN(deliverAt.getTime())) {
+    throw new TypeError(`deliverAt must be a valid Date, but is ${inspect(deliverAt)}.`);
+  }
+  const text = deliverAt.toISOString();
+  const yearHasFourDigits = /^\d{4}-/.test(text);
+  if (!yearHasFourDigits) throw new TypeError(`deliverAt is ${text}. Check that the Date was made from milliseconds.`);
+  return text;
 }
 
 /** Returns the key as text or, if the API does not accept that text, as the equivalent hash. */
@@ -83,15 +121,16 @@ function encodePayload(payload: unknown): Buffer {
   if (ArrayBuffer.isView(payload)) {
     return Buffer.from(new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength));
   }
-  const json = JSON.stringify(payload, rejectLoss);
+  const json = JSON.stringify(payload, preventLoss);
   if (json === undefined) {
     throw new TypeError(`The payload must be a string, bytes or a JSON value, but is ${typeof payload}.`);
   }
   return Buffer.from(json);
 }
 
-/** Rejects the values that JSON.stringify would silently turn into `{}` or null. */
-function rejectLoss(key: string, value: unknown): unknown {
+/** Describes an error that JSON.stringify would silently turn into `{}`, and rejects other values that it would lose. */
+function preventLoss(key: string, value: unknown): unknown {
+  if (isError(value) && hidesContent(value)) return { name: value.name, message: value.message };
   const type =
     typeof value === "object" && value !== null && hidesContent(value) && (value.constructor?.name || "object");
   if (!type && (typeof value !== "number" || Number.isFinite(value))) return value;

@@ -3,10 +3,10 @@
 import assert from "node:assert";
 import type { Outcomes, Success } from "./batch.js";
 import { checkText } from "./check.js";
-import type { Received } from "./delivery.js";
+import { Inspected, type Received } from "./delivery.js";
 import type { Fields, Head, Response } from "./link.js";
 import { type Encoded, encodeKey, type Sent } from "./message.js";
-import type { Trail } from "./resources.js";
+import type { MessageState, Trail } from "./resources.js";
 import { type ErrorBody, Failure } from "./retry.js";
 import { now, wholeSeconds } from "./time.js";
 import type { Request } from "./transport.js";
@@ -65,6 +65,11 @@ export function resource<T>(method: string, path: string, field: keyof T, body?:
   return { method, path, idempotent: true, read, ...(body !== undefined && json(body)) };
 }
 
+/** Returns a query parameter that is left out if it is false. */
+export function flag(value: boolean | undefined): "true" | undefined {
+  return value ? "true" : undefined;
+}
+
 export function expectStatus(status: number): (response: Response) => undefined {
   return (response) => void assert.equal(response.status, status);
 }
@@ -93,14 +98,38 @@ export class Requests {
     return `${this.spool}/schedules/${segment("schedule", name)}`;
   }
 
-  find(route: "trail" | "messages", id: string | undefined, dedupKey: string | undefined): Request<Trail> {
+  find(
+    route: "trail" | "messages",
+    id: string | undefined,
+    dedupKey: string | undefined,
+    handles?: boolean,
+  ): Request<Trail> {
     const { dedupString, dedupHash } = encodeKey(dedupKey);
     const headers = { "Spooler-Dedup-String": dedupString, "Spooler-Dedup-Hash": dedupHash };
-    return { ...resource<Trail>("GET", `${this.spool}/${route}`, "items"), query: { id }, headers };
+    return {
+      ...resource<Trail>("GET", `${this.spool}/${route}`, "items"),
+      query: { id, handle: flag(handles) },
+      headers,
+    };
   }
 
   discardByHandle(handle: string): Request<undefined> {
-    return { ...post(`${this.spool}/discard`, expectStatus(204)), headers: { "Spooler-Handle": handle } };
+    return this.#withHandle("discard", handle, expectStatus(204));
+  }
+
+  runNow(handle: string): Request<undefined> {
+    return this.#withHandle("run-now", handle, expectStatus(204));
+  }
+
+  inspect<T>(handle: string): Request<Inspected<T>> {
+    return { ...this.#withHandle("inspect", handle, readInspected<T>), readOnly: true };
+  }
+
+  #withHandle<T>(route: string, handle: string, read: Request<T>["read"]): Request<T> {
+    if (typeof handle !== "string") {
+      throw new TypeError(`The handle must be a string, but is ${typeof handle}. Get one with handles: true.`);
+    }
+    return { ...post(`${this.spool}/${route}`, read), headers: { "Spooler-Handle": handle } };
   }
 
   #sendPath({ kind, name }: Destination): string {
@@ -113,6 +142,8 @@ export class Requests {
       "Spooler-Dedup-String": fields.dedupString,
       "Spooler-Dedup-Hash": fields.dedupHash,
       "Spooler-Delay-Seconds": fields.delaySeconds,
+      "Spooler-Deliver-At": fields.deliverAt,
+      "Spooler-Priority": fields.priority,
       "Spooler-Attributes": attributesHeader,
       "Spooler-Group": fields.group,
       "Spooler-Tenant": fields.tenant,
@@ -224,6 +255,33 @@ function readSent({ status, headers }: Response): Sent {
   const { "spooler-message-id": id, "spooler-copies": copies } = headers;
   assert(id, "The id is missing.");
   return { id, duplicate: status === 200, ...(copies && { copies: Number(copies) }) };
+}
+
+function readInspected<T>({ headers, body }: Response): Inspected<T> {
+  const { "spooler-message-id": id, "spooler-reason": reason, "spooler-moved-from": movedFrom } = headers;
+  assert(id, "The id is missing.");
+  return new Inspected({
+    id,
+    lease: "",
+    retries: Number(headers["spooler-message-retries"]),
+    payloadBase64: body.toString("base64"),
+    createdAt: headers["spooler-message-created-at"],
+    attributes: JSON.parse(headers["spooler-attributes"] ?? "{}"),
+    group: headers["spooler-group"],
+    tenant: headers["spooler-tenant"],
+    topic: headers["spooler-topic"],
+    publishId: headers["spooler-publish-id"],
+    reason: reason && decodeURIComponent(reason),
+    movedFrom: movedFrom && JSON.parse(movedFrom),
+    traceparent: headers.traceparent,
+    stableId: headers["spooler-stable-id"],
+    firstId: headers["spooler-first-id"],
+    firstCreatedAt: headers["spooler-first-created-at"],
+    priority: Number(headers["spooler-priority"] ?? 0),
+    state: headers["spooler-message-state"] as MessageState,
+    visibleAt: headers["spooler-message-visible-at"],
+    attributesOmitted: "spooler-attributes-omitted" in headers,
+  });
 }
 
 function readOutcomes(response: Response, count: number, receipt: boolean): Outcomes {

@@ -61,6 +61,10 @@ export interface MessageInfo extends Open {
   state: MessageState;
   retries: number;
   createdAt: string;
+  /** It is absent if it is 0. */
+  priority?: number;
+  /** The token for `inspect`, `cancel` and `runNow`, if the call asked for `handles`. */
+  handle?: string;
   visibleAt?: string;
   leaseExpiresAt?: string;
   failedBy?: string;
@@ -79,6 +83,7 @@ export interface MessageInfo extends Open {
 export interface GoneMessage extends Open {
   id: string;
   state: "gone";
+  handle?: undefined;
   stableId?: string;
   /** It is absent if the server no longer knows. Later releases may add values. */
   ended?: "acked" | "discarded" | "expired" | "dead-lettered" | "moved" | "replaced" | (string & {});
@@ -132,6 +137,8 @@ export interface Schedule extends Open {
   state: "active" | "paused" | "blocked";
   /** Why it is blocked. */
   reason?: string;
+  /** It is absent if it is 0. */
+  priority?: number;
   lastTick?: string;
   nextTicks: string[];
 }

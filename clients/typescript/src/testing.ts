@@ -4,11 +4,10 @@ import { randomUUID } from "node:crypto";
 import type { AnyPayloads, Name } from "./admin.js";
 import { checkOptions } from "./check.js";
 import { Client } from "./client.js";
-import { Delivery, type Received } from "./delivery.js";
+import { Delivery, type Inspected, type Received } from "./delivery.js";
 import { hasKind, requestError, SpoolraftError } from "./errors.js";
-import type { Response } from "./link.js";
 import { expectStatus, resource } from "./requests.js";
-import type { MessageInfo, Queue } from "./resources.js";
+import type { MessageState, Queue } from "./resources.js";
 import { serverUrl } from "./test-server.js";
 import { now, sleep } from "./time.js";
 import { type Handler, handle } from "./worker/handler.js";
@@ -57,24 +56,23 @@ class TestSpool<P extends object = AnyPayloads> {
   }
 
   /** Returns the messages that are now in a queue, in any state and oldest first, without leasing them. */
-  async sent<Q extends Name<P>>(queue: Q): Promise<Delivery<P[Q]>[]> {
-    const { client } = this;
-    const messages: Delivery<P[Q]>[] = [];
-    for (const info of await client.list<MessageInfo>(`${client.requests.queue(queue)}/messages`, { handle: "true" })) {
-      const request = {
-        method: "POST",
-        path: `${client.requests.spool}/inspect`,
-        headers: { "Spooler-Handle": String(info.handle) },
-        idempotent: true,
-        read: (response: Response) => inspected(info, response),
-      };
-      try {
-        messages.push(new Delivery(await client.call(request)));
-      } catch (error) {
-        if (!hasKind(error, "stale_token")) throw error;
-      }
+  async sent<Q extends Name<P>>(queue: Q): Promise<Inspected<P[Q]>[]> {
+    const messages: Inspected<P[Q]>[] = [];
+    for (const { handle } of await this.#listed(queue)) {
+      const message = await this.client.inspect<P[Q]>(handle).catch(unlessChanged);
+      if (message) messages.push(message);
     }
     return messages;
+  }
+
+  /** Makes the queue's delayed messages due, including those with a delivery time, so that `drain` gets them. */
+  async runNow(queue: Name<P>): Promise<void> {
+    for (const { handle } of await this.#listed(queue, "delayed"))
+      await this.client.runNow(handle).catch(unlessChanged);
+  }
+
+  #listed(queue: string, state?: MessageState): Promise<{ handle: string }[]> {
+    return this.client.list(`${this.client.requests.queue(queue)}/messages`, { state, handle: "true" });
   }
 
   /**
@@ -178,14 +176,7 @@ class TestSpool<P extends object = AnyPayloads> {
 
 export type { TestSpool };
 
-function inspected(info: MessageInfo, { headers, body }: Response): Received {
-  return {
-    ...info,
-    lease: "",
-    payloadBase64: body.toString("base64"),
-    attributes: JSON.parse(headers["spooler-attributes"] ?? "{}"),
-    group: headers["spooler-group"],
-    tenant: headers["spooler-tenant"],
-    traceparent: headers.traceparent,
-  };
+/** Ignores a message that has changed since it was listed. */
+function unlessChanged(error: unknown): undefined {
+  if (!hasKind(error, "stale_token")) throw error;
 }

@@ -3,7 +3,7 @@
 import type { Config } from "./config.js";
 import { hasKind, OutcomeUnknownError, RefusedError, UnavailableError } from "./errors.js";
 import { SHORTCUT_TIMEOUT, Shortcut } from "./leader.js";
-import { BatchLimit, CONNECT_TIMEOUT, type Exchange, LARGE_BODY, Link, type Response } from "./link.js";
+import { BatchLimit, CONNECT_TIMEOUT, type Exchange, isChange, LARGE_BODY, Link, type Response } from "./link.js";
 import { Failure, History, type Limits, Pace } from "./retry.js";
 import { afterPoll, now } from "./time.js";
 import { Turns } from "./turns.js";
@@ -153,7 +153,7 @@ export class Transport {
 
   #read<T>(request: Request<T>, response: Response, legacy: boolean): T | Failure {
     const { status, headers, body } = response;
-    const change = request.method !== "GET";
+    const change = isChange(request);
     const retryAfterMs = Math.max(Number(headers["retry-after-ms"]) || 1000 * Number(headers["retry-after"]) || 0, 0);
     try {
       if (status >= 200 && status <= 299) return request.read(response, legacy);

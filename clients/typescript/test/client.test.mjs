@@ -179,7 +179,7 @@ test("a payload that JSON would empty is rejected", async (t) => {
       return this.#id;
     }
   }
-  for (const value of [new Error("a"), new FormData(), new URLSearchParams("a=b"), /a/, new Hidden(), new Map()]) {
+  for (const value of [new FormData(), new URLSearchParams("a=b"), /a/, new Hidden(), new Map()]) {
     await assert.rejects(client.send("q", { value }), { name: "TypeError", message: /in the field value/ });
   }
   await client.send("q", [{}, [], Object.create(null), new Date(), new URL("http://a"), null]);
@@ -187,4 +187,18 @@ test("a payload that JSON would empty is rejected", async (t) => {
     matches() {}
   }
   await client.send("q", { filter: new Filter(), bytes: new Uint8Array() });
+});
+
+test("an error in a payload is sent as its name and message, or as its own fields", async (t) => {
+  const spool = await withQueue(t);
+  const errors = [new RangeError("too far"), AbortSignal.abort().reason, Object.assign(new Error("a"), { code: 7 })];
+  await spool.client.send("q", { id: 1, errors });
+  assert.deepEqual((await spool.sent("q"))[0].data, {
+    id: 1,
+    errors: [
+      { name: "RangeError", message: "too far" },
+      { name: "AbortError", message: errors[1].message },
+      { code: 7 },
+    ],
+  });
 });

@@ -74,3 +74,15 @@ test("drain returns after the dead letters have moved and their groups have cont
   assert.equal((await spool.drain("q", () => assert.fail(), { allowFailures: true })).length, 10);
   assert.equal((await spool.sent("dead")).length, 10);
 });
+
+test("a message for later can be seen and run", async (t) => {
+  const spool = await withQueue(t);
+  const deliverAt = new Date(Date.now() + 30 * 24 * 3600_000);
+  await spool.client.send("q", "reminder", { deliverAt, priority: 3 });
+  assert.deepEqual(await spool.drain("q", () => {}), []);
+  const [{ state, visibleAt, priority }] = await spool.sent("q");
+  assert.deepEqual([state, visibleAt, priority], ["delayed", deliverAt, 3]);
+  await spool.runNow("q");
+  const [{ delivery }] = await spool.drain("q", () => {});
+  assert.equal(delivery.text, "reminder");
+});

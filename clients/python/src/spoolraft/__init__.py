@@ -7,7 +7,7 @@ effect twice is retried only if it certainly had no effect. Every error says wha
 from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import BatchError, Cancelled, Error, OutcomeUnknown, Permanent, Refused, Unavailable
-from ._messages import Cancellation, Delivery, Message, Sent, Settlement
+from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlement
 from ._worker import Worker, run_workers
 
 __version__ = "0.7.0"
@@ -20,6 +20,7 @@ __all__ = [
     "Client",
     "Delivery",
     "Error",
+    "Inspected",
     "Message",
     "OutcomeUnknown",
     "Permanent",

@@ -9,6 +9,7 @@ import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Literal, TypeVar
 
 import urllib3
@@ -16,8 +17,18 @@ import urllib3
 from ._batch import Batch, Item, Outcomes
 from ._errors import BatchError, Error
 from ._lease import Receive
-from ._messages import Cancellation, Delivery, Message, Payload, Sent, Settlement, check_seconds, without_none
-from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header
+from ._messages import (
+    Cancellation,
+    Delivery,
+    Inspected,
+    Message,
+    Payload,
+    Sent,
+    Settlement,
+    check_seconds,
+    without_none,
+)
+from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header, flag
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
@@ -148,31 +159,58 @@ class Client:
         state: str | None = None,
         limit: int = 100,
         after: str | None = None,
+        handles: bool = False,
         timeout: float | None = None,
     ) -> list[dict[str, Any]]:
-        """Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`."""
+        """Lists up to 1,000 messages without payloads or leases. For the next page, pass the last id as `after`.
+
+        With `handles`, each has a `handle` for `inspect`, `cancel` and `run_now`.
+        """
         query = {"tenant": tenant, "group": group, "state": state, "limit": limit, "after": after}
-        messages, _ = self._call(self._requests.messages(queue, query), _end(timeout))
+        messages, _ = self._call(self._requests.messages(queue, {**query, "handle": flag(handles)}), _end(timeout))
         return messages
 
     def find(
-        self, id: str | None = None, *, dedup_key: str | None = None, timeout: float | None = None
+        self,
+        id: str | None = None,
+        *,
+        dedup_key: str | None = None,
+        handles: bool = False,
+        timeout: float | None = None,
     ) -> dict[str, Any]:
         """Searches the spool by a message id, stable id or publish id, or by a key whose window has not ended.
 
         The result's `items` has an entry for each queue that a message has been in. One whose `state` is "gone" has
-        `ended`, unless the server no longer knows. `publishes` has the publishes with the id or key.
+        `ended`, unless the server no longer knows. `publishes` has the publishes with the id or key. With
+        `handles`, a message that is still stored has a `handle`.
         """
         if (id is None) == (dedup_key is None):
             raise ValueError("pass either id or dedup_key")
         end = _end(timeout)
         try:
-            return self._call(self._requests.find("trail", id, dedup_key), end)
+            return self._call(self._requests.find("trail", id, dedup_key, handles), end)
         except Error as e:
             lacks_route = e.status == 404 and not e.kind
             if not lacks_route:
                 raise
-        return self._call(self._requests.find("messages", id, dedup_key), end)  # an older node follows no moves
+        return self._call(
+            self._requests.find("messages", id, dedup_key, handles), end
+        )  # an older node follows no moves
+
+    def inspect(self, handle: str, *, timeout: float | None = None) -> Inspected:
+        """Reads a stored message without leasing it. After the error `stale_token`, look for the message again."""
+        return self._call(self._requests.inspect(handle), _end(timeout))
+
+    def cancel(self, handle: str, *, timeout: float | None = None) -> None:
+        """Discards a stored message, even a leased one, whose worker notices that at its next renewal.
+
+        If a response is lost, the retry gets `stale_token` and raises OutcomeUnknown. `find` tells what happened.
+        """
+        self._call(self._requests.discard_by_handle(handle), _end(timeout))
+
+    def run_now(self, handle: str, *, timeout: float | None = None) -> None:
+        """Ends a message's backoff, delay or wait for its delivery time. It keeps its retry count."""
+        self._call(self._requests.run_now(handle), _end(timeout))
 
     def cancel_group(self, queue: str, group: str, *, timeout: float | None = None) -> Cancellation:
         """Discards the messages of a group that are not leased, including delayed and failed ones.
@@ -270,6 +308,7 @@ class Client:
         topic: str | None = None,
         missed: Literal["latest", "all", "skip"] | None = None,
         delay: float = 0,
+        priority: int = 0,
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         tenant: str | None = None,
@@ -283,7 +322,7 @@ class Client:
         if every is not None and every != int(every):
             raise ValueError(f"every must be a whole number of seconds, not {every!r}")
         timing = {"cron": cron, "timeZone": time_zone, "everySeconds": every and int(every), "missed": missed}
-        message = Message(payload, delay=delay, attributes=attributes, group=group, tenant=tenant)
+        message = Message(payload, delay=delay, priority=priority, attributes=attributes, group=group, tenant=tenant)
         request = self._requests.put_schedule(name, {**timing, "queue": queue, "topic": topic}, message)
         return self._call(request, _end(timeout))
 
@@ -314,6 +353,8 @@ class Client:
         *,
         dedup_key: str | None = None,
         delay: float = 0,
+        deliver_at: datetime | None = None,
+        priority: int = 0,
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         traceparent: str | None = None,
@@ -321,7 +362,7 @@ class Client:
         timeout: float | None = None,
     ) -> Sent:
         """Stores a message. With a `dedup_key`, it is retried until its outcome is known, and is stored once."""
-        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant)
+        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_queue(queue), message, timeout)
 
     def publish(
@@ -331,6 +372,8 @@ class Client:
         *,
         dedup_key: str | None = None,
         delay: float = 0,
+        deliver_at: datetime | None = None,
+        priority: int = 0,
         attributes: Mapping[str, str] | None = None,
         group: str | None = None,
         traceparent: str | None = None,
@@ -338,7 +381,7 @@ class Client:
         timeout: float | None = None,
     ) -> Sent:
         """Stores a copy in every subscribed queue whose filter matches, or in none. It is retried like `send`."""
-        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant)
+        message = Message(payload, dedup_key, delay, attributes, group, traceparent, tenant, deliver_at, priority)
         return self._send(self._requests.to_topic(topic), message, timeout)
 
     def _send(self, to: Destination, message: Message, timeout: float | None) -> Sent:

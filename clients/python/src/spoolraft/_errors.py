@@ -58,3 +58,14 @@ class Permanent(Exception):
 
 class Cancelled(BaseException):
     """The worker wants the handler to stop. Like KeyboardInterrupt, it passes through `except Exception`."""
+
+
+# Properties of a Delivery raise these. Mock(spec=delivery) reads every property, and skips only an AttributeError.
+
+
+class NotJson(Permanent, AttributeError):
+    """The payload is not JSON."""
+
+
+class NoStableId(RuntimeError, AttributeError):
+    """The delivery has no stable id."""

@@ -142,7 +142,7 @@ class Jobs:
             state.check()
             now, end = time.monotonic(), min(timeout_at, self._shutdown.drain_deadline())
             if now >= end:
-                state.cancelled.set()
+                state.cancel("timeout" if end == timeout_at else "shutdown")
             if state.cancelled.is_set():
                 handling.cancel()
             if now >= min(end + CANCEL_GRACE, self._shutdown.aborted_at):

@@ -9,24 +9,29 @@ import math
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import datetime
+from datetime import datetime, timezone
 from typing import Any, Literal
 
-from ._errors import Cancelled, Permanent
+from ._errors import Cancelled, NoStableId, NotJson
 from ._sent import Sent as Sent  # Values that earlier releases pickled name this module.
-from ._state import LeaseState
+from ._state import CancelReason, LeaseState
 
 Json = dict[str, Any]
 Payload = bytes | str | dict[str, Any] | list[Any]
 
 MAX_REASON_BYTES = 256
+MAX_PRIORITY = 9
 MAX_KEY_LENGTH = 256  # of a deduplication key that is sent as text
 NOT_IN_KEYS = re.compile(r"[\x00-\x1f\x7f\ud800-\udfff]")
 
 
 @dataclass(frozen=True)
 class Message:
-    """A message to send or publish. Text is sent as UTF-8, and a dict or list as JSON. `delay` is in seconds."""
+    """A message to send or publish. Text is sent as UTF-8, and a dict or list as JSON.
+
+    It waits for `delay` seconds, or until `deliver_at`, which needs a time zone. A higher `priority`, from 0 to 9, is
+    delivered first.
+    """
 
     payload: Payload
     dedup_key: str | None = None
@@ -35,6 +40,8 @@ class Message:
     group: str | None = None
     traceparent: str | None = None
     tenant: str | None = None
+    deliver_at: datetime | None = None
+    priority: int = 0
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "payload", serialize(self.payload))
@@ -50,6 +57,10 @@ class Message:
             if not isinstance(name, str) or not isinstance(value, str):
                 raise TypeError(f"the attribute {name!r} must have a str as its name and as its value")
         check_seconds("delay", self.delay, zero=True)
+        check_time("deliver_at", self.deliver_at)
+        if self.deliver_at and self.delay:
+            raise ValueError("pass either delay or deliver_at, not both")
+        check_priority(self.priority)
 
     @property
     def body(self) -> bytes:
@@ -92,6 +103,7 @@ class Delivery:
     first_id: str | None = None  # with first_created_at, describes the first send of a message that has moved
     first_created_at: datetime | None = None
     raw_stable_id: str | None = field(default=None, repr=False)  # for tests that build their own deliveries
+    priority: int = 0
 
     @property
     def stable_id(self) -> str:
@@ -100,7 +112,7 @@ class Delivery:
         It raises RuntimeError if the server sent none, because an empty id would make all messages look alike.
         """
         if not self.raw_stable_id:
-            raise RuntimeError("The message came without a stable id. Upgrade every node of the cluster.")
+            raise NoStableId("The message came without a stable id. Upgrade every node of the cluster.")
         return self.raw_stable_id
 
     @property
@@ -114,7 +126,15 @@ class Delivery:
         try:
             return json.loads(self.payload)
         except ValueError as e:
-            raise Permanent(f"the payload is not JSON: {e}") from e
+            raise NotJson(f"the payload is not JSON: {e}") from e
+
+    @property
+    def cancel_reason(self) -> CancelReason | None:
+        """Why the handler was cancelled, if it was: "shutdown", "timeout", or "lost" if the lease ended.
+
+        `Client.cancel` ends a lease, but so does a long outage. `Client.find` tells whether the message was discarded.
+        """
+        return self._state.cancel_reason
 
     def raise_if_cancelled(self) -> None:
         """Raises Cancelled after the handler's timeout, the worker's drain timeout or the loss of the lease."""
@@ -124,6 +144,15 @@ class Delivery:
         """Sleeps, but raises Cancelled as soon as `raise_if_cancelled` would."""
         if self._state.cancelled.wait(seconds):
             raise Cancelled
+
+
+@dataclass(frozen=True, eq=False)
+class Inspected(Delivery):
+    """A stored message that was read without being leased, so it cannot be settled."""
+
+    state: str = "visible"  # or "delayed", "pending" or "failed"
+    visible_at: datetime | None = None  # when a delayed message is due
+    attributes_omitted: bool = False  # they exceed 2 KiB, so only a receive returns them
 
 
 @dataclass(frozen=True)
@@ -170,6 +199,22 @@ def check_seconds(name: str, value: float | None, *, zero: bool = False, infinit
         raise ValueError(f"{name} must be a {'non-negative' if zero else 'positive'} number of seconds, not {value!r}")
 
 
+def check_time(name: str, value: datetime | None) -> None:
+    if value is None:
+        return
+    if not isinstance(value, datetime):
+        raise TypeError(f"{name} must be a datetime with a time zone, not {type(value).__name__}")
+    if value.utcoffset() is None:
+        raise ValueError(f"{name} must have a time zone, as datetime.now(timezone.utc) has, but is {value}")
+
+
+def check_priority(priority: int) -> None:
+    if isinstance(priority, bool) or not isinstance(priority, int):
+        raise TypeError(f"priority must be an int from 0 to {MAX_PRIORITY}, not {type(priority).__name__}")
+    if not 0 <= priority <= MAX_PRIORITY:
+        raise ValueError(f"priority must be from 0 to {MAX_PRIORITY}, where higher goes first, but is {priority}")
+
+
 def dedup_forms(m: Message) -> tuple[str | None, str | None]:
     """Returns the deduplication key as text or, if the API does not accept that text, as the equivalent hash."""
     key = m.dedup_key and m.dedup_key.strip(" ")  # as in a header
@@ -200,6 +245,11 @@ def parse_optional_time(text: str | None) -> datetime | None:
     return parse_time(text) if text else None
 
 
+def format_optional_time(time: datetime | None) -> str | None:
+    """Uses UTC, because RFC 3339 cannot hold every offset that Python can."""
+    return time.astimezone(timezone.utc).isoformat() if time else None
+
+
 def encode_message(m: Message) -> Json:
     key, key_hash = dedup_forms(m)
     return without_none(
@@ -208,6 +258,8 @@ def encode_message(m: Message) -> Json:
             "dedupString": key,
             "dedupHash": key_hash,
             "delaySeconds": whole_seconds(m.delay) or None,
+            "deliverAt": format_optional_time(m.deliver_at),
+            "priority": int(m.priority) or None,
             "attributes": dict(m.attributes) if m.attributes else None,
             "group": m.group,
             "tenant": m.tenant,
@@ -240,5 +292,6 @@ def decode_delivery(item: Json, state: LeaseState) -> Delivery:
         first_id=item.get("firstId"),
         first_created_at=parse_optional_time(item.get("firstCreatedAt")),
         raw_stable_id=item.get("stableId"),
+        priority=item.get("priority", 0),
         _state=state,
     )

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
 from typing import Any, NamedTuple, TypeVar
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ._batch import Outcomes, read_outcomes
 from ._errors import OutcomeUnknown
 from ._messages import (
     Delivery,
+    Inspected,
     Json,
     Message,
     Sent,
@@ -22,6 +23,8 @@ from ._messages import (
     dedup_forms,
     encode_message,
     encode_settlement,
+    format_optional_time,
+    parse_optional_time,
     parse_time,
     truncate_reason,
     whole_seconds,
@@ -40,6 +43,11 @@ JSON_HEADERS = {"Content-Type": "application/json"}
 
 def attributes_header(m: Message) -> str | None:
     return json.dumps(dict(m.attributes), separators=(",", ":")) if m.attributes else None
+
+
+def flag(value: bool) -> str | None:
+    """Returns a query parameter that is left out if it is false."""
+    return "true" if value else None
 
 
 class Destination(NamedTuple):
@@ -116,13 +124,24 @@ class Requests:
     def messages(self, queue: str, query: dict[str, Any]) -> Request[Page]:
         return Request("GET", f"{self._queue(queue)}/messages", _read_page, query)
 
-    def find(self, route: str, id: str | None, dedup_key: str | None) -> Request[Json]:
+    def find(self, route: str, id: str | None, dedup_key: str | None, handles: bool) -> Request[Json]:
         key, key_hash = dedup_forms(Message(b"", dedup_key))
         headers = {"Spooler-Dedup-String": key, "Spooler-Dedup-Hash": key_hash}
-        return Request("GET", f"{self._spool}/{route}", _read_trail, {"id": id}, headers)
+        return Request("GET", f"{self._spool}/{route}", _read_trail, {"id": id, "handle": flag(handles)}, headers)
 
     def discard_by_handle(self, handle: str) -> Request[None]:
-        return Request("POST", f"{self._spool}/discard", _read_nothing, headers={"Spooler-Handle": handle})
+        return self._with_handle("discard", handle, _read_nothing)
+
+    def run_now(self, handle: str) -> Request[None]:
+        return self._with_handle("run-now", handle, _read_nothing)
+
+    def inspect(self, handle: str) -> Request[Inspected]:
+        return replace(self._with_handle("inspect", handle, _read_inspected), read_only=True)
+
+    def _with_handle(self, route: str, handle: str, read: Callable[[Response], T]) -> Request[T]:
+        if not isinstance(handle, str):
+            raise TypeError(f"the handle must be a str, not {type(handle).__name__}; get one with handles=True")
+        return Request("POST", f"{self._spool}/{route}", read, headers={"Spooler-Handle": handle})
 
     def delete_queue(self, queue: str) -> Request[None]:
         return Request("DELETE", self._queue(queue), _read_accepted, {"mode": "force"}, idempotent=False)
@@ -139,6 +158,8 @@ class Requests:
             "Spooler-Dedup-String": key,
             "Spooler-Dedup-Hash": key_hash,
             "Spooler-Delay-Seconds": whole_seconds(m.delay) or None,
+            "Spooler-Deliver-At": format_optional_time(m.deliver_at),
+            "Spooler-Priority": int(m.priority) or None,
             "Spooler-Attributes": attributes_header(m),
             "Spooler-Group": m.group,
             "Spooler-Tenant": m.tenant,
@@ -282,6 +303,32 @@ def _read_trail(response: Response) -> Json:
 def _read_sent(response: Response) -> Sent:
     copies = response.headers.get("Spooler-Copies")
     return Sent(response.headers["Spooler-Message-Id"], response.status == 200, int(copies) if copies else None)
+
+
+def _read_inspected(response: Response) -> Inspected:
+    headers = response.headers
+    return Inspected(
+        id=headers["Spooler-Message-Id"],
+        payload=response.body,
+        lease="",
+        retries=int(headers["Spooler-Message-Retries"]),
+        created_at=parse_time(headers["Spooler-Message-Created-At"]),
+        attributes=json.loads(headers.get("Spooler-Attributes", "{}")),
+        group=headers.get("Spooler-Group"),
+        reason=unquote(headers.get("Spooler-Reason", "")) or None,
+        moved_from=json.loads(headers.get("Spooler-Moved-From", "null")),
+        traceparent=headers.get("traceparent"),
+        tenant=headers.get("Spooler-Tenant"),
+        topic=headers.get("Spooler-Topic"),
+        publish_id=headers.get("Spooler-Publish-Id"),
+        first_id=headers.get("Spooler-First-Id"),
+        first_created_at=parse_optional_time(headers.get("Spooler-First-Created-At")),
+        raw_stable_id=headers.get("Spooler-Stable-Id"),
+        priority=int(headers.get("Spooler-Priority", 0)),
+        state=headers["Spooler-Message-State"],
+        visible_at=parse_optional_time(headers.get("Spooler-Message-Visible-At")),
+        attributes_omitted="Spooler-Attributes-Omitted" in headers,
+    )
 
 
 def _read_deliveries(response: Response) -> list[Delivery]:

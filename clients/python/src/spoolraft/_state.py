@@ -8,11 +8,14 @@ import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from typing import Literal
 
 from ._errors import Error
 
 # A restored cluster rejects the tokens of its predecessor as invalid.
 LEASE_GONE = ("stale_token", "invalid_token", "spool_not_found")
+
+CancelReason = Literal["shutdown", "timeout", "lost"]
 
 
 @dataclass
@@ -24,6 +27,7 @@ class LeaseState:
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
     lost_at: float = math.inf
     cancelled: threading.Event = field(default_factory=threading.Event)
+    cancel_reason: CancelReason | None = None
     _settlements: list[None] = field(default_factory=list)  # one for each in flight; appends and pops are atomic
 
     def __reduce__(self) -> tuple[type[LeaseState], tuple[()]]:
@@ -38,7 +42,12 @@ class LeaseState:
         """Cancels the handler, unless its own settlement may be what ended the lease."""
         if not self._settlements and not self.settled:
             self.lost_at = min(self.lost_at, time.monotonic())
-            self.cancelled.set()
+            self.cancel("lost")
+
+    def cancel(self, reason: CancelReason) -> None:
+        """Tells the handler to stop. The first reason stays."""
+        self.cancel_reason = self.cancel_reason or reason
+        self.cancelled.set()
 
     def check(self) -> None:
         """Notices an expiry, even while a renewal hangs."""

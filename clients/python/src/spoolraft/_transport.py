@@ -69,6 +69,11 @@ class Request(Generic[T]):
     fallback: Request[T] | None = None  # the same request without what older clusters reject
     final_kind: str | None = None  # a temporary error that the caller handles, so that it is not retried
     on_progress: Callable[[Mapping[str, str], float], None] | None = None  # gets the headers of a 200, and `began`
+    read_only: bool = False  # it changes nothing, although it is no GET
+
+    @property
+    def is_change(self) -> bool:
+        return self.method != "GET" and not self.read_only
 
     @property
     def suits_shortcut(self) -> bool:
@@ -403,14 +408,14 @@ class Transport:
             if _never_sent(cause):
                 error = Unavailable(f"{node} could not be reached, so nothing happened: {cause}")
             else:
-                outcome = Unavailable if request.method == "GET" else OutcomeUnknown
+                outcome = OutcomeUnknown if request.is_change else Unavailable
                 error = outcome(f"The connection to {node} was lost before the response arrived: {cause}")
             error.__cause__ = cause
             raise Failure(error) from None
         return Response(response.status, response.headers, body, legacy, began)
 
     def _read(self, request: Request[T], response: Response) -> T:
-        status, change = response.status, request.method != "GET"
+        status, change = response.status, request.is_change
         retry_after = _retry_after(response.headers)
         try:
             if 200 <= status <= 299:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
-import json
 import os
 import secrets
 import time
@@ -15,13 +14,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 from unittest import mock
-from urllib.parse import unquote
 
 from . import _django
 from ._client import Client
 from ._errors import Error, Permanent
 from ._log import describe
-from ._messages import Delivery, Json, parse_optional_time, parse_time
+from ._messages import Delivery, Inspected, Json
 from ._runner import NO_GENERATORS
 from ._test_server import server_url
 from ._transport import Request, Response
@@ -85,19 +83,25 @@ class Spool:
                 return
             query["after"] = page["next"]
 
-    def sent(self, queue: str) -> list[Delivery]:
+    def _handles(self, queue: str, **query: str) -> list[str]:
+        path = self.client._requests.messages(queue, {}).path
+        return [item["handle"] for item in self._list(path, handle="true", **query)]
+
+    def sent(self, queue: str) -> list[Inspected]:
         """Returns the messages that are in a queue, in any state and oldest first, without leasing them."""
         messages = []
-        for item in self._list(self.client._requests.messages(queue, {}).path, handle="true"):
-            request = Request(
-                "POST", f"{self._path}/inspect", _read_message, headers={"Spooler-Handle": item["handle"]}
-            )
-            try:
-                messages.append(self.client._transport.call(request))
-            except Error as e:
-                if e.kind != "stale_token":
-                    raise
+        for handle in self._handles(queue):
+            with _unless_changed():
+                messages.append(self.client.inspect(handle))
+        if any(message.attributes_omitted for message in messages):
+            warnings.warn("sent() omits attributes above 2 KiB. Use drain() to see them.", stacklevel=1)
         return messages
+
+    def run_now(self, queue: str) -> None:
+        """Makes the queue's delayed messages due, including those with a delivery time, so that `drain` gets them."""
+        for handle in self._handles(queue, state="delayed"):
+            with _unless_changed():
+                self.client.run_now(handle)
 
     def drain(
         self, queue: str, handler: Callable[[Delivery], object], *, twice: bool = False, allow_failures: bool = False
@@ -205,6 +209,16 @@ class Spool:
             self.client.nack(attempt.delivery, reason=describe(attempt.error), delay=0)
 
 
+@contextlib.contextmanager
+def _unless_changed() -> Iterator[None]:
+    """Ignores a message that has changed since it was listed."""
+    try:
+        yield
+    except Error as e:
+        if e.kind != "stale_token":
+            raise
+
+
 def _override(name: str, value: object) -> property:
     """Returns a class attribute that hides each instance's own value, which applies again after the test."""
 
@@ -247,27 +261,3 @@ def _without_failures(attempts: list[Attempt]) -> list[Attempt]:
         if attempt.error is not None and latest[attempt.delivery.id] is not None:
             raise attempt.error
     return attempts
-
-
-def _read_message(response: Response) -> Delivery:
-    headers = response.headers
-    if "Spooler-Attributes-Omitted" in headers:
-        warnings.warn("sent() omits attributes above 2 KiB. Use drain() to see them.", stacklevel=1)
-    return Delivery(
-        id=headers["Spooler-Message-Id"],
-        payload=response.body,
-        lease="",
-        retries=int(headers["Spooler-Message-Retries"]),
-        created_at=parse_time(headers["Spooler-Message-Created-At"]),
-        attributes=json.loads(headers.get("Spooler-Attributes", "{}")),
-        group=headers.get("Spooler-Group"),
-        reason=unquote(headers.get("Spooler-Reason", "")) or None,
-        moved_from=json.loads(headers.get("Spooler-Moved-From", "null")),
-        traceparent=headers.get("traceparent"),
-        tenant=headers.get("Spooler-Tenant"),
-        topic=headers.get("Spooler-Topic"),
-        publish_id=headers.get("Spooler-Publish-Id"),
-        first_id=headers.get("Spooler-First-Id"),
-        first_created_at=parse_optional_time(headers.get("Spooler-First-Created-At")),
-        raw_stable_id=headers.get("Spooler-Stable-Id"),
-    )

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { MessagePort } from "node:worker_threads";
 import { MAX_ITEMS } from "../batch.js";
+import type { CancelReason } from "../delivery.js";
 import { requestError, SpoolraftError } from "../errors.js";
 import { BatchLimit } from "../link.js";
 import { Receive } from "../receive.js";
@@ -11,7 +12,6 @@ import { clearInterval, now, setImmediate, setInterval, sleepUntil, TICK } from 
 import { Transport } from "../transport.js";
 import {
   CANCEL_GRACE,
-  type Cancellation,
   claim,
   type FromEngine,
   type Plan,
@@ -38,7 +38,7 @@ interface Job {
   index: number;
   offer: { at: number; stages: Int32Array; legacy: boolean; queueBackoff: boolean };
   startedAt?: number;
-  cancelled?: Cancellation;
+  cancelled?: CancelReason;
 }
 
 /** The started jobs of all engines, which share the application's event loop. */

@@ -16,7 +16,7 @@ export interface Result extends Verdict {
 
 /** Runs a handler, and never rejects. */
 export async function handle<T>(handler: Handler<T>, delivery: Delivery<T>): Promise<Result> {
-  const { state } = delivery;
+  const state = delivery.leaseState;
   let result: Result = { op: "ack" };
   try {
     if (types.isGeneratorObject(await handler(delivery))) {

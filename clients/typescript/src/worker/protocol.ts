@@ -2,7 +2,7 @@
 // tell each other.
 
 import type { Config } from "../config.js";
-import type { Received } from "../delivery.js";
+import type { CancelReason, Received } from "../delivery.js";
 import { classNamed, describe, type ErrorFields, SpoolraftError } from "../errors.js";
 
 /** How long a cancelled handler gets to return before it is abandoned. */
@@ -34,8 +34,6 @@ export interface Verdict {
   delayMs?: number;
 }
 
-export type Cancellation = "lost" | "timeout" | "shutdown";
-
 export type ToEngine =
   | { type: "succeeded"; jobs: number[] }
   | { type: "verdict"; job: number; verdict: Verdict }
@@ -43,7 +41,7 @@ export type ToEngine =
 
 export type FromEngine =
   | { type: "offer"; firstJob: number; items: Received[]; stages: Int32Array }
-  | { type: "cancel"; job: number; why: Cancellation }
+  | { type: "cancel"; job: number; why: CancelReason }
   | { type: "warning"; text: string; cause?: PackedError }
   | { type: "fatal"; error: PackedError }
   | { type: "ping" | "done" };

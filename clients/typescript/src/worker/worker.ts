@@ -3,21 +3,12 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { AnyPayloads, CallOptions, Name } from "../admin.js";
 import { checkMs, checkOptions, checkText } from "../check.js";
 import type { Client } from "../client.js";
-import { Delivery, type Received } from "../delivery.js";
+import { type CancelReason, Delivery, type Received } from "../delivery.js";
 import { describe } from "../errors.js";
 import { LONGEST_LEASE } from "../requests.js";
 import { clamp, clearTimeout, setImmediate, setTimeout } from "../time.js";
 import { type Handler, handle, type Result } from "./handler.js";
-import {
-  CANCEL_GRACE,
-  type Cancellation,
-  claim,
-  type FromEngine,
-  type Plan,
-  Stage,
-  type ToEngine,
-  unpack,
-} from "./protocol.js";
+import { CANCEL_GRACE, claim, type FromEngine, type Plan, Stage, type ToEngine, unpack } from "./protocol.js";
 import { runEngine } from "./thread.js";
 
 const LONGEST_DELAY = 7 * 24 * 3600_000;
@@ -124,7 +115,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       port1.on("message", (message: FromEngine) => (message.type === "done" ? resolve() : this.#onMessage(message)));
     });
     await runEngine(this.#plan, port2, done, (error) => this.#report(error)).catch((error) => this.#fail(error));
-    for (const { delivery } of this.#calls.values()) void delivery.state.lose();
+    for (const { delivery } of this.#calls.values()) void delivery.leaseState.lose();
     port1.close();
   }
 
@@ -164,10 +155,10 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
   };
 
   /** A handler that has only lost its lease keeps its slot, so that an outage does not pile up handlers. */
-  #cancel(job: number, why: Cancellation): void {
+  #cancel(job: number, why: CancelReason): void {
     const call = this.#calls.get(job);
     if (!call) return;
-    const { state } = call.delivery;
+    const state = call.delivery.leaseState;
     if (why === "lost") {
       void state.lose();
       return;
@@ -177,11 +168,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       const error = new Error("The handler ignored its signal and is still running.");
       this.#finish(job, { op: state.settled ? "none" : "nack", reason: error.message, error });
     }, CANCEL_GRACE).unref();
-    state.controller.abort(
-      call.timedOut
-        ? new DOMException("The handler timed out.", "TimeoutError")
-        : new DOMException("The worker is shutting down.", "AbortError"),
-    );
+    state.cancel(why);
   }
 
   #finish(job: number, { op, reason, error }: Result): void {

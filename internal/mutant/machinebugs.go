@@ -100,7 +100,7 @@ var MachineBugs = []Bug{
 	{Name: "suspects-run-together", Test: "TestAFatalMessageFailsAlone", Says: "failed and", Edits: []Edit{{"fsm/receive_suspect.go", "x.suspicion == 1", enabled}}},
 
 	{Name: "follower-expires-behind-a-distant-head", Test: "TestADistantMessageAndItsFollowersWaitThroughMovesAndRestarts", Says: "the queue has", Edits: []Edit{{"fsm/send_coalesce.go", "q.retainBehind(&x, nowMs)", unless}}},
-	{Name: "expired-lease-loses-its-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/receive.go", "q.prioritized > 0) && !q.applyOverdue", "q.prioritized > 0 && !BUG) && !q.applyOverdue"}}},
+	{Name: "expired-lease-loses-its-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/receive.go", "takesTurns || q.prioritized > 0", "OLD && !BUG"}}},
 	{Name: "move-forgets-the-priority", Test: "TestAMessageStaysUrgent", Says: "received", Edits: []Edit{{"fsm/job_move.go", "outdated := to.hasNewerThan", "if BUG { moved.priority = 0 }; OLD"}}},
 	{Name: "priority-ignores-the-delay", Test: "TestHigherPrioritiesGoFirstAndEqualOnesInOrder", Says: "later", Edits: []Edit{{"fsm/receive_priority.go", "int64(k.Second) <= nowMs", "OLD || BUG"}}},
 	{Name: "reminders-run-with-the-backoffs", Test: "TestRunningAllNowLeavesWhatIsWantedLater", Says: "received", Edits: []Edit{{"fsm/settle_runnow.go", "!x.inBackoff()", disabled}}},

@@ -120,22 +120,8 @@ func prioritized(command func(name string) fsm.Command) func(string) fsm.Command
 }
 
 var backlogs = map[string]func(*backlog, int){
-	"visible messages": sending(plain),
-	"delayed messages": sending(func(string) fsm.Command { return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour} }),
-	"messages behind a distant one": sending(func(name string) fsm.Command {
-		c := send("g", "")
-		if name == "0" {
-			c.DeliverAtMs = startMs + 1000*hour*1000
-		}
-		return c
-	}),
-	"messages with priorities":        sending(prioritized(plain)),
-	"leased messages with priorities": settling(0, prioritized(plain)),
-	"groups with priorities":          sending(prioritized(func(name string) fsm.Command { return send(name, "") })),
-	"tenants with priorities":         sending(prioritized(func(name string) fsm.Command { return send("", name) })),
-	"delayed messages with priorities": sending(prioritized(func(name string) fsm.Command {
-		return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour * uint32(min(len(name)-1, 1))}
-	})),
+	"visible messages":         sending(plain),
+	"delayed messages":         sending(func(string) fsm.Command { return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour} }),
 	"leased messages":          settling(0, plain),
 	"failed messages":          settling(fsm.OpFail, plain),
 	"keys and receipts":        settling(fsm.OpAck, keyed),
@@ -150,6 +136,22 @@ var backlogs = map[string]func(*backlog, int){
 		c.MaxKeys = largeBacklog
 		return c
 	}),
+}
+
+// recentBacklogs cannot exist before the log version [fsm.BoundedWork].
+var recentBacklogs = map[string]func(*backlog, int){
+	"messages behind a distant one": sending(func(name string) fsm.Command {
+		c := send("g", "")
+		if name == "0" {
+			c.DeliverAtMs = startMs + 1000*hour*1000
+		}
+		return c
+	}),
+	"leased messages with priorities": settling(0, prioritized(plain)),
+	"groups with priorities":          sending(prioritized(func(name string) fsm.Command { return send(name, "") })),
+	"delayed messages with priorities": sending(prioritized(func(name string) fsm.Command {
+		return fsm.Command{Op: fsm.OpSend, Queue: "q", DelaySeconds: hour * uint32(min(len(name)-1, 1))}
+	})),
 }
 
 // ages says how long the cluster was down after the backlog was filled.

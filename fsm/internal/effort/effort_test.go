@@ -101,10 +101,15 @@ func TestBoundedWork(t *testing.T) {
 
 func testNoWorkGrows(t *testing.T) {
 	covered := map[fsm.Op]bool{}
-	for _, kind := range slices.Sorted(maps.Keys(backlogs)) {
+	all := maps.Clone(backlogs)
+	maps.Copy(all, recentBacklogs)
+	for _, kind := range slices.Sorted(maps.Keys(all)) {
 		for age, seconds := range ages {
-			fill, where := backlogs[kind], fmt.Sprintf("%s, %s", kind, age)
+			fill, where := all[kind], fmt.Sprintf("%s, %s", kind, age)
 			for _, s := range scenarios() {
+				if s.adopts() && recentBacklogs[kind] != nil {
+					continue
+				}
 				small, large := s.run(fill, smallBacklog, seconds, covered), s.run(fill, largeBacklog, seconds, covered)
 				// Until the command has been applied, the previous version's sweep runs, whose search can skip all delayed messages.
 				followsEarlierRules := s.adopts() && kind == "delayed messages"

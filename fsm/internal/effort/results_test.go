@@ -47,7 +47,7 @@ func testSameResults(t *testing.T) {
 	repeats := 0
 	for _, kind := range slices.Sorted(maps.Keys(backlogs)) {
 		for age, seconds := range ages {
-			for _, s := range slices.DeleteFunc(scenarios(), scenario.adopts) {
+			for _, s := range slices.DeleteFunc(scenarios(), scenario.isRecent) {
 				want := append(s.observe(fsm.BoundedWork-1, backlogs[kind], seconds, &repeats), "the end")
 				got := append(s.observe(fsm.BoundedWork, backlogs[kind], seconds, &repeats), "the end")
 				for i := range want {

@@ -15,6 +15,11 @@ type scenario struct {
 
 func (s scenario) adopts() bool { return s.commands(&backlog{})[0].Op == fsm.OpAdoptRules }
 
+// isRecent reports whether the scenario is impossible before the log version [fsm.BoundedWork].
+func (s scenario) isRecent() bool {
+	return slices.ContainsFunc(s.commands(&backlog{}), func(c fsm.Command) bool { return c.Needs() >= fsm.BoundedWork })
+}
+
 func always(commands ...fsm.Command) func(*backlog) []fsm.Command {
 	return func(*backlog) []fsm.Command { return slices.Clone(commands) }
 }
@@ -50,7 +55,7 @@ func scenarios() []scenario {
 	marked := claim(fsm.OpMarkAndSend, "marked")
 	marked.Generation, marked.MaxKeys = 1, 2
 	sends := always(
-		keyed("new"), attempt, urgent, send("g", ""), send("", "a"), bundled(plain("")), fsm.SendInOrder([]fsm.Command{inSpool}),
+		keyed("new"), attempt, send("g", ""), send("", "a"), bundled(plain("")), fsm.SendInOrder([]fsm.Command{inSpool}),
 		fsm.Command{Op: fsm.OpSend, Topic: "t"}, claim(fsm.OpClaimAndSend, "sent"), mark, marked,
 	)
 	receives := always(
@@ -62,6 +67,7 @@ func scenarios() []scenario {
 		{name: "adopt a version", commands: always(fsm.AdoptRules(fsm.LastVersion, false))},
 		{name: "resume", commands: func(b *backlog) []fsm.Command { return []fsm.Command{{Op: fsm.OpResume, AtMs: b.nowMs + 1}} }},
 		{name: "send", commands: sends},
+		{name: "send with a priority and a time", commands: always(urgent)},
 		{"send at a quota of messages", quota(fsm.Caps{MaxMessages: 1}), sends},
 		{"send at a quota of keys", quota(fsm.Caps{MaxDedupKeys: 1}), sends},
 		{"ack and send at a quota", quota(fsm.Caps{MaxDataBytes: 1}), onLease(fsm.Command{Op: fsm.OpAckAndSend, Queue: "other", Payload: "xx"})},

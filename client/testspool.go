@@ -88,6 +88,19 @@ func (s *TestSpool) Sent(queue string) (messages []Inspected) {
 	return messages
 }
 
+// RunNow makes the queue's delayed messages due, including those with a delivery time, so that
+// [TestSpool.Drain] gets them.
+func (s *TestSpool) RunNow(queue string) {
+	s.t.Helper()
+	listed, err := s.Client.allMessages(s.t.Context(), queue, MessageList{State: "delayed", Handles: true})
+	s.must(err)
+	for _, item := range listed {
+		if err := s.Client.RunNow(s.t.Context(), item.Handle); !errors.Is(err, StaleToken) {
+			s.must(err)
+		}
+	}
+}
+
 // DrainOptions are the options of [TestSpool.DrainWith].
 type DrainOptions struct {
 	Twice         bool // repeat each successful call of the handler, as if its ack had been lost

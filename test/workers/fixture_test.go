@@ -32,6 +32,7 @@ func TestGoFixture(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
 	t.Setenv("SPOOLRAFT_BINARY", parts.Build(t))
 	t.Run("dead-letters", drainDeadLetters)
+	t.Run("later", seeAndRunLater)
 	for name, c := range map[string]struct {
 		payload, fatal         string
 		settings               client.Settings
@@ -108,5 +109,20 @@ func drainDeadLetters(t *testing.T) {
 	attempts := spool.DrainWith("q", decode, client.DrainOptions{AllowFailures: true})
 	if dead := spool.Sent("dead"); len(attempts) != 10 || len(dead) != 10 {
 		t.Errorf("%d attempts left %d dead letters", len(attempts), len(dead))
+	}
+}
+
+func seeAndRunLater(t *testing.T) {
+	spool, due := client.NewTestSpool(t), time.Now().AddDate(0, 1, 0).Truncate(time.Second)
+	_, err := spool.Client.CreateQueue(t.Context(), "q", client.Settings{})
+	must(t, err)
+	_, err = spool.Client.Send(t.Context(), "q", client.Message{Payload: []byte("reminder"), DeliverAt: due, Priority: 3})
+	must(t, err)
+	if sent := spool.Sent("q"); len(sent) != 1 || !sent[0].VisibleAt.Equal(due) || sent[0].Priority != 3 {
+		t.Errorf("the queue has %+v", sent)
+	}
+	spool.RunNow("q")
+	if calls := spool.Drain("q", func(context.Context, *client.Delivery) error { return nil }); len(calls) != 1 {
+		t.Errorf("the handler was called %d times", len(calls))
 	}
 }

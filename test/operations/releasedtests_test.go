@@ -97,7 +97,15 @@ func TestReleasedPythonTests(t *testing.T) {
 
 // TestReleasedTypeScriptTests runs a release's tests with today's package and server.
 func TestReleasedTypeScriptTests(t *testing.T) {
-	eachSuite(t, "typescript", "clients/typescript/test/*.test.mjs", func(t *testing.T, dir string, files map[string]string, _ []string) {
+	eachSuite(t, "typescript", "clients/typescript/test/*.test.mjs", func(t *testing.T, dir string, files map[string]string, excluded []string) {
+		for path, text := range files {
+			for _, example := range excluded {
+				if !strings.HasSuffix(example, ".mjs") {
+					text = regexp.MustCompile(example).ReplaceAllString(text, "")
+				}
+			}
+			must(t, os.WriteFile(path, []byte(text), 0o600))
+		}
 		env := append(testtool.Env(t, testtool.Node, testtool.NPM), "SPOOLRAFT_BINARY="+parts.Build(t))
 		succeed(t, inDir(t, root, env, "make", "-s", "typescript"))
 		useToday(t, dir, "clients/typescript/dist")

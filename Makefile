@@ -19,7 +19,7 @@ SHORTHANDS = simulate faults planted elections fuzz faults-delayed faults-backlo
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev up down image release clean test test-all nightly $(SHORTHANDS) lint fmt cover docs manifest pictures \
-        bench compare bench-sqs measure-recovery compare-bullmq python-env typescript
+        bench compare bench-sqs measure-recovery compare-bullmq compare-celery python-env typescript
 
 help:
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { sub("%", "SUITE", $$1); printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -123,13 +123,17 @@ measure-recovery:
 compare-bullmq: build typescript test/compare/bullmq/node_modules/.package-lock.json
 	$(NEED) node redis-server -- node test/compare/bullmq/compare.mjs bin/spoolraft $(ARGS)
 
+compare-celery: build out/compare/venv/installed
+	PYTHONPATH=$(CURDIR)/clients/python/src $(NEED) redis-server -- out/compare/venv/bin/python test/compare/python/compare.py bin/spoolraft $(ARGS)
+
 # The development packages of the clients and the site are installed inside the checkout.
 
 python-env: $(VENV)/installed
 
 $(VENV)/installed: clients/python/requirements-dev.txt
 $(SITE)/venv/installed: tools/site/requirements.txt
-$(VENV)/installed $(SITE)/venv/installed:
+out/compare/venv/installed: test/compare/python/requirements.txt
+$(VENV)/installed $(SITE)/venv/installed out/compare/venv/installed:
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install -q --disable-pip-version-check --no-compile -r $^
 	@touch $@

@@ -141,8 +141,17 @@ overload) ## Overloaded tenants with 200 seeds, and an overloaded cluster with r
   ;;
 fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
   long_test . ./test/fanout -publishes 20000 -kills 10 "$@" ;;
-applications) ## 10,000 orders through an outbox and an inbox, and 100,000 edits through a coalescing queue, with faults
+applications) ## 10,000 orders through an outbox and an inbox, 100,000 coalescing edits and 1,000 Django tasks, with faults
   long_test . ./test/applications -parallel 1 "$@" ;;
+django) ## The task backend on Django 6, with Django's own task API and with the backport
+  export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft DJANGO_SETTINGS_MODULE=settings
+  go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY"
+  need python3.12 -- sh -ec 'python3.12 -m venv --clear out/django && . out/django/bin/activate
+    pip install -q --disable-pip-version-check ./clients/python Django==6.0.11 django-tasks==0.12.0
+    cd clients/python/tests/django_project
+    python -B -m django test shop.tests "$@"
+    BACKPORT=1 python -B -m django test shop.tests "$@"' sh "$@"
+  ;;
 kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail
   long_test . ./cmd/spoolraft -timeout 0 -run '^TestKafka$' -soak "${SOAK:-5m}" "$@" ;;
 kubernetes) ## The chart and its page, on a real API server

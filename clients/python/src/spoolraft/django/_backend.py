@@ -1,0 +1,216 @@
+"""The task backend: it sends tasks, runs them for a worker, and reads their results."""
+
+from __future__ import annotations
+
+import bisect
+import os
+import re
+import socket
+import uuid
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta, timezone
+from typing import Any
+
+from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
+
+from .._client import Client
+from .._errors import Error, Permanent, Refused
+from .._log import describe, warn
+from .._messages import Delivery, Inspected, Message
+from .._transport import is_retryable
+from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals
+from ._commit import after_commit
+from ._record import Record, now
+
+DEAD_LETTERS = "tasks-dead"
+RESULTS = "tasks-results"
+
+OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS")
+QUEUE_NAME = re.compile(r"[A-Za-z0-9_:-]{1,128}")
+TASK_ID = re.compile(r"[0-9a-f]{32}")
+CRASH_RETRIES = 10  # for the attempts that end without an exception
+DEDUP_WINDOW = 600  # outlasts the client's retries
+LEASE = 60
+
+# The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
+# priority can put bulk work behind them.
+LEVEL_STARTS = (-49, -9, 0, 1, 2, 5, 10, 50, 100)
+
+_clients: dict[str, Client] = {}  # by their arguments, because Django creates a backend for each thread
+
+
+class Backend(BaseTaskBackend):
+    """The value of BACKEND in Django's setting TASKS."""
+
+    supports_defer = True
+    supports_async_task = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: Mapping[str, Any]) -> None:
+        super().__init__(alias, params)
+        self._retries: int = self.options.get("RETRIES", 0)
+        self._keep_results: timedelta = self.options.get("KEEP_RESULTS") or timedelta(0)
+        self.supports_get_result = bool(self._keep_results)
+
+    def check(self, **kwargs: Any) -> list[Any]:
+        return [checks.Error(f"TASKS[{self.alias!r}]: {text}", id="spoolraft.E001") for text in self._mistakes()]
+
+    def _mistakes(self) -> Iterator[str]:
+        if not self.queues:
+            yield "QUEUES must name every queue, because workers and searches go through them."
+        for queue in sorted(self.queues):
+            if not QUEUE_NAME.fullmatch(queue):
+                yield f"The queue name {queue!r} is invalid. Use up to 128 of A-Z, a-z, 0-9, _, : and -."
+            elif queue in (DEAD_LETTERS, RESULTS):
+                yield f"The backend itself uses the queue {queue!r}. Choose another name."
+        for name in sorted(set(self.options).difference(OPTIONS)):
+            yield f"The option {name!r} is unknown. Use one of: {', '.join(OPTIONS)}."
+        if type(self._retries) is not int or self._retries < 0:
+            yield f"RETRIES must be an int of at least 0, but is {self._retries!r}."
+        if not isinstance(self._keep_results, timedelta) or self._keep_results < timedelta(0):
+            yield f"KEEP_RESULTS must be a positive timedelta, but is {self._keep_results!r}."
+
+    @property
+    def client(self) -> Client:
+        """The client that all threads share. It is created on first use, so that `migrate` needs no address."""
+        arguments = self.options.get("CLIENT", {})
+        if (key := repr(arguments)) not in _clients:
+            try:
+                _clients.setdefault(key, Client(**arguments))
+            except (TypeError, ValueError) as e:
+                raise ImproperlyConfigured(f"TASKS[{self.alias!r}]['OPTIONS']['CLIENT']: {e}") from e
+        return _clients[key]
+
+    def create_queues(self) -> None:
+        """Creates the queues that are missing. The others keep their settings, which an operator may have changed."""
+        shared = {"dedupWindowSeconds": DEDUP_WINDOW, "deadLetterQueue": DEAD_LETTERS, "leaseTimeoutSeconds": LEASE}
+        self._create_queue(DEAD_LETTERS, retentionSeconds=30 * 24 * 3600)
+        if self.supports_get_result:
+            self._create_queue(RESULTS, **shared, coalesce="debounce")
+        for queue in sorted(self.queues):
+            self._create_queue(queue, **shared, deadLetterExpired=True, maxRetries=self._retries + CRASH_RETRIES)
+
+    def _create_queue(self, queue: str, **settings: Any) -> None:
+        try:
+            self.client.get_queue(queue)  # unlike a creation, this needs no admin key
+        except Error as e:
+            if e.kind != "queue_not_found":
+                raise
+            self.client.create_queue(queue, exist_ok=True, **settings)
+
+    def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        """Sends a task once the open transactions have committed. Its arguments are checked and copied now."""
+        self.validate_task(task)
+        record = Record(
+            id=uuid.uuid4().hex,
+            task=task.module_path,
+            args=normalize_json(args),
+            kwargs=normalize_json(kwargs),
+            queue=task.queue_name,
+            priority=task.priority,
+            run_after=task.run_after and task.run_after.isoformat(),
+            enqueued_at=now(),
+        )
+        client, payload, result = self.client, record.encode(), record.to_result(task, Status.READY)
+        options: dict[str, Any] = {
+            "dedup_key": record.id,
+            "group": record.id if self.supports_get_result else None,  # unlike a key, it lasts as long as the message
+            "deliver_at": task.run_after and task.run_after.astimezone(),  # without USE_TZ, it is in local time
+            "priority": bisect.bisect_right(LEVEL_STARTS, task.priority),
+        }
+
+        def send() -> None:
+            try:
+                client.send(task.queue_name, payload, **options)
+            except Error as e:
+                if e.kind != "queue_not_found":
+                    raise
+                self.create_queues()  # no worker has started yet
+                client.send(task.queue_name, payload, **options)
+            signals.task_enqueued.send(type(self), task_result=result)
+
+        after_commit(send)
+        return result
+
+    def handle(self, delivery: Delivery) -> None:
+        """Runs the task of a message. This is the handler for a Worker, or for `drain` in a test."""
+        record = Record.decode(delivery)
+        task = record.load_task(self.alias)  # an ImportError is retried, because this worker may have older code
+        was_attempted = delivery.retries or delivery.first_id or delivery.reason
+        if was_attempted and self.supports_get_result and (earlier := self._read(RESULTS, record.id)):
+            record = Record.decode(earlier)
+        record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
+        try:
+            record.value = self._call(record.to_result(task, Status.RUNNING))
+        except BaseException as e:
+            self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
+            raise
+        record.succeeded, record.finished_at = True, now()
+        try:
+            if self.supports_get_result:
+                self.client.ack_and_send(delivery, RESULTS, self._status_message(record))
+        except Refused as e:
+            if not is_retryable(e):  # running the task again would not make its result fit
+                record.succeeded, record.value = False, None
+                self._fail(delivery, record, task, e, retry=False)
+            raise
+        signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.SUCCESSFUL))
+
+    def _call(self, result: Any) -> Any:
+        signals.task_started.send(type(self), task_result=result)
+        context = [base.TaskContext(task_result=result)] if result.task.takes_context else []
+        return normalize_json(result.task.call(*context, *result.args, **result.kwargs))
+
+    def _fail(self, delivery: Delivery, record: Record, task: Any, error: BaseException, *, retry: bool) -> None:
+        """Records an attempt's error, and raises Permanent unless the task gets another attempt."""
+        if delivery.cancel_reason:
+            return  # the task may be running elsewhere, whose record must not be replaced
+        record.add_error(error)
+        record.finished_at = now()
+        if self.supports_get_result:
+            try:
+                self.client.send_batch(RESULTS, [self._status_message(record)])
+            except Error as e:
+                warn("task %s: its error could not be stored as its result: %s", record.id, e)
+        if retry and not isinstance(error, Permanent):
+            return
+        signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.FAILED))
+        raise Permanent(describe(error)) from error
+
+    def _status_message(self, record: Record) -> Message:
+        removal = datetime.now(timezone.utc) + self._keep_results
+        return Message(record.encode(), dedup_key=uuid.uuid4().hex, group=record.id, deliver_at=removal)
+
+    def get_result(self, result_id: str) -> Any:
+        if not self.supports_get_result:
+            raise NotImplementedError(f"To keep results, set TASKS[{self.alias!r}]['OPTIONS']['KEEP_RESULTS'].")
+        if not TASK_ID.fullmatch(result_id := str(result_id)):
+            raise exceptions.TaskResultDoesNotExist(result_id)
+        # A task moves from its queue to the dead letters or the results, so reading in that order cannot miss it.
+        job = next(filter(None, (self._read(queue, result_id) for queue in sorted(self.queues))), None)
+        dead_letter = None if job else self._read(DEAD_LETTERS, result_id)
+        if not (latest := self._read(RESULTS, result_id) or job or dead_letter):
+            raise exceptions.TaskResultDoesNotExist(result_id)
+        record = Record.decode(latest)
+        if record.succeeded:
+            status = Status.SUCCESSFUL
+        elif job and job.state != "failed":
+            status = Status.RUNNING if job.state == "pending" else Status.READY
+        else:
+            status = Status.FAILED
+            if not record.errors:
+                record.add_error(Permanent("The task expired, timed out, crashed its workers or could not be loaded."))
+        return record.to_result(record.load_task(self.alias), status)
+
+    def _read(self, queue: str, task_id: str) -> Inspected | None:
+        """Returns a task's last message in a queue."""
+        while True:
+            try:
+                listed = self.client.list_messages(queue, group=task_id, handles=True)
+                return self.client.inspect(listed[-1]["handle"]) if listed else None
+            except Error as e:
+                if e.kind == "queue_not_found":
+                    return None
+                if e.kind != "stale_token":
+                    raise

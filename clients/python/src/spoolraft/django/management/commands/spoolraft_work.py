@@ -1,0 +1,49 @@
+"""The command that runs a project's tasks."""
+
+from __future__ import annotations
+
+from argparse import ArgumentParser
+from typing import Any
+
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management.base import BaseCommand, CommandError
+
+from ...._errors import Error
+from ...._worker import Worker, run_workers
+from ..._api import tasks
+from ..._backend import RESULTS, Backend
+
+REMOVALS_AT_A_TIME = 16
+
+
+class Command(BaseCommand):
+    help = "Creates the missing queues of a spoolraft task backend, and runs its tasks until SIGTERM or SIGINT."
+
+    def add_arguments(self, parser: ArgumentParser) -> None:
+        add = parser.add_argument
+        add("--backend", default="default", help="The alias in the setting TASKS.")
+        add("--queue", action="append", help="A queue to work on. Repeat it for several. The default is all.")
+        add("--concurrency", type=int, default=1, help="How many tasks of each queue run at a time. The default is 1.")
+        add("--timeout", type=float, help="The seconds after which a task is abandoned, and is delivered again.")
+        add(
+            "--drain-timeout", type=float, default=30, help="The seconds that tasks get at shutdown. The default is 30."
+        )
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        try:
+            backend = tasks.task_backends[options["backend"]]
+            if not isinstance(backend, Backend):
+                raise CommandError(f"TASKS[{options['backend']!r}]['BACKEND'] must be 'spoolraft.django.Backend'.")
+            queues = sorted(set(options["queue"] or backend.queues))
+            if unknown := set(queues) - backend.queues:
+                raise CommandError(f"The backend's QUEUES lacks {', '.join(sorted(unknown))}.")
+            limits = {name: options[name] for name in ("concurrency", "timeout", "drain_timeout")}
+            workers = [Worker(backend.client, queue, backend.handle, **limits) for queue in queues]
+            if backend.supports_get_result:  # a result comes due when it is time to remove it
+                workers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
+            backend.create_queues()
+            self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
+            self.stdout.flush()
+            run_workers(*workers)
+        except (Error, ImproperlyConfigured, ValueError) as e:
+            raise CommandError(str(e)) from e

@@ -1,0 +1,18 @@
+"""A small project for the task backend. It uses the backport before Django 6, or if BACKPORT is set."""
+
+import os
+from datetime import timedelta
+
+import django
+
+SECRET_KEY = "test"
+TASK_API = "django_tasks" if django.VERSION < (6, 0) or "BACKPORT" in os.environ else "django.tasks"
+INSTALLED_APPS = ["spoolraft.django", "shop", *(["django_tasks"] if TASK_API == "django_tasks" else [])]
+DATABASES = {alias: {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"} for alias in ("default", "other")}
+TASKS = {
+    "default": {
+        "BACKEND": "spoolraft.django.Backend",
+        "QUEUES": ["default", "mail"],
+        "OPTIONS": {"KEEP_RESULTS": timedelta(days=30)},
+    }
+}

@@ -1,0 +1,269 @@
+"""The task backend against a real server. Django's runner runs these, because its settings apply to a whole process."""
+
+import contextlib
+import copy
+import importlib
+import logging
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from datetime import datetime, timedelta, timezone
+from typing import Any
+from unittest import mock
+
+from asgiref.sync import async_to_sync
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import CommandError, call_command
+from django.db import transaction
+from django.test import TransactionTestCase, override_settings
+
+import spoolraft
+from spoolraft._transport import Request, Response
+from spoolraft.testing import Attempt, Spool
+
+from . import tasks
+from .tasks import api, echo
+
+exceptions, signals = (importlib.import_module(f"{settings.TASK_API}.{name}") for name in ("exceptions", "signals"))
+backend = api.default_task_backend
+
+
+def configured(queues: tuple[str, ...] = ("default", "mail"), **options: Any) -> override_settings:
+    changed = copy.deepcopy(settings.TASKS)
+    changed["default"].update(QUEUES=queues, OPTIONS={**changed["default"]["OPTIONS"], **options})
+    return override_settings(TASKS=changed)
+
+
+def until(done: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 120
+    while not done():
+        assert time.monotonic() < deadline, "the awaited state did not come"
+        time.sleep(0.05)
+
+
+def refreshed(result: Any) -> Any:
+    result.refresh()
+    return result
+
+
+class BackendTest(TransactionTestCase):
+    databases = frozenset({"default", "other"})
+
+    def setUp(self) -> None:
+        self.spool = Spool().__enter__()
+        self.addCleanup(self.spool.__exit__)
+        logging.disable()
+        self.addCleanup(logging.disable, logging.NOTSET)
+        self.addCleanup(tasks.outage.clear)
+
+    def drain(self, queue: str = "default") -> list[Attempt]:
+        return self.spool.drain(queue, backend.handle, allow_failures=True)
+
+    def waiting(self) -> list[Any]:
+        return [message.data["args"][0] for message in self.spool.sent("default")]
+
+    @contextlib.contextmanager
+    def worker(self, *arguments: str) -> Iterator[None]:
+        command = [sys.executable, "-B", "-m", "django", "spoolraft_work", *arguments]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+            try:
+                yield
+            finally:
+                process.terminate()
+        assert process.returncode == 0
+
+    def test_a_task_goes_through_its_states(self) -> None:
+        result = echo.enqueue(value=("ü\ud800", 1))  # no worker has created the queues
+        assert isinstance(result, api.TaskResult)
+        assert refreshed(result).status == "READY"
+        delivery = self.spool.client.receive("default")
+        assert refreshed(result).status == "RUNNING"
+        backend.handle(delivery)
+        result = echo.get_result(result.id)
+        assert (result.status, result.return_value, result.attempts) == ("SUCCESSFUL", ["ü\ud800", 1], 1)
+        assert result.enqueued_at <= result.started_at <= result.finished_at
+        assert self.spool.sent("default") == []
+        [record] = self.spool.sent("tasks-results")
+        assert (record.visible_at - result.finished_at).days == 30
+        for unknown in "0" * 32, "", "no id":
+            with self.assertRaises(exceptions.TaskResultDoesNotExist):
+                backend.get_result(unknown)
+
+    def test_a_task_is_sent_only_when_every_database_has_committed(self) -> None:
+        backend.create_queues()
+        with transaction.atomic():
+            echo.enqueue(changed := ["committed"])
+            changed.clear()
+            with transaction.atomic():
+                echo.enqueue("in a savepoint that is rolled back")
+                transaction.set_rollback(True)
+            with transaction.atomic(using="other"):
+                echo.enqueue("committed in both")
+            with transaction.atomic(using="other"):
+                echo.enqueue("rolled back in the other")
+                transaction.set_rollback(True, using="other")
+            assert self.waiting() == []
+        with transaction.atomic():
+            async_to_sync(echo.aenqueue)("rolled back")
+            transaction.set_rollback(True)
+        assert self.waiting() == [["committed"], "committed in both"]
+
+    def test_a_manual_transaction_is_rejected(self) -> None:
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        with self.assertRaises(transaction.TransactionManagementError):
+            echo.enqueue()
+
+    def test_an_argument_that_is_not_json_is_rejected_before_the_commit(self) -> None:
+        with transaction.atomic(), self.assertRaises(TypeError):
+            echo.enqueue(object())
+
+    def test_priorities_keep_their_order_around_the_default(self) -> None:
+        bands = [(-100, -50), (-49, -10), (-9, -1), (0, 0), (1, 1), (2, 4), (5, 9), (10, 49), (50, 99), (100, 100)]
+        for band in bands:
+            for priority in band:
+                echo.using(priority=priority).enqueue(priority)
+        assert [attempt.delivery.data["args"][0] for attempt in self.drain()] == [p for b in bands[::-1] for p in b]
+
+    def test_run_after_may_be_past_or_distant(self) -> None:
+        distant = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=400)
+        past, later = (echo.using(run_after=time).enqueue() for time in (distant - timedelta(days=500), distant))
+        self.drain()
+        assert (refreshed(past).status, refreshed(later).status) == ("SUCCESSFUL", "READY")
+        assert self.spool.sent("default")[0].visible_at == echo.get_result(later.id).task.run_after == distant
+
+    @override_settings(USE_TZ=False, TIME_ZONE="Asia/Tokyo")
+    def test_a_time_without_a_zone_is_in_the_projects(self) -> None:
+        result = echo.using(run_after=datetime(datetime.now().year + 2, 1, 1, 9)).enqueue()
+        assert self.spool.sent("default")[0].visible_at.hour == 0
+        assert refreshed(result).enqueued_at.tzinfo is None
+
+    def test_a_failed_task_becomes_a_dead_letter_and_can_be_redriven(self) -> None:
+        tasks.outage.append(OSError("down"))
+        result = tasks.fragile.enqueue()
+        assert len(self.drain()) == 1
+        [letter] = self.spool.sent("tasks-dead")
+        assert letter.moved_from["reason"] == "OSError: down"
+        assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", OSError)
+
+        path, body = (
+            f"/v1/spools/{self.spool.name}/queues/tasks-dead/jobs/redrive",
+            b'{"action":"move","toOrigin":true}',
+        )
+        self.spool.client._transport.call(Request("PUT", path, Response.json, body=body))
+        until(lambda: self.spool.sent("default"))
+        assert (refreshed(result).status, result.finished_at) == ("READY", None)
+        self.drain()
+        assert (refreshed(result).return_value, len(result.errors)) == (2, 1)
+
+    @configured(RETRIES=2)
+    def test_retries_end_at_their_limit_or_at_a_permanent_error(self) -> None:
+        for errors, status, attempts in [
+            ([OSError()] * 2, "SUCCESSFUL", 3),
+            ([OSError()] * 3, "FAILED", 3),
+            ([spoolraft.Permanent("no")], "FAILED", 1),
+        ]:
+            tasks.outage[:] = errors
+            result = tasks.fragile.enqueue()
+            assert len(self.drain()) == attempts
+            assert (refreshed(result).status, result.attempts, len(result.errors)) == (status, attempts, len(errors))
+
+    def test_a_result_that_cannot_be_stored_fails_its_task_at_once(self) -> None:
+        for task, error in (tasks.large, spoolraft.Refused), (tasks.not_json, TypeError):
+            result = task.enqueue()
+            assert len(self.drain()) == 1
+            assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", error)
+
+    def test_a_task_that_fails_without_a_record_is_reported(self) -> None:
+        result = echo.enqueue()
+        self.spool.client.fail(self.spool.client.receive("default"))
+        assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", spoolraft.Permanent)
+
+    def test_an_attempt_that_lost_its_lease_does_not_replace_the_result(self) -> None:
+        client, result = self.spool.client, tasks.fragile.enqueue()
+        stale = client.receive("default")
+        client.nack(spoolraft.Delivery(stale.id, b"", stale.lease), delay=0)  # as its expiry would
+        self.drain()
+        with self.assertRaisesRegex(spoolraft.Refused, "stale_token"):
+            backend.handle(stale)
+        assert refreshed(result).return_value == 2
+
+    def test_a_result_is_found_whenever_its_task_finishes(self) -> None:
+        real = spoolraft.Client._call
+        for before_request in range(3):
+            result, requests = echo.enqueue(7), []
+
+            def call(*args: Any, requests: list[None] = requests, at: int = before_request) -> Any:
+                requests.append(None)
+                if len(requests) == at + 1:
+                    self.drain()
+                return real(*args)
+
+            with mock.patch.object(spoolraft.Client, "_call", call):
+                assert refreshed(result).return_value == 7
+
+    def test_only_a_declared_task_runs_and_a_missing_one_is_retried(self) -> None:
+        backend.create_queues()
+        record = {"id": "0" * 32, "args": [], "kwargs": {}, "queue": "default"}
+        for payload, attempts in [
+            ("text", 1),
+            ([], 1),
+            ({**record, "task": "os.getpid"}, 1),
+            ({**record, "task": "shop.tasks.of_the_next_release"}, 11),
+        ]:
+            self.spool.client.send("default", payload)
+            assert [bool(attempt.error) for attempt in self.drain()] == [True] * attempts
+
+    def test_signals_report_each_step(self) -> None:
+        seen = []
+        for signal in signals.task_enqueued, signals.task_started, signals.task_finished:
+            signal.connect(note := lambda task_result, **_: seen.append(task_result.status), weak=False)
+            self.addCleanup(signal.disconnect, note)
+        tasks.outage.append(OSError())
+        for _ in range(2):
+            tasks.fragile.enqueue()
+            self.drain()
+        assert seen == ["READY", "RUNNING", "FAILED", "READY", "RUNNING", "SUCCESSFUL"]
+
+    @configured(KEEP_RESULTS=None)
+    def test_results_are_not_claimed_or_stored_without_the_option(self) -> None:
+        result = echo.enqueue()
+        assert [attempt.error for attempt in self.drain()] == [None]
+        assert not backend.supports_get_result
+        with self.assertRaisesRegex(NotImplementedError, "KEEP_RESULTS"):
+            result.refresh()
+        with self.assertRaisesRegex(spoolraft.Refused, "queue_not_found"):
+            self.spool.sent("tasks-results")
+
+    def test_the_command_runs_tasks_removes_due_results_and_keeps_settings(self) -> None:
+        client = self.spool.client
+        client.create_queue("default", dedupWindowSeconds=60, maxRetries=3)
+        plain, coroutine = echo.enqueue(), tasks.double.enqueue(21)
+        with self.worker("--queue", "mail", "--concurrency", "2"):
+            until(lambda: refreshed(coroutine).is_finished)
+            assert (coroutine.return_value, refreshed(plain).status) == (42, "READY")
+            self.spool.run_now("tasks-results")
+            until(lambda: not self.spool.sent("tasks-results"))
+        assert client.get_queue("default")["settings"]["maxRetries"] == 3
+
+    def test_mistakes_are_named(self) -> None:
+        assert backend.check() == []
+        for mistake, text in [
+            (configured(queues=("shop.mail",)), "'shop.mail' is invalid"),
+            (configured(queues=()), "must name every queue"),
+            (configured(queues=("tasks-dead",)), "Choose another name"),
+            (configured(RETRY=1), "'RETRY' is unknown"),
+            (configured(RETRIES="3"), "RETRIES must be an int"),
+            (configured(KEEP_RESULTS=3600), "must be a positive timedelta"),
+        ]:
+            with mistake, self.assertRaisesRegex(CommandError, text):
+                call_command("check")
+        with self.assertRaisesRegex(CommandError, "QUEUES lacks other"):
+            call_command("spoolraft_work", "--queue", "other")
+        with configured(CLIENT={"spool": "unused"}), mock.patch.dict(os.environ, SPOOLER_API=""):
+            assert backend.check() == []
+            with transaction.atomic(), self.assertRaisesRegex(ImproperlyConfigured, "SPOOLER_API"):
+                echo.enqueue()

@@ -62,6 +62,7 @@ func addOptions(t *rapid.T, c *fsm.Command) {
 	}
 	if (c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany) && seldom(t, "consumer", 4) {
 		c.WaitedMs, c.MayAbandon = oneOf[uint32](t, "waited", 0, 1, 1000, 60_000), oneOf(t, "may abandon", true, false)
+		c.AddressHash = oneOf[uint32](t, "source", 0, 1, 1, 2)
 	}
 	if c.Op == fsm.OpRelease && oneOf(t, "keep retention", false, true) {
 		c.KeepRetention, c.Reason = true, oneOf(t, "reason", "busy", "")

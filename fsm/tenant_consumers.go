@@ -11,6 +11,8 @@ type Consumers struct {
 	Change uint64
 	// Asked is how many messages the latest receive asked for.
 	Asked uint32
+	// AddressHash is the [Command.AddressHash] of the latest receive.
+	AddressHash uint32
 	// Several is whether consumers have overlapped, and no lone consumer has been recognized since.
 	Several bool
 	// LoneFromMs is the time from which the queue counts as having a lone consumer, or 0 if nothing suggests one.
@@ -18,7 +20,7 @@ type Consumers struct {
 }
 
 func (c Consumers) digest() uint64 {
-	return uint64(digest(54).word(c.Change).word(uint64(c.Asked)).flag(c.Several).word(uint64(c.LoneFromMs)))
+	return uint64(digest(54).word(c.Change).word(uint64(c.Asked)).word(uint64(c.AddressHash)).flag(c.Several).word(uint64(c.LoneFromMs)))
 }
 
 func (c Consumers) lone(nowMs int64) bool { return c.LoneFromMs != 0 && c.LoneFromMs <= nowMs }
@@ -41,10 +43,11 @@ func (q *queue) consumersAfter(c *Command, count int, nowMs int64) Consumers {
 	waitedBesideAnother := c.WaitedMs > 0 && nowMs-int64(c.WaitedMs) < q.lastReceiveMs
 	keepsSlots := uint32(count) < known.Asked
 	firstWatched := known.Asked == 0 // The leases of earlier receives may be running jobs.
-	if waitedBesideAnother || (keepsSlots || firstWatched) && q.leaseCount() > 0 {
+	fromElsewhere := c.AddressHash != 0 && known.AddressHash != 0 && c.AddressHash != known.AddressHash
+	if fromElsewhere || waitedBesideAnother || (keepsSlots || firstWatched) && q.leaseCount() > 0 {
 		known.noteOverlap()
 	}
-	known.Change, known.Asked = q.changes, uint32(count)
+	known.Change, known.Asked, known.AddressHash = q.changes, uint32(count), c.AddressHash
 	return known
 }
 
@@ -69,9 +72,9 @@ func (q *queue) noteSettlement(x *message, nowMs int64) {
 		known.noteOverlap()
 	case !q.leftWaiting(nowMs): // Other consumers may be idle.
 		known.LoneFromMs = 0
-	case !known.Several || known.lone(nowMs) || q.leaseCount() == 1:
+	case !known.Several || known.lone(nowMs):
 		known.Several, known.LoneFromMs = false, nowMs
-	case known.LoneFromMs == 0: // Other consumers may hang, until their leases end.
+	case known.LoneFromMs == 0: // Other consumers may hang or pause, so wait until the current leases have ended.
 		known.LoneFromMs = q.lastDeadlineMs()
 	}
 }

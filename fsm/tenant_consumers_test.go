@@ -9,7 +9,7 @@ import (
 
 // consumerCommands returns the commands that log version [fsm.AbandonedLeases] added.
 func consumerCommands() []namedCommand {
-	c := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: aKey(), WaitedMs: 300, MayAbandon: true}
+	c := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: aKey(), WaitedMs: 300, AddressHash: 7, MayAbandon: true}
 	return []namedCommand{{"receive after a wait, not by a worker", c}}
 }
 
@@ -26,6 +26,7 @@ func TestWhatShowsALoneConsumer(t *testing.T) {
 		{"a long poll waits beside a receive", "a wait b ack", false},
 		{"a consumer asks only for its free slots", "ab ack b ack", false},
 		{"the unanswered lease is renewed", "a b ack renew", false},
+		{"another machine receives", "a move b ack", false},
 		{"the others' leases end", "b a ack b ack expire a b ack", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -38,8 +39,9 @@ func TestWhatShowsALoneConsumer(t *testing.T) {
 				}
 			}
 			leases, waitedMs, count := map[string][]fsm.Delivery{}, uint32(0), 1
+			source := uint32(1)
 			receive := func() []fsm.Delivery {
-				return r.ok(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: uint32(count), MaxBytes: 1 << 20, WaitedMs: waitedMs}).Deliveries
+				return r.ok(fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: uint32(count), MaxBytes: 1 << 20, WaitedMs: waitedMs, AddressHash: source}).Deliveries
 			}
 			for step := range strings.FieldsSeq(tt.steps) {
 				switch step {
@@ -48,6 +50,8 @@ func TestWhatShowsALoneConsumer(t *testing.T) {
 					leases["b"] = leases["b"][1:]
 				case "renew":
 					r.settle(fsm.OpRenew, leases["a"][0])
+				case "move":
+					source++
 				case "wait":
 					waitedMs = 5
 				case "expire":

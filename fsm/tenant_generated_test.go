@@ -55,6 +55,7 @@ const (
 	whileIdle      onset = "while idle"       // They wait in long polls on a new queue.
 	coldFirst      onset = "cold, first"      // They start on a backlog, whose first message is the failing tenant's.
 	coldSecond     onset = "cold, second"     // They start on a backlog, whose first message is another tenant's.
+	whileScalingUp onset = "while scaling up" // One has worked alone, and the others start one by one on further machines.
 )
 
 type tenantScenario struct {
@@ -82,7 +83,7 @@ func tenantScenarios() (all []tenantScenario) {
 					all = append(all, tenantScenario{c, afterWork, tenants, 100, failure})
 					continue
 				}
-				for _, o := range []onset{afterWork, afterUpgrade, afterQuiet, afterScaleDown, whileIdle, coldFirst, coldSecond} {
+				for _, o := range []onset{afterWork, afterUpgrade, afterQuiet, afterScaleDown, whileIdle, coldFirst, coldSecond, whileScalingUp} {
 					all = append(all, tenantScenario{c, o, tenants, 1000, failure})
 				}
 			}
@@ -132,6 +133,14 @@ func (s tenantScenario) begin(t *testing.T, rules fsm.Version) *pool {
 		p.run(20 * s.jobMs)
 		p.ok(fsm.AdoptRules(rules, false))
 		p.rules = rules
+	case whileScalingUp:
+		for i := range p.workers {
+			p.workers[i].source = uint32(i + 1)
+			if i > 0 {
+				p.workers[i].upAtMs = p.nowMs + int64(20+3*i)*s.jobMs
+			}
+		}
+		p.run(20 * s.jobMs)
 	case afterScaleDown:
 		p.workers = append(p.workers, worker{})
 		p.run(20 * s.jobMs)
@@ -313,4 +322,21 @@ func TestGeneratedSuspects(t *testing.T) {
 		}
 	}
 	worst.Log(t)
+}
+
+// With short jobs, one of two consumers often finishes a job while the other holds no lease.
+func TestAJobThatRunsAloneDoesNotHideOtherConsumers(t *testing.T) {
+	for seed := range uint64(20) {
+		p := newPoolUnder(t, fsm.LastVersion, seed, 2, 1, nil)
+		p.kind, p.tickMs = overSQS, 10
+		p.addBusy(100, "down", "well")
+		p.run(2000)
+		p.workers[1].upAtMs = p.nowMs + 1000 // It pauses between two polls.
+		p.run(500)
+		p.tenants["down"].jobMs = 600_000
+		p.run(10_000)
+		if hanging := p.tenants["down"].running; hanging != 1 {
+			t.Errorf("seed %d: the hanging tenant occupies %d of 2 consumers", seed, hanging)
+		}
+	}
 }

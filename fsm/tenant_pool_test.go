@@ -46,6 +46,7 @@ type worker struct {
 	upAtMs int64
 	// pollMs is when its long poll began, or 0 if it has none.
 	pollMs int64
+	source uint32 // its address, if the workers have their own
 }
 
 type runningJob struct {
@@ -154,6 +155,7 @@ func (p *pool) receiveCommand(w *worker) fsm.Command {
 	}
 	if p.rules >= fsm.AbandonedLeases {
 		c.MayAbandon, c.WaitedMs = p.kind == receiveLoop, uint32(p.nowMs-cmp.Or(w.pollMs, p.nowMs))
+		c.AddressHash = w.source
 	}
 	return c
 }

@@ -167,7 +167,7 @@ const (
 	SparedMessages Version = 31
 
 	// AbandonedLeases exempts a lone consumer that is not a worker from the rules for hanging jobs, because it may
-	// fail a message by leaving its lease to expire; see [Consumers]. It adds [Command.WaitedMs] and [Command.MayAbandon].
+	// fail a message by leaving its lease to expire; see [Consumers]. It adds [Command.WaitedMs], [Command.AddressHash] and [Command.MayAbandon].
 	AbandonedLeases Version = 31
 
 	// Probations lets suspects share a response once others have been acked; see [Probation].
@@ -264,7 +264,7 @@ func (c *Command) Needs() Version {
 	if options&optScope != 0 {
 		v = max(v, KeyScopes)
 	}
-	if options&(optWaited|optMayAbandon) != 0 {
+	if options&(optWaited|optMayAbandon|optAddress) != 0 {
 		v = max(v, AbandonedLeases)
 	}
 	if options&optDeliverAt != 0 {

@@ -75,6 +75,7 @@ func everyCargo() []cargo {
 		{"StoresVersion", 30, []fsm.Op{fsm.OpClaimAndSend}, func(c *fsm.Command) { c.StoresVersion = 300 }},
 		{"Scope", 31, []fsm.Op{fsm.OpSend}, func(c *fsm.Command) { c.Keyed, c.Attempt, c.Scope = true, 0, &fsm.KeyScope{OtherKey: aKey()} }},
 		{"WaitedMs", 31, receives, func(c *fsm.Command) { c.WaitedMs = 1 }},
+		{"AddressHash", 31, receives, func(c *fsm.Command) { c.AddressHash = 1 }},
 		{"MayAbandon", 31, receives, func(c *fsm.Command) { c.MayAbandon = true }},
 		{"DeliverAtMs", 31, sends, func(c *fsm.Command) { c.DeliverAtMs = startMs }},
 		{"Priority", 31, sends, func(c *fsm.Command) { c.Priority = 1 }},

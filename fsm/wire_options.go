@@ -43,6 +43,7 @@ const (
 	optPriority
 	optRunNow
 	optIncludeLater
+	optAddress
 
 	allOptions = 1<<iota - 1
 )
@@ -78,7 +79,7 @@ func (c *Command) options() optionSet {
 		many := c.Op == OpReceiveMany
 		return optLease.when(c.HasLease) | optReceiveKey.when(c.ReceiveKey != Fingerprint{}) |
 			optPerGroup.when(many && c.PerGroup > 1) | optNoFailedState.when(many && c.NoFailedState) |
-			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon)
+			optWaited.when(c.WaitedMs > 0) | optMayAbandon.when(c.MayAbandon) | optAddress.when(c.AddressHash != 0)
 	case OpRenew:
 		return optLease.when(c.HasLease) | optLate.when(c.Late && c.NoFailedState) | optNoFailedState.when(c.NoFailedState)
 	case OpRelease:
@@ -169,6 +170,9 @@ func appendOptions(dst []byte, c *Command, set optionSet) []byte {
 	if set&optPriority != 0 {
 		dst = append(dst, c.Priority)
 	}
+	if set&optAddress != 0 {
+		dst = binary.AppendUvarint(dst, uint64(c.AddressHash))
+	}
 	return dst
 }
 
@@ -250,6 +254,9 @@ func (d *decoder) options(c *Command) {
 	c.RunNow = set&optRunNow != 0
 	if c.JobOrder != nil {
 		c.IncludeLater = set&optIncludeLater != 0
+	}
+	if set&optAddress != 0 {
+		c.AddressHash = d.Uint32()
 	}
 	d.expect(set != 0 && set == c.options())
 }

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -47,5 +48,27 @@ func TestALongPollReportsItsWait(t *testing.T) {
 		if got := latest.WaitedMs > 0; got != want {
 			t.Errorf("log version %d: WaitedMs is %d", rules, latest.WaitedMs)
 		}
+	}
+}
+
+func TestAReceiveNamesItsMachine(t *testing.T) {
+	sourceOf := func(rules fsm.Version, address string) uint32 {
+		var latest fsm.Command
+		s := newTestServer(t, receiveRecorder{currentBroker{newLocalBroker()}, rules, &latest})
+		newQueue(t, s, "")
+		wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+		from := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.RemoteAddr = address
+			s.ServeHTTP(w, r)
+		})
+		wantStatus(t, do(from, "POST", testQueue+"/recv?receiveKey=k", ""), 200)
+		return latest.AddressHash
+	}
+	first := sourceOf(fsm.AbandonedLeases, "192.0.2.1:1000")
+	if again, other := sourceOf(fsm.AbandonedLeases, "192.0.2.1:2000"), sourceOf(fsm.AbandonedLeases, "192.0.2.2:1000"); first == 0 || again != first || other == first {
+		t.Errorf("two connections of one machine have the sources %d and %d, and another machine %d", first, again, other)
+	}
+	if early := sourceOf(fsm.SpareSlots, "192.0.2.1:1000"); early != 0 {
+		t.Errorf("before the upgrade, the source is %d", early)
 	}
 }

@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"hash/crc32"
 	"net/http"
 	"strconv"
 	"time"
@@ -32,13 +34,23 @@ func (c *request) hasReceiveOptions() bool {
 	return c.query.given&receiveOptions != 0 || c.query.perGroup > 1 || c.waitedMs > 0
 }
 
+// addressHash returns a hash of the client's address, by which a queue tells consumers on different machines from
+// a lone one. It returns 0 while the log cannot carry that.
+func (c *request) addressHash() uint32 {
+	if c.s.delivery.Rules() < fsm.AbandonedLeases {
+		return 0
+	}
+	address := cmp.Or(c.s.proxies.clientOf(c.r), addressIn(c.r.RemoteAddr)).As16()
+	return max(1, crc32.ChecksumIEEE(address[:]))
+}
+
 // receiveCommand returns a receive with the request's options.
 func (c *request) receiveCommand(op fsm.Op) fsm.Command {
 	keyedByHand := c.hasReceiveKey() && c.query.waitSeconds != workerWaitSeconds
 	return fsm.Command{
 		Op: op, Spool: c.spool, Queue: c.queue, ReceiveKey: c.receiveKey, PerGroup: uint32(c.query.perGroup),
 		LeaseSeconds: uint32(c.query.leaseSeconds), HasLease: c.query.leaseSeconds > 0,
-		WaitedMs: c.waitedMs, MayAbandon: keyedByHand && c.s.delivery.Rules() >= fsm.AbandonedLeases,
+		WaitedMs: c.waitedMs, AddressHash: c.addressHash(), MayAbandon: keyedByHand && c.s.delivery.Rules() >= fsm.AbandonedLeases,
 	}
 }
 

@@ -209,7 +209,7 @@ func (c *request) recordSQS(r *sqs.Report) {
 // receiveSQS performs a ReceiveMessage in the same way as a /v1 receive.
 func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 	command := &planned.Command
-	command.MaxBytes = uint32(c.s.maxDeliveredBytes)
+	command.MaxBytes, command.AddressHash = uint32(c.s.maxDeliveredBytes), c.addressHash()
 	c.receiveKey, c.query.waitSeconds = command.ReceiveKey, int(planned.Wait/time.Second)
 	maxBytes := max(c.s.maxPayloadBytes, min(int64(command.Count)*c.s.maxPayloadBytes, c.s.maxDeliveredBytes))
 	return c.receiveWith(maxBytes, func(ctx context.Context) (fsm.Result, error) {

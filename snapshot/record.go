@@ -157,7 +157,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 	}
 	if version >= 8 {
 		known := q.Schedule.Consumers
-		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.LoneFromMs))
+		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.AddressHash), uint64(known.LoneFromMs))
 		dst = appendUvarints(dst, uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
 		dst = appendRestart(dst, &q.Restart)
 		for _, j := range q.Jobs {
@@ -415,7 +415,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.Trail = d.trail()
 	}
 	if d.version >= 8 {
-		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), LoneFromMs: d.Int63()}
+		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), AddressHash: d.Uint32(), LoneFromMs: d.Int63()}
 		q.Probation = fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
 		q.Restart = d.restart()
 		for i := range q.Jobs {

@@ -31,7 +31,7 @@ func (m *Model) wellFormed(c *fsm.Command) bool {
 	if m.rules < 30 && (c.KeepRetention || c.StoresVersion != 0) {
 		return false
 	}
-	if m.rules < 31 && (scoped(c) || c.WaitedMs > 0 || c.MayAbandon) {
+	if m.rules < 31 && (scoped(c) || c.WaitedMs > 0 || c.AddressHash != 0 || c.MayAbandon) {
 		return false
 	}
 	if c.DeliverAtMs < 0 || c.DeliverAtMs > 1<<50 || m.rules < 31 && c.DeliverAtMs != 0 {

@@ -20,8 +20,9 @@ func (m *Model) seenAtReceive(q *queue, c *fsm.Command, count int) fsm.Consumers
 	if !m.watches(q) {
 		return was
 	}
-	seen := fsm.Consumers{Change: q.changes, Asked: uint32(count), Several: true}
+	seen := fsm.Consumers{Change: q.changes, Asked: uint32(count), AddressHash: c.AddressHash, Several: true}
 	switch {
+	case min(c.AddressHash, was.AddressHash) > 0 && c.AddressHash != was.AddressHash:
 	case c.WaitedMs > 0 && m.nowMs-q.lastReceiveMs < int64(c.WaitedMs):
 	case len(q.leased()) > 0 && (was.Asked == 0 || was.Asked > seen.Asked):
 	default:
@@ -56,7 +57,7 @@ func (m *Model) seeSettlement(q *queue, msg *message) {
 		seen.LoneFromMs = 0
 		return
 	}
-	if len(leased) == 1 || seen.LoneFromMs != 0 && seen.LoneFromMs <= m.nowMs {
+	if seen.LoneFromMs != 0 && seen.LoneFromMs <= m.nowMs {
 		seen.Several = false
 	}
 	endless := slices.ContainsFunc(leased, func(other *message) bool { return other.leaseEndMs == 0 })

@@ -3,7 +3,7 @@
 import { allQueues, documents, linkTo, may, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
 import { deadLetterNotice } from './deadletters.js';
-import { unackedSeconds } from './queues.js';
+import { finishesNothing } from './queues.js';
 import { caps } from './spools.js';
 import { undeliveredNotices } from './undelivered.js';
 
@@ -56,7 +56,7 @@ export function aboutNodes(now) {
 }
 
 const linksToUnacked = async (spoolName, signal) => (await allQueues(undefined, signal, spoolName))
-  .filter(({ stats }) => stats.unackedSeconds >= unackedSeconds)
+  .filter(({ stats }) => finishesNothing(stats))
   .map(({ name, stats }) => h('li', {}, h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spoolName) }, `${name} in spool ${spoolName}, for ${span(stats.unackedSeconds)}`)));
 
 /** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
@@ -67,7 +67,7 @@ export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
     if (stats) for (const entry of await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => [])) dead.push([name, ...entry]);
-    if (stats?.unackedSeconds >= unackedSeconds) unacked.push(...await linksToUnacked(name, signal).catch(() => []));
+    if (finishesNothing(stats)) unacked.push(...await linksToUnacked(name, signal).catch(() => []));
     if (stats?.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');

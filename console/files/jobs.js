@@ -2,7 +2,7 @@
 
 import { jobs, openJob, spool, stopJob } from './api.js';
 import { button, confirm, count, h, moment, plural, rows, set, waitFor } from './ui.js';
-import { field, naming } from './forms.js';
+import { checkbox, field, naming } from './forms.js';
 import { retentionChoice } from './message.js';
 import { reveal } from './payload.js';
 import { hasReason } from './reasons.js';
@@ -10,6 +10,10 @@ import { selectAll, selectionPrefix, whyNotMoved } from './selection.js';
 
 const actions = {
   recover: { verb: 'Recover', doing: 'Recovering', done: 'Recovered', means: 'They become visible again, with their retry counts reset.' },
+  run: {
+    verb: 'Run', doing: 'Running', done: 'Ran',
+    means: 'Those that wait for a retry become visible now, and keep their retry counts.',
+  },
   redrive: {
     verb: 'Redrive', doing: 'Redriving', done: 'Redrove',
     means: 'Each returns to the end of the queue where it failed, with a new ID and its retry count reset. Messages that are in flight or have no such queue stay here.',
@@ -23,7 +27,7 @@ export function jobButtons(queue, filter, mayMove, latest, done) {
   const { state, tenant, reason } = filter;
   const make = (action, label = `${actions[action].verb} all${tenant || reason ? ' matches' : ''}…`) => button(label, () => ask(queue, action, filter, latest()).then(done), action === 'discard');
   const redrive = make('redrive');
-  const buttons = [state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state || tenant || reason ? undefined : 'Purge queue…')];
+  const buttons = [state === 'delayed' && make('run', `Run all${tenant || reason ? ' matches' : ''} now…`), state === 'failed' && make('recover'), mayMove && redrive, mayMove && make('move'), make('discard', state || tenant || reason ? undefined : 'Purge queue…')];
   return { redrive, buttons: state === 'pending' ? [] : buttons }; // jobs cannot select leased messages
 }
 
@@ -39,23 +43,25 @@ async function ask(queue, action, { state, tenant, reason }, counts) {
   const to = action === 'move' && field('Target queue', { name: 'to', ...naming });
   const pace = moves && field('Messages per second', { name: 'perSecond', type: 'number', min: 1, max: 1_000_000, placeholder: 'no limit' }, 'Limit the rate to avoid overloading consumers.');
   const retention = action === 'recover' && retentionChoice(counts.failedExpiresAt, n);
+  const includeLater = action === 'run' && h('input', { type: 'checkbox', name: 'includeLater' });
+  const later = includeLater && checkbox(includeLater, h('b', {}, 'Also run messages that were sent for later.'), ' Otherwise they keep their delays and delivery times.');
   const value = label => label && label.querySelector('input').value || undefined;
   const job = () => ({
-    action: moves ? 'move' : action, state: state || undefined, tenant: tenant || undefined, to: value(to), toOrigin: action === 'redrive' || undefined,
+    action: moves ? 'move' : action === 'run' ? 'recover' : action, state: state || undefined, tenant: tenant || undefined, to: value(to), toOrigin: action === 'redrive' || undefined,
     asOf: state || !selection ? counts.asOf : undefined, // A selection's IDs already exclude later arrivals.
-    perSecond: Number(value(pace)) || undefined, restartRetention: retention.restart?.(),
+    perSecond: Number(value(pace)) || undefined, restartRetention: retention.restart?.(), includeLater: includeLater.checked || undefined,
   });
   const runSelection = async (signal, report) => {
     const tally = done => `${past} ${count(done)} of ${plural(n, 'message')}.`;
     const finished = await selection.run(job(), signal, done => report(`${tally(done)} Cancel starts no further jobs.`));
-    const why = !finished ? 'A job was stopped or lost its target queue.' : moves ? whyNotMoved : 'The others changed state in the meantime.';
+    const why = !finished ? 'A job was stopped or lost its target queue.' : moves ? whyNotMoved : action === 'run' ? 'The others were sent for later, or changed state in the meantime.' : 'The others changed state in the meantime.';
     return `${tally(selection.done)} ${selection.done < n ? why : ''}`;
   };
   const which = `${state && `${state} `}message`;
   return confirm({
     title: `${verb} ${n === 1 ? '' : 'all '}${n === undefined ? `${which}s` : plural(n, which)} of ${tenant && `tenant ${tenant} in `}queue ${queue} in spool ${spool.get()}?`,
     text: `${reason && `Their failure reason contains “${reveal(reason)}”. `}${means} Messages that arrive from now on are not affected.${reason && ' Keep this page open until it is done.'}`,
-    field: moves ? h('div', { class: 'form' }, to, pace) : retention.element,
+    field: moves ? h('div', { class: 'form' }, to, pace) : later || retention.element,
     verb, danger: action === 'discard',
     act: selection ? runSelection : () => openJob(queue, id, job()),
   });
@@ -64,9 +70,11 @@ async function ask(queue, action, { state, tenant, reason }, counts) {
 const ends = { done: '', stopped: 'The job was stopped. ', target_gone: 'The target queue was deleted. ' };
 
 function progress({ action, state, tenant, to, toOrigin, perSecond, status, expected, done, skipped, endedAt }) {
-  const { doing, done: past } = actions[toOrigin ? 'redrive' : action];
+  const runsNow = action === 'recover' && state === 'delayed';
+  const { doing, done: past } = actions[toOrigin ? 'redrive' : runsNow ? 'run' : action];
   const which = `${state ? `${state} ` : ''}message`, where = (tenant ? ` of tenant ${tenant}` : '') + (to ? ` to ${to}` : '');
-  const stayed = skipped ? ` Skipped ${count(skipped)}: the message was in flight, its original queue is unknown or unavailable, or an earlier message of its group stayed here.` : '';
+  const why = runsNow ? 'the message was sent for later' : 'the message was in flight, its original queue is unknown or unavailable, or an earlier message of its group stayed here';
+  const stayed = skipped ? ` Skipped ${count(skipped)}: ${why}.` : '';
   if (status !== 'running') return `${ends[status]}${past} ${plural(done, which)}${where} at ${moment(endedAt)}.${stayed}`;
   return `${doing} ${which}s${where}${perSecond ? ` at ${count(perSecond)} per second` : ''}: ${count(done)} of about ${count(expected)}.${stayed}`;
 }

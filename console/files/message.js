@@ -29,7 +29,7 @@ const originOf = ({ queue, id, retries = 0, failedAt, failedBy }) => [
 ].filter(Boolean).join(' · ');
 
 const detailsOf = message => [
-  ['State', stateOf(message).filter(Boolean).join(': ')], ['Failure reason', reveal(message.reason ?? '')], ['Retries', count(message.retries)],
+  ['State', stateOf(message).filter(Boolean).join(': ')], ['Failure reason', reveal(message.reason ?? '')], ['Retries', count(message.retries)], ['Priority', message.priority],
   ['Origin', message.movedFrom && originOf(message.movedFrom)], ['Original reason', reveal(message.movedFrom?.reason ?? '')],
   ['Sent', moment(message.createdAt)], ['Expires', until(message.expiresAt)],
   ['First ID', message.firstId && h('a', { href: linkTo(`/messages?find=${message.firstId}`) }, message.firstId)],
@@ -37,12 +37,14 @@ const detailsOf = message => [
 
 const colours = { failed: 'bad', pending: 'good', delayed: 'warn', visible: 'info' };
 
-/** Whether the user can recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
+/** Whether the user can run, recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
 export const permits = (verb, { state, movedFrom }, queue) => ({
-  recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
+  'run-now': state === 'delayed', recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
 })[verb];
 
-export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1);
+export const verbs = ['run-now', 'recover', 'redrive', 'discard'];
+
+export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1).replace('-', ' ');
 
 /** Links to the messages of a message's group or tenant. */
 function labelOf({ group, tenant }, queue) {
@@ -56,9 +58,9 @@ export function messageRow(first, queue, refresh) {
   const row = { element, own, latest: null };
   const act = verb => () => actOn(verb, [row.latest], queue).then(refresh);
   const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest),
-    ['recover', 'redrive', 'discard'].filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
-  const recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
-  const actions = h('span', {}, button('Inspect', inspect), recover, redrive, button('Discard', act('discard'), true));
+    verbs.filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
+  const runNow = button('Run now', act('run-now')), recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
+  const actions = h('span', {}, button('Inspect', inspect), runNow, recover, redrive, button('Discard', act('discard'), true));
   const id = h('span'), group = h('small'), stateName = h('span'), stateDetail = h('small');
   name.append(id, ' ', group);
   state.append(stateName, ' ', stateDetail);
@@ -66,12 +68,13 @@ export function messageRow(first, queue, refresh) {
   let looked = false;
   row.update = now => {
     row.latest = now;
+    runNow.hidden = !permits('run-now', now, queue);
     recover.hidden = !permits('recover', now, queue);
     redrive.hidden = !permits('redrive', now, queue);
     const [word, detail] = stateOf(now);
     set(id, now.id);
     set(stateName, word);
-    set(stateDetail, detail);
+    set(stateDetail, [detail, now.priority && `priority ${now.priority}`].filter(Boolean).join(', '));
     stateName.className = `state ${colours[now.state] ?? 'soft'}`;
     set(reason, reasonOf(now));
     setNumber(retries, now.retries);
@@ -101,12 +104,12 @@ export function retentionChoice(expiresAt, n) {
 
 const byState = messages => Object.entries(Object.groupBy(messages, message => message.state)).map(([state, some]) => `${count(some.length)} ${stateNames[state].toLowerCase()}`).join(' and ');
 
-/** Asks, then recovers, redrives or discards messages of a queue, which must be in the queue's order. */
+/** Asks, then runs, recovers, redrives or discards messages of a queue, which must be in the queue's order. */
 export const actOn = (verb, messages, queue) => verb === 'redrive' ? redriveAll(messages, queue) : settleAll(verb, messages, queue);
 
 const atOnce = 6; // as many connections as a browser opens
 
-/** Asks, then recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
+/** Asks, then runs, recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
 function settleAll(verb, messages, queue) {
   const one = messages.length === 1;
   const left = new Set(messages);
@@ -128,11 +131,12 @@ function settleAll(verb, messages, queue) {
   };
   const means = {
     discard: ['It is deleted permanently, even if a consumer is processing it.', 'They are deleted permanently, even if a consumer is processing them.'],
+    'run-now': ['It becomes visible now, and keeps its retry count.', 'They become visible now, and keep their retry counts.'],
     recover: ['It becomes visible again, with its retry count reset.', 'They become visible again, with their retry counts reset.'],
   };
   const name = titleOf(verb);
   return confirm({
-    title: `${name} ${one ? `${stateNames[messages[0].state].toLowerCase()} message ${messages[0].id}` : `${byState(messages)} messages`} of queue ${queue} in spool ${spool.get()}?`,
+    title: `${name}${verb === 'run-now' ? ':' : ''} ${one ? `${stateNames[messages[0].state].toLowerCase()} message ${messages[0].id}` : `${byState(messages)} messages`} of queue ${queue} in spool ${spool.get()}?`,
     text: means[verb][one ? 0 : 1],
     field: retention.element, verb: name, danger: verb === 'discard',
     act: async signal => {

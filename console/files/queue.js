@@ -3,13 +3,13 @@ import { button, count, facts, h, heading, notice, plural, poll, problems, rows,
 import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.js';
 import { groupPanel } from './groups.js';
 import { jobButtons, jobList } from './jobs.js';
-import { actOn, columns, messageRow, onlyLooks, permits, titleOf } from './message.js';
+import { actOn, columns, messageRow, onlyLooks, permits, titleOf, verbs } from './message.js';
 import { reveal } from './payload.js';
 import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
-import { lastReceive, unackedSeconds } from './queues.js';
+import { finishesNothing, isUnattended, lastReceive } from './queues.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
@@ -38,7 +38,6 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const all = h('input', { type: 'checkbox', 'aria-label': 'Select all on this page', onchange: () => {
     for (const box of listing.body.querySelectorAll('input')) if (box.checked !== all.checked) box.click();
   } });
-  const verbs = ['recover', 'redrive', 'discard'];
   const pickedFor = verb => [...listing.body.rowsByKey?.keys() ?? []].flatMap(id => chosen.get(id) ?? []).filter(message => permits(verb, message, name)); // in the queue's order
   const chosenButtons = verbs.map(verb => button('', () => actOn(verb, pickedFor(verb), name).then(refresh), verb === 'discard'));
   const jobs = jobList(name, may('receive'), () => refresh());
@@ -173,11 +172,8 @@ function factRow([term]) {
   };
 }
 
-const idleSeconds = 60; // without a receive, after which a backlog counts as unattended
-
 /** The notices that explain why a queue is not making progress. target is its dead-letter queue, if that exists. */
 function warningsOf({ state, warnings = [], stats: s, settings: { paused, deadLetterQueue } }, target, holdsDeadLetters, failedTab) {
-  const unattended = s.deliverableSince && !s.waitingReceives && !s.pending && !(secondsSince(s.lastReceiveAt) < idleSeconds);
   return [
     state === 'draining' && notice('warn', 'This queue is draining.', 'It rejects sends and will be deleted once it is empty.'),
     paused && notice('warn', 'This queue is paused.', 'It accepts sends but delivers no messages.'),
@@ -185,9 +181,9 @@ function warningsOf({ state, warnings = [], stats: s, settings: { paused, deadLe
       'Failed messages stay here until you create it again or change the setting.'),
     s.failedGroups && notice('bad', `${plural(s.failedGroups, 'ordered group is', 'ordered groups are')} blocked.`,
       'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
-    s.unackedSeconds >= unackedSeconds && notice('warn', 'This queue finishes nothing.',
+    finishesNothing(s) && notice('warn', 'This queue finishes nothing.',
       `It has delivered messages for ${span(s.unackedSeconds)} without an ack. Read their reasons below, and the consumers’ logs.`),
-    unattended && !paused && !holdsDeadLetters && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
+    isUnattended(s) && !paused && !holdsDeadLetters && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
     ...warnings.map(text => notice('warn', 'Warning:', text)),
   ].filter(Boolean);
 }

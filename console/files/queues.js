@@ -34,7 +34,9 @@ function queueRow(queue) {
       dead.hidden = !holds && !(inTarget && stats.deadLetteredTotal);
       dead.href = pageOf(holds ? name : settings.deadLetterQueue);
       set(dead, dead.hidden ? '' : holds ? plural(holds, 'dead letter') : `${count(inTarget)} in ${settings.deadLetterQueue}`);
-      set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`].filter(Boolean).join(', '));
+      const needsConsumer = !settings.paused && !deadLetters.has(name);
+      set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`,
+        finishesNothing(stats) && 'finishes nothing', needsConsumer && isUnattended(stats) && 'no consumer'].filter(Boolean).join(', '));
       badge.hidden = !badge.textContent;
       line.push(stats.total);
       [stats.visible, stats.delayed, stats.pending, stats.failed].forEach((n, i) => setNumber(cells[i + 2], n));
@@ -128,5 +130,11 @@ export function queuesPage({ signal, query, refused, trouble }) {
   ];
 }
 
-/** How long a queue may deliver without an ack before the console says so. */
-export const unackedSeconds = 60;
+/** How long a queue may go without an ack, or without a receive, before the console says so. */
+const patienceSeconds = 60;
+
+export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
+
+/** Whether messages are ready, although no consumer waits, holds a lease or has received lately. */
+export const isUnattended = ({ deliverableSince, waitingReceives, pending, lastReceiveAt }) =>
+  Boolean(deliverableSince) && !waitingReceives && !pending && !(secondsSince(lastReceiveAt) < patienceSeconds);

@@ -7,7 +7,7 @@ import { attributeList, payloadViewer } from './payload.js';
 import { asciiJSON, pathOf } from './send.js';
 import { ago, button, confirm, dialog, facts, h, heading, moment, plural, say, secondsSince, set, tableRow, until } from './ui.js';
 
-const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two'], ['', 'wide actions']];
+const columns = [['Schedule', 'name'], ['State', 'wide'], ['Ticks'], ['Sends to', 'two target'], ['Last tick'], ['Next tick', 'two labelled'], ['', 'wide actions']];
 const states = { active: ['Active', 'good'], paused: ['Paused', 'warn'], blocked: ['Blocked', 'bad'] };
 
 function askToPauseOrResume({ name, state }) {
@@ -26,30 +26,33 @@ const askToDelete = name => confirm({
 const bytesOf = ({ payload = '', payloadBase64 }) => payloadBase64 ? Uint8Array.from(atob(payloadBase64), unit => unit.charCodeAt(0)) : new TextEncoder().encode(payload);
 
 function showMessage(schedule) {
-  const { name, tenant, group, delaySeconds, attributes = {} } = schedule, bytes = bytesOf(schedule);
+  const { name, tenant, group, delaySeconds, priority, attributes = {} } = schedule, bytes = bytesOf(schedule);
   const close = button('Close', () => box.close());
   const box = dialog(`Message of schedule ${name} in spool ${spool.get()}`,
-    h('dl', {}, facts([['Tenant', tenant], ['Group', group], ['Delay', delaySeconds && duration.write(delaySeconds)], ['Attributes', attributeList(attributes)], ['Size', plural(bytes.length, 'byte')]])),
+    h('dl', {}, facts([['Tenant', tenant], ['Group', group], ['Delay', delaySeconds && duration.write(delaySeconds)], ['Priority', priority], ['Attributes', attributeList(attributes)], ['Size', plural(bytes.length, 'byte')]])),
     ...bytes.length ? payloadViewer(bytes) : [], h('div', { class: 'row buttons' }, close));
   close.focus();
 }
 
 /** The tick has milliseconds, so that a handler cannot take the message for a repeat of a planned tick. */
 function askToSend(schedule) {
-  const { name, queue, topic, tenant, group, delaySeconds, attributes } = schedule, tick = new Date(serverNow()).toISOString();
+  const { name, queue, topic, tenant, group, delaySeconds, priority, attributes } = schedule, tick = new Date(serverNow()).toISOString();
   const headers = {
     'Content-Type': 'application/octet-stream',
-    'Spooler-Dedup-String': `${name} ${tick}`,
     'Spooler-Attributes': asciiJSON({ 'spoolraft.schedule': name, 'spoolraft.tick': tick, ...attributes }),
     ...tenant && { 'Spooler-Tenant': tenant },
     ...group && { 'Spooler-Group': group },
     ...delaySeconds && { 'Spooler-Delay-Seconds': delaySeconds },
+    ...priority && { 'Spooler-Priority': priority },
   };
+  const post = key => call('POST', pathOf({ queue, topic }), { headers: { ...headers, ...key }, body: bytesOf(schedule) });
+  // The key makes a second attempt safe, but a target without a deduplication window rejects it.
+  const send = () => post({ 'Spooler-Dedup-String': `${name} ${tick}` }).catch(error => error.kind === 'dedup_disabled' ? post() : Promise.reject(error));
   return confirm({
     title: `Send the message of schedule ${name} in spool ${spool.get()} now?`, verb: 'Send',
     text: `It goes to ${queue ? `queue ${queue}` : `topic ${topic}`} in addition to the planned ticks.`,
     act: async () => {
-      const answer = await call('POST', pathOf({ queue, topic }), { headers, body: bytesOf(schedule) });
+      const answer = await send();
       return answer.headers.get('Spooler-Copies') === '0' ? 'It was published, but reached no queue.' : `It is stored as ${answer.headers.get('Spooler-Message-Id')}.`;
     },
   });

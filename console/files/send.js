@@ -38,10 +38,12 @@ function curl({ payload, file, ...options }) {
 /** JSON that a header can carry. */
 export const asciiJSON = value => JSON.stringify(value).replace(/[^ -~]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-const headersOf = ({ key, delay, group, tenant, attributes }) => ({
+const headersOf = ({ key, delay, deliverAt, priority, group, tenant, attributes }) => ({
   'Content-Type': 'application/octet-stream',
   ...key && { 'Spooler-Dedup-String': key },
   ...delay && { 'Spooler-Delay-Seconds': duration.read(delay) },
+  ...deliverAt && { 'Spooler-Deliver-At': new Date(deliverAt).toISOString() }, // The field's time is in the browser's zone.
+  ...priority && { 'Spooler-Priority': Number(priority) },
   ...group && { 'Spooler-Group': group },
   ...tenant && { 'Spooler-Tenant': tenant },
   ...attributes.trim() && { 'Spooler-Attributes': asciiJSON(attributesOf(attributes)) },
@@ -100,6 +102,8 @@ function makeForm(kind, refused) {
     nameField(label, kind, may('read') && names),
     field('Deduplication key', { name: 'key', maxlength: 256, pattern: '[ -~]+', ...unformatted }, 'Identifies the message, like an order number. Repeats with the same key are stored once.'),
     field('Delay', { name: 'delay', pattern: duration.pattern, placeholder: 'none', ...unformatted }, 'How long the message stays hidden, such as 10m.'),
+    field('Deliver at', { name: 'deliverAt', type: 'datetime-local', max: '9999-12-31T23:59' }, `Instead of a delay: a time in ${new Intl.DateTimeFormat().resolvedOptions().timeZone}, up to ten years ahead.`),
+    field('Priority', { name: 'priority', type: 'number', min: 0, max: 9, placeholder: '0' }, 'From 0 to 9. Higher ones are delivered first.'),
     field('Group', { name: 'group', ...optionalLabel }, 'A group is delivered in order, one message at a time.'),
     field('Tenant', { name: 'tenant', ...optionalLabel }, 'Tenants take turns, so that one’s backlog does not delay the others. A message cannot also have a group.'),
     attributesField('One name=value per line. Consumers receive them with the payload.'),

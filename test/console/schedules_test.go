@@ -16,7 +16,7 @@ func TestSchedules(t *testing.T) {
 	_, err := c.CreateTopic(t.Context(), "reports", client.TopicSettings{})
 	must(t, err)
 	for name, settings := range map[string]client.ScheduleSettings{
-		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports", Payload: []byte("<b>sales</b>"), Attributes: map[string]string{"region": "süd"}},
+		"nightly": {Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Topic: "reports", Priority: 4, Payload: []byte("<b>sales</b>"), Attributes: map[string]string{"region": "süd"}},
 		"poll":    {EverySeconds: 1, Queue: "feeds"},
 	} {
 		_, err = c.PutSchedule(t.Context(), name, settings)
@@ -32,7 +32,8 @@ func TestSchedules(t *testing.T) {
 	b.shows("tbody tr", `nightly\s+Active\s+30 2 \* \* \*\s+Europe/Berlin\s+reports\s+topic[^]*in \d`)
 	b.screenshot("schedules")
 
-	fill(t, c, "feeds", 0)
+	_, err = c.CreateQueue(t.Context(), "feeds", client.Settings{})
+	must(t, err)
 	b.shows("tbody tr", `poll\s+Active[^]*(just now|ago)`)
 
 	fill(t, c, "sales", 0)
@@ -48,13 +49,18 @@ func TestSchedules(t *testing.T) {
 	b.press("Close")
 	b.await("no dialog", `!document.querySelector('dialog')`)
 	d, err := c.Receive(t.Context(), "sales", 0)
-	if err != nil || d == nil || string(d.Payload) != "<b>sales</b>" || d.Attributes["region"] != "süd" || d.Attributes["spoolraft.schedule"] != "nightly" {
+	if err != nil || d == nil || d.Priority != 4 || string(d.Payload) != "<b>sales</b>" || d.Attributes["region"] != "süd" || d.Attributes["spoolraft.schedule"] != "nightly" {
 		t.Errorf("received %+v, %v", d, err)
 	}
 
 	b.pressIn("poll", "Pause")
 	b.click("dialog button.main")
 	b.shows("tbody tr", `poll\s+Paused[^]*none`)
+	b.pressIn("poll", "Send now") // Its queue has no deduplication window.
+	b.click("dialog button.main")
+	b.see("It is stored as")
+	b.press("Close")
+	b.await("no dialog", `!document.querySelector('dialog')`)
 	b.pressIn("poll", "Resume")
 	b.click("dialog button.main")
 	b.shows("tbody tr", `poll\s+Active`)

@@ -49,4 +49,10 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.see("This queue finishes nothing.")
 	b.shows("tbody", `(circling[^]*){3}`)
 	b.see("the service is busy")
+
+	fill(t, c, "forgotten", 1)
+	b.press("← Queues")
+	b.shows("tbody tr", `^jobs\s+finishes nothing`)
+	b.shows("tbody tr", `^forgotten\s+no consumer`)
+	b.screenshot("queues-in-trouble")
 }

@@ -114,7 +114,7 @@ with the same deduplication key, at any node, is stored once.
 	)
 	root.AddCommand(clusterCommand(), certCommand(), keyCommand(), faultsCommand(), debugCommand(), benchCommand(), backupCommand(), restoreCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
 	root.AddCommand(settleCommands()...)
-	root.AddCommand(peekCommand(), inspectCommand(), recoverCommand(), messagesCommand(), findCommand(), cancelCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
+	root.AddCommand(peekCommand(), inspectCommand(), recoverCommand(), runNowCommand(), messagesCommand(), findCommand(), cancelCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
 	return root
 }
 

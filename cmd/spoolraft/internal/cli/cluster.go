@@ -126,7 +126,7 @@ func stateOf(n client.Node) string {
 	case !n.Reachable:
 		return "not heard of for " + (time.Duration(n.LastContactMs) * time.Millisecond).Round(time.Second).String()
 	case n.Role == client.RoleJoining:
-		return "waiting to be taken in"
+		return "waiting to join"
 	case n.Outdated:
 		return "of a version that can't read the log"
 	case n.MissingPayloadBytes > 0:

@@ -114,7 +114,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"add, nobody comes", "cluster add n4 --wait 1s", []reply{three}, ExitFailed, -1, "n4 is not a voter after 1s: n4 has not joined yet"},
 		{"add, no answer at first", "cluster add n3", []reply{refusal(500, "operation_unconfirmed"), three, three}, 0, 3, "waiting: "},
 		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, ExitFailed, 1, "operation_unconfirmed"},
-		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to be taken in"},
+		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to join"},
 		{"add, the new node answers alone", "cluster add n2 --wait 0", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true))}, ExitFailed, 1, "no cluster that n2 could join"},
 		{"add to dev", "cluster add n4", []reply{{status: 200, body: `{"healthy":true,"nodes":[{"name":"n1"}]}`}}, ExitFailed, 1, "spoolraft dev"},
 		{"remove what", "cluster remove", nil, ExitUsage, 0, "spoolraft cluster remove NODE"},

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 	"unicode/utf8"
 
@@ -24,11 +25,20 @@ func optional(rows [][]string, name, value string) [][]string {
 	return append(rows, []string{name, cell(value)})
 }
 
+// priority formats a priority, and returns "" for the default.
+func priority(level int) string {
+	if level == 0 {
+		return ""
+	}
+	return strconv.Itoa(level)
+}
+
 // printDelivery prints a message's rows and metadata, followed by its payload.
 func printDelivery(w io.Writer, rows [][]string, traceparent string, m client.Metadata, payload []byte) error {
 	rows = optional(rows, "Traceparent", traceparent)
 	rows = optional(rows, "Group", m.Group)
 	rows = optional(rows, "Tenant", m.Tenant)
+	rows = optional(rows, "Priority", priority(m.Priority))
 	rows = optional(rows, "Topic", m.Topic)
 	rows = optional(rows, "Publish ID", m.PublishID)
 	for _, name := range slices.Sorted(maps.Keys(m.Attributes)) {
@@ -65,6 +75,7 @@ type deliveryJSON struct {
 	Traceparent       string            `json:"traceparent,omitempty"`
 	Group             string            `json:"group,omitempty"`
 	Tenant            string            `json:"tenant,omitempty"`
+	Priority          int               `json:"priority,omitempty"`
 	Topic             string            `json:"topic,omitempty"`
 	PublishID         string            `json:"publishId,omitempty"`
 	Attributes        map[string]string `json:"attributes,omitempty"`
@@ -77,7 +88,7 @@ type deliveryJSON struct {
 
 func (d deliveryJSON) with(m client.Metadata, payload []byte) deliveryJSON {
 	d.Group, d.Attributes, d.AttributesOmitted, d.Reason, d.MovedFrom = m.Group, m.Attributes, m.AttributesOmitted, m.Reason, m.MovedFrom
-	d.Tenant, d.Topic, d.PublishID = m.Tenant, m.Topic, m.PublishID
+	d.Tenant, d.Priority, d.Topic, d.PublishID = m.Tenant, m.Priority, m.Topic, m.PublishID
 	if utf8.Valid(payload) {
 		d.Payload = new(string(payload))
 	} else {

@@ -120,6 +120,9 @@ func foundRows(found []client.Found, wide bool) [][]string {
 			failure(m.MessageInfo), instant(m.ExpiresAt, "-"), orDash(m.Handle),
 		})
 	}
+	if slices.ContainsFunc(found, func(m client.Found) bool { return m.Priority > 0 }) {
+		addColumn(rows, "PRIORITY", func(i int) string { return orDash(priority(found[i].Priority)) })
+	}
 	if wide {
 		addColumn(rows, "REASON", func(i int) string { return reason(found[i].MessageInfo) })
 	}

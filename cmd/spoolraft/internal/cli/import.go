@@ -16,12 +16,14 @@ import (
 type importFlags struct {
 	lines, batch, raw bool
 	sharedKeys        bool
+	keepTimes         bool
 	keyBy             string
 }
 
 func (m *importFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.lines, "lines", false, "send each non-blank line of the input as a message")
 	f.BoolVar(&m.batch, "batch", false, "send the messages in a JSON batch, or in the output of recv --json or peek --json")
+	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep exported messages that were delayed hidden until the same time")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
 	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import by an older spoolraft")
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
@@ -39,6 +41,8 @@ func (m importFlags) check(args []string, template client.Message, asJSON bool) 
 		return usagef("--key-by must be content or position")
 	case m.sharedKeys && (!m.lines || template.Key == ""):
 		return usagef("--shared-keys requires --lines and --dedup-key")
+	case m.keepTimes && !m.batch:
+		return usagef("--keep-times requires --batch")
 	case !m.lines && !m.batch:
 		return nil
 	case m.lines && m.batch:
@@ -51,6 +55,8 @@ func (m importFlags) check(args []string, template client.Message, asJSON bool) 
 		return usagef("--handle requires --json in an import")
 	case m.batch && (template.Delay != 0 || template.Group != "" || template.Tenant != "" || template.Attributes != nil):
 		return usagef("--delay, --group, --tenant and --attribute do not apply to --batch; set them in each item")
+	case m.batch && (!template.DeliverAt.IsZero() || template.Priority != 0):
+		return usagef("--deliver-at and --priority do not apply to --batch; set deliverAt and priority in each item")
 	}
 	return nil
 }

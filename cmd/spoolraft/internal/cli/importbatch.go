@@ -27,8 +27,14 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		return inputError(err)
 	}
 	var entries []entry
+	early := 0 // exported messages whose copies are due before their originals
 	err = parseBatch(text, func(item batchItem, line int) {
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
+		if due, waits := item.waitsUntil(); waits && im.keepTimes {
+			e.DeliverAt = due
+		} else if waits {
+			early++
+		}
 		e.Handle = im.template.Handle
 		if e.Key == "" && e.KeyHash == "" && im.template.Key != "" {
 			e.Key = im.keys.ofContent(item.identity())
@@ -41,6 +47,9 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	}
 	if err != nil {
 		return inputError(err)
+	}
+	if early > 0 {
+		notef(im.report.stderr, "warning: the export has delayed messages (%d), whose copies are visible at once. With --keep-times, they wait until their times", early)
 	}
 	im.report.total = len(entries)
 	ctx, stop := untilSignal(ctx)
@@ -56,12 +65,15 @@ const batchExample = `{"items": [{"payload": "hello", "dedupString": "order-1"}]
 
 // batchItem is an item of a send-batch request, or an exported message.
 type batchItem struct {
-	ID            string            `json:"id"` // only in exports
+	ID            string            `json:"id"`        // only in exports
+	VisibleAt     string            `json:"visibleAt"` // only in exports
 	Payload       string            `json:"payload"`
 	PayloadBase64 []byte            `json:"payloadBase64"`
 	DedupString   string            `json:"dedupString"`
 	DedupHash     string            `json:"dedupHash"`
 	DelaySeconds  int               `json:"delaySeconds"`
+	DeliverAt     time.Time         `json:"deliverAt"`
+	Priority      int               `json:"priority"`
 	Traceparent   string            `json:"traceparent"`
 	Group         string            `json:"group"`
 	Tenant        string            `json:"tenant"`
@@ -74,8 +86,17 @@ func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
 		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Tenant: item.Tenant, Attributes: item.Attributes,
+		DeliverAt: item.DeliverAt, Priority: item.Priority,
 		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
 	}
+}
+
+// waitsUntil returns the time at which an exported message becomes visible, and whether that is still ahead. It
+// reports false if the item has a delay or a time of its own.
+func (item batchItem) waitsUntil() (time.Time, bool) {
+	due, _ := time.Parse(time.RFC3339, item.VisibleAt) // A message that was not delayed has no such time.
+	hasOwnTime := item.DelaySeconds > 0 || !item.DeliverAt.IsZero()
+	return due, due.After(time.Now()) && !hasOwnTime
 }
 
 // identity returns the bytes from which the item's deduplication key is derived if --dedup-key is given.
@@ -87,6 +108,9 @@ func (item batchItem) identity() (content []byte) {
 	}
 	if item.Tenant != "" { // Omit an empty tenant, so that such an item gets the same key as in earlier releases.
 		parts = append(parts, item.Tenant)
+	}
+	if !item.DeliverAt.IsZero() { // The space tells it from a tenant.
+		parts = append(parts, fmt.Sprint("at ", item.DeliverAt.UnixMilli()))
 	}
 	for _, part := range parts {
 		content = fmt.Appendf(content, "%d:%s", len(part), part)

@@ -79,9 +79,13 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	c.Args = cobra.ExactArgs(1)
 	f := c.Flags()
 	needsTarget := j.Action == client.MoveAll && !j.ToOrigin
-	if j.Action == client.RecoverAll {
+	recoversFailed := j.Action == client.RecoverAll && !runsNow(j)
+	switch {
+	case runsNow(j):
+		f.BoolVar(&j.IncludeLater, "include-later", false, "also run the messages that were sent or released with a delay or a delivery time")
+	case recoversFailed:
 		f.Bool(flagRestartRetention, false, restartRetentionUsage)
-	} else {
+	default:
 		f.StringVar(&j.State, "state", "", "only messages in this state: failed, visible or delayed (default: all)")
 	}
 	if needsTarget {
@@ -100,7 +104,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 			return usagef(`specify the destination with --to QUEUE, or use "spoolraft queue redrive" to return dead letters to their origin`)
 		case f.Changed("per-second") && j.PerSecond < 1:
 			return usagef("--per-second must be at least 1")
-		case j.Action == client.RecoverAll:
+		case recoversFailed:
 			j.RestartRetention = offerRestart(c, "a failed message", func(ctx context.Context) (now, at time.Time) {
 				q, _ := api.QueueCounts(ctx, args[0])
 				return q.Stats.SampledAt, q.Stats.FailedExpiresAt
@@ -177,7 +181,7 @@ func jobOutcome(j client.Job) error {
 		return unfinished{fmt.Sprintf("the job was stopped after %d messages", j.Done)}
 	case j.Status == "target_gone":
 		return unfinished{fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
-	case j.Skipped > 0 && !j.Running():
+	case j.Skipped > 0 && !j.Running() && !runsNow(j):
 		return unfinished{fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
 			"A message is skipped if a consumer has leased it, if its origin is unknown, missing, draining or the source itself, "+
 			"or if an earlier message of its group stays behind", j.Done, j.Skipped)}
@@ -194,6 +198,9 @@ func printJobs(w io.Writer, jobs ...client.Job) error {
 		if j.ToOrigin {
 			j.To = "(origin)"
 		}
+		if runsNow(j) {
+			j.Action = "run-now"
+		}
 		rows = append(rows, []string{j.ID, j.Action, orDash(j.State), orDash(j.To), j.Status, count(j.Done), count(j.Expected), instant(j.OpenedAt, "-"), instant(j.EndedAt, "-")})
 	}
 	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Skipped > 0 }) {
@@ -209,7 +216,7 @@ func queueJobsCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:     "jobs QUEUE",
-		Short:   "List the purge, recover, move and redrive jobs of a queue with their progress",
+		Short:   "List the bulk jobs of a queue, such as purges and redrives, with their progress",
 		Example: `  spoolraft queue jobs jobs`,
 		Args:    cobra.ExactArgs(1),
 	}

@@ -32,7 +32,7 @@ func messagesCommand() *cobra.Command {
 	c.Flags().StringVar(&state, "state", "", "only messages in this state: delayed, visible, pending (leased), failed or unavailable")
 	c.Flags().StringVar(&tenant, "tenant", "", tenantFilterUsage)
 	c.Flags().StringVar(&group, "group", "", groupFilterUsage)
-	c.Flags().BoolVar(&handles, "handle", false, "include the handles that inspect, recover and discard accept")
+	c.Flags().BoolVar(&handles, "handle", false, "include the handles that inspect, recover, run-now and discard accept")
 	c.Flags().BoolVar(&wide, "wide", false, wideReasonUsage)
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		page, err := api.Messages(c.Context(), args[0], client.MessageList{State: state, Tenant: tenant, Group: group, Limit: l.Limit, After: l.After, Handles: handles})
@@ -56,6 +56,9 @@ func messagesCommand() *cobra.Command {
 		}
 		if slices.ContainsFunc(page.Items, func(m client.MessageInfo) bool { return m.Tenant != "" }) {
 			addColumn(rows, "TENANT", func(i int) string { return orDash(page.Items[i].Tenant) })
+		}
+		if slices.ContainsFunc(page.Items, func(m client.MessageInfo) bool { return m.Priority > 0 }) {
+			addColumn(rows, "PRIORITY", func(i int) string { return strconv.Itoa(page.Items[i].Priority) })
 		}
 		if wide {
 			addColumn(rows, "REASON", func(i int) string { return reason(page.Items[i]) })

@@ -26,7 +26,7 @@ func queueCommand() *cobra.Command {
   spoolraft queue list`,
 	}
 	c.AddCommand(queueCreateCommand(), queueGetCommand(), queueUpdateCommand(), queueDeleteCommand(), queueListCommand(), queueTenantsCommand(),
-		queuePauseCommand(), queueResumeCommand(), queuePurgeCommand(), queueRecoverCommand(), queueMoveCommand(), queueRedriveCommand(), queueJobsCommand(), queueStopCommand())
+		queuePauseCommand(), queueResumeCommand(), queuePurgeCommand(), queueRecoverCommand(), queueRunNowCommand(), queueMoveCommand(), queueRedriveCommand(), queueJobsCommand(), queueStopCommand())
 	return c
 }
 

@@ -70,6 +70,7 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 	f.StringVar(&s.Topic, "topic", "", "topic to publish to")
 	f.StringVar(&file, "file", "", "file with the payload; - is standard input")
 	f.Var(&delay, "delay", "time before each message becomes visible")
+	f.IntVar(&s.Priority, "priority", 0, priorityUsage)
 	f.StringVar(&m.Group, "group", "", "ordered group; a failed run blocks the later ones unless the queue has a dead-letter queue")
 	f.StringVar(&m.Tenant, "tenant", "", "tenant of the messages; with the queue's --tenant-concurrency 1, runs do not overlap")
 	f.StringArrayVar(&attributes, "attribute", nil, "attribute to deliver with the payload, as `NAME=VALUE`; repeat the flag for up to 30")
@@ -160,7 +161,7 @@ func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) e
 	}
 	when, target, state := describeSchedule(s)
 	rows := [][]string{{"Name", s.Name}, {"State", state}, {"When", when}, {"Missed", s.Missed}, {"Target", target}}
-	for _, row := range [][]string{{"Payload", cell(string(s.Payload))}, {"Group", s.Group}, {"Tenant", s.Tenant}} {
+	for _, row := range [][]string{{"Payload", cell(string(s.Payload))}, {"Group", s.Group}, {"Tenant", s.Tenant}, {"Priority", priority(s.Priority)}} {
 		if row[1] != "" {
 			rows = append(rows, row)
 		}

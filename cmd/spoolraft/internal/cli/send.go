@@ -43,6 +43,8 @@ See docs/guides/imports.md.
   spoolraft send jobs --lines --file orders.txt --dedup-key import-7
   spoolraft send jobs 'shipped' --group order-1 --attribute carrier=post
   spoolraft send exports 'report 7' --tenant acme
+  spoolraft send mails 'password reset' --priority 5
+  spoolraft send reminders trial-42 --deliver-at 2027-03-01T09:00:00+01:00
   date | spoolraft send jobs --delay 15m`,
 	})
 }
@@ -82,6 +84,7 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		many       importFlags
 		attributes []string
 		delay      seconds
+		deliverAt  string
 		retryFor   = seconds(repeatFor)
 	)
 	c.Args = cobra.RangeArgs(1, 2)
@@ -89,6 +92,8 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	f.StringVar(&file, "file", "", "file to read; - is standard input")
 	many.add(f)
 	f.Var(&delay, "delay", "time before the message becomes visible")
+	f.StringVar(&deliverAt, "deliver-at", "", "`time` at which the message becomes visible, with an offset, such as 2027-03-01T09:00:00+01:00")
+	f.IntVar(&m.Priority, "priority", 0, priorityUsage)
 	f.StringVar(&m.Key, "dedup-key", "", "deduplication (idempotency) key, or the name of an import; any text")
 	f.StringVar(&m.KeyHash, "dedup-hash", "", "deduplication key given as a hash: the first 16 bytes of its SHA-256, in hex")
 	f.StringVar(&m.Group, "group", "", "ordered group; its messages are delivered one at a time, in the order they were sent")
@@ -112,6 +117,9 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		m.Delay = time.Duration(delay)
+		if err := setDeliverAt(&m, deliverAt); err != nil {
+			return err
+		}
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
 		}
@@ -138,10 +146,28 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	})
 }
 
-// setMetadata parses the values of --attribute into m. It then validates the attributes, the group and the
-// tenant by the API's rules.
+const priorityUsage = "priority from 0 to 9; higher ones are delivered first"
+
+// setDeliverAt parses the value of --deliver-at into m, whose delay must already be set.
+func setDeliverAt(m *client.Message, text string) (err error) {
+	if text == "" {
+		return nil
+	}
+	if m.Delay > 0 {
+		return usagef("nothing was sent: use --delay or --deliver-at, not both")
+	}
+	item, _ := json.Marshal(map[string]string{"payload": "", "deliverAt": text}) // Strings always encode.
+	if err := httpapi.CheckSendItem(item); err != nil {
+		return usagef("nothing was sent: %s", strings.Replace(err.Error(), "The field deliverAt of the item", "--deliver-at", 1))
+	}
+	m.DeliverAt, err = time.Parse(time.RFC3339, text)
+	return err
+}
+
+// setMetadata parses the values of --attribute into m. It then validates the attributes, the group, the
+// tenant and the priority by the API's rules.
 func setMetadata(m *client.Message, attributes []string) error {
-	item := map[string]any{"payload": ""}
+	item := map[string]any{"payload": "", "priority": m.Priority}
 	if m.Group != "" {
 		item["group"] = m.Group
 	}
@@ -162,7 +188,7 @@ func setMetadata(m *client.Message, attributes []string) error {
 		}
 		m.Attributes[name] = value
 	}
-	text, _ := json.Marshal(item) // Strings always encode.
+	text, _ := json.Marshal(item) // Strings and numbers always encode.
 	if err := httpapi.CheckSendItem(text); err != nil {
 		return usagef("nothing was sent: %v", err)
 	}

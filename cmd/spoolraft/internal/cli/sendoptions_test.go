@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func inMonths(months int) string {
+	return time.Now().UTC().AddDate(0, months, 0).Format(time.RFC3339)
+}
+
+func TestMistakenTimesAndPrioritiesSendNothing(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q")
+	for flags, says := range map[string]string{
+		"--deliver-at 2027-03-01T09:00:00":             "--deliver-at must be an RFC 3339 time with an offset",
+		"--deliver-at 1803891600":                      "--deliver-at must be an RFC 3339 time with an offset",
+		"--deliver-at " + inMonths(130):                "more than ten years",
+		"--deliver-at " + inMonths(1) + " --delay 10s": "not both",
+		"--priority 10":                                "0 to 9",
+		"--priority -1":                                "0 to 9",
+		"--keep-times":                                 "requires --batch",
+	} {
+		s.exits(ExitUsage, says, "", "send q x "+flags)
+	}
+	s.exits(ExitUsage, "in each item", `{"payload": "x"}`, "send q --batch --priority 1")
+	s.exits(ExitUsage, "--priority", "", "schedule put s --every 1h --queue q --priority 10")
+	s.holds("q")
+}
+
+func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for _, queue := range []string{"q", "kept", "early"} {
+		s.ok("queue create " + queue)
+	}
+	due := inMonths(13)
+	s.ok("send q reminder --priority 2 --deliver-at " + due)
+	s.exits(ExitDone, "", "reset\n", "send q --lines --priority 5")
+	s.prints("messages q", "PRIORITY")
+	export := s.ok("peek q --all --json")
+
+	describe := func(queue string) (text string) {
+		for _, m := range s.messages("peek --all " + queue) {
+			text += fmt.Sprintf("%s %d %s %v; ", *m.Payload, m.Priority, m.State, m.VisibleAt == due)
+		}
+		return text
+	}
+	s.exits(ExitDone, "", export, "send kept --batch --keep-times")
+	if got, want := describe("kept"), "reminder 2 delayed true; reset 5 visible false; "; got != want {
+		t.Errorf("with --keep-times, the copies are %q, want %q", got, want)
+	}
+	s.exits(ExitDone, "delayed messages (1)", export, "send early --batch")
+	if got, want := describe("early"), "reminder 2 visible false; reset 5 visible false; "; got != want {
+		t.Errorf("without --keep-times, the copies are %q, want %q", got, want)
+	}
+	s.prints("recv q", "Priority 5")
+	s.prints("schedule put s --every 1h --queue q --priority 3", "Priority 3")
+}
+
+// Otherwise a reminder that is inserted before an equal one would take that one's key, and be dropped.
+func TestImportKeysIncludeTheDeliveryTime(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create q --dedup-window 1h")
+	first, second := inMonths(1), inMonths(2)
+	item := func(at string) string { return `{"payload": "pay", "deliverAt": "` + at + `"}` }
+	s.exits(ExitDone, "", item(second), "send q --batch --dedup-key import")
+	s.exits(ExitDone, "", item(first)+item(second), "send q --batch --dedup-key import")
+	if got := s.messages("peek q --all"); len(got) != 2 || got[0].VisibleAt != second || got[1].VisibleAt != first {
+		t.Errorf("the queue holds %+v", got)
+	}
+}

@@ -30,12 +30,20 @@ func (m *Machine) catchUpFor(c *Command) bool {
 		return true
 	}
 	switch q, ok := m.peek(sp.name, c.Queue, m.nowMs); c.Op {
-	case OpSetCaps, OpUpdateSpool, OpDeleteSpool:
+	case OpSetCaps:
+		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.Caps.MaxRetentionSeconds)
+	case OpUpdateSpool:
+		return m.catchUpSpool(sp, whenNoneIsLeft) || m.raisesLimitAtOnce(sp, c.changeOf(sp.caps).MaxRetentionSeconds)
+	case OpDeleteSpool:
 		return m.catchUpSpool(sp, whenNoneIsLeft)
 	case OpCreateQueue:
 		return m.catchUpSpool(sp, func(sp *spool) bool { return within(sp.caps.MaxQueues, uint64(sp.queues.Len())+1) })
 	case OpUpdateQueue, OpUpdateThisQueue:
-		return !ok || !q.changesExpiry(c.Patch.apply(q.settings)) || m.catchUpQueue(q.number, func() bool { return false })
+		if !ok {
+			return true
+		}
+		next := c.Patch.apply(q.settings)
+		return !q.changesExpiry(next) || m.catchUpQueue(q.number, func() bool { return false }) || q.raisesAtOnce(next)
 	case OpPurge:
 		return !ok || m.catchUpQueue(q.number, func() bool { return false })
 	case OpWork:

@@ -76,7 +76,7 @@ func (q *queue) retentionEndMs(x *message) int64 {
 	if q.rules < VisibleFirst {
 		return x.createdAtMs + q.retentionMs
 	}
-	return x.firstVisible() + q.retentionMs
+	return q.retentionEndAfter(x.firstVisible())
 }
 
 // gone reports whether retention has ended for x, even if the machine has not processed that expiry yet.
@@ -112,7 +112,7 @@ func (q *queue) afterRetention(x message, nowMs int64) message {
 	if x.state != StateFailed {
 		x = x.failed(endMs, FailedByExpiry)
 	}
-	x.firstVisibleMs = nowMs - (nowMs-endMs)%q.retentionMs
+	x.firstVisibleMs = max(nowMs-(nowMs-endMs)%q.retentionMs, q.raise.firstSavedMs())
 	return x
 }
 
@@ -169,7 +169,7 @@ func (q *queue) drainsAtMs(nowMs int64) int64 {
 			last = max(last, late.atMs)
 		}
 	}
-	atMs := last + q.retentionMs
+	atMs := q.retentionEndAfter(last)
 	var row [2]uint64
 	for leases := q.sheltered.Seek(table.Key{}); atMs <= nowMs; {
 		if _, ok := leases.Next(&row); !ok {

@@ -167,7 +167,7 @@ func (q *queue) deliveryStats(s *Stats, nowMs int64) {
 	s.Tenants, s.QuietSinceMs = uint64(q.tenants.len()), q.quietSinceMs(nowMs)
 	s.OldestActiveMs = earlier(visibleMs, earlier(due(q.pending.Min()), due(q.sheltered.Min())))
 	if first, ok := q.failedKept.Min(); ok && !q.settings.DeadLetterExpired {
-		s.FailedExpiresAtMs = first.atMs + q.retentionMs
+		s.FailedExpiresAtMs = q.retentionEndAfter(first.atMs)
 	}
 }
 

@@ -31,6 +31,7 @@ type queue struct {
 	late      timeline // waiting messages that are not untouched, ordered by the start of retention
 	lateCount int      // the number of messages in any state that may expire late
 	restart   Restart
+	raise     Raise
 	spared    int // the number of messages with [message.spared]
 	// soonest is the message number at which [queue.firstKeptFromCreation] resumes its search. No
 	// lower-numbered message in messages.others has a retention that starts at its creation.
@@ -185,6 +186,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.restart.pending() {
 		h = h.word(q.restart.digest())
+	}
+	if q.raise.pending() {
+		h = h.word(q.raise.digest())
 	}
 	if q.unackedSinceMs != 0 {
 		h = h.word(uint64(q.unackedSinceMs))

@@ -57,7 +57,7 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	if r := m.checkPatch(sp, c.Patch, q.settings); r.Code != CodeOK {
 		return r
 	}
-	if q.changesExpiry(next) {
+	if q.changesExpiry(next) && !q.raisesAtOnce(next) {
 		q.sweep(m.nowMs, never) // First apply the expiries that were due under the old setting.
 	}
 	if next.DedupWindowSeconds != q.settings.DedupWindowSeconds {
@@ -66,9 +66,9 @@ func (m *Machine) updateQueue(sp *spool, c *Command) Result {
 	if next.RecvRateLimit != q.settings.RecvRateLimit {
 		q.rateMicros = 0
 	}
+	q.setRetention(retentionMs(sp, &next), m.nowMs)
 	q.settings = next
 	q.writeMetadata(c)
-	q.retentionMs = retentionMs(sp, &next)
 	m.done(sp, q)
 	return Result{Queue: q.info()}
 }

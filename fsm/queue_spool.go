@@ -101,7 +101,7 @@ func (m *Machine) deleteSpool(sp *spool) Result {
 
 func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 	limited := sp.caps.MaxRetentionSeconds != caps.MaxRetentionSeconds
-	if limited {
+	if limited && !m.raisesLimitAtOnce(sp, caps.MaxRetentionSeconds) {
 		m.sweepSpool(sp, nil) // First apply the expiries that were due under the old limit.
 	}
 	sp.caps, sp.suspended = caps, suspended
@@ -111,7 +111,7 @@ func (m *Machine) setCaps(sp *spool, caps Caps, suspended bool) {
 	for _, number := range sp.queues.Values() {
 		q, _ := m.queues.Get(number)
 		q = m.own(q)
-		q.retentionMs = retentionMs(sp, &q.settings)
+		q.setRetention(retentionMs(sp, &q.settings), m.nowMs)
 		m.done(sp, q)
 	}
 }
@@ -144,9 +144,14 @@ func (c *Command) suspends(already bool) bool {
 }
 
 // spoolInfo applies a spool's overdue expiries and describes the spool. Applying the expiries changes sp,
-// so sp must not be shared with a read-only copy of the state (an [Image]).
+// so sp must not be shared with a read-only copy of the state (an [Image]). From log version [BoundedWork] on, the
+// usage can include expired messages if the command has just changed the limit on retention.
 func (m *Machine) spoolInfo(sp *spool) *SpoolInfo {
-	m.sweepSpool(sp, nil)
+	if m.finishDone(); m.rules >= BoundedWork {
+		m.catchUpSpool(sp, whenNoneIsLeft)
+	} else {
+		m.sweepSpool(sp, nil)
+	}
 	return sp.info()
 }
 

@@ -85,12 +85,14 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
 	q.unnamedGrantMs, q.schedule, q.lastSuspect, q.unackedSinceMs = r.UnnamedGrantMs, r.Schedule, r.LastSuspect, r.UnackedSinceMs
-	q.probation, q.restart = r.Probation, r.Restart
+	q.probation, q.restart, q.raise = r.Probation, r.Restart, r.Raise
 	q.setMetadata(r.Metadata)
 	if !q.trail.restore(&r.Trail, r.NextMessage) {
 		return fmt.Errorf("queue %d has an impossible trail", r.Number)
 	}
-	q.retentionMs = retentionMs(sp, &q.settings)
+	if q.retentionMs = retentionMs(sp, &q.settings); !q.raise.valid(q.retentionMs, b.m.nowMs) {
+		return fmt.Errorf("queue %d has an impossible raise of retention", r.Number)
+	}
 	for _, j := range r.Jobs {
 		if !j.valid() || q.jobs.find(j.ID) >= 0 || j.Status < JobRunning || j.Status > JobTargetGone || (j.Status == JobRunning) != (j.EndedAtMs == 0) {
 			return fmt.Errorf("job %q of queue %d is invalid", j.ID, r.Number)

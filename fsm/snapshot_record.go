@@ -50,6 +50,7 @@ type QueueRecord struct {
 	LastSuspect    uint64 // the number of the suspect that was leased last; see [Suspects]
 	Probation      Probation
 	Restart        Restart
+	Raise          Raise
 
 	Trail TrailRecord
 }

@@ -160,6 +160,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		dst = appendUvarints(appendBool(dst, known.Several), known.Change, uint64(known.Asked), uint64(known.AddressHash), uint64(known.LoneFromMs))
 		dst = appendUvarints(dst, uint64(q.Probation.SinceMs), uint64(q.Probation.Acks))
 		dst = appendRestart(dst, &q.Restart)
+		dst = appendUvarints(dst, uint64(q.Raise.AtMs), uint64(q.Raise.FormerMs))
 		for _, j := range q.Jobs {
 			dst = appendBool(dst, j.IncludeLater)
 		}
@@ -418,6 +419,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 		q.Schedule.Consumers = fsm.Consumers{Several: d.Bool(), Change: d.Uvarint(), Asked: d.Uint32(), AddressHash: d.Uint32(), LoneFromMs: d.Int63()}
 		q.Probation = fsm.Probation{SinceMs: d.Int63(), Acks: d.Uint32()}
 		q.Restart = d.restart()
+		q.Raise = fsm.Raise{AtMs: d.Int63(), FormerMs: d.Int63()}
 		for i := range q.Jobs {
 			q.Jobs[i].IncludeLater = d.Bool()
 		}

@@ -59,6 +59,10 @@ func update(fields fsm.Field, to fsm.Settings) fsm.Command {
 	return fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fields, To: to}}
 }
 
+func limitRetention(seconds uint32) fsm.Command {
+	return fsm.Command{Op: fsm.OpUpdateSpool, CapFields: fsm.FieldMaxRetention, Caps: fsm.Caps{MaxRetentionSeconds: seconds}}
+}
+
 func claim(op fsm.Op, key string) fsm.Command {
 	return fsm.Command{Op: op, Name: "c", Queue: "q", Key: fsm.FingerprintOf(key), Owner: fsm.Owner{1}, WindowSeconds: hour, LapseMs: 1000, MaxKeys: 1}
 }

@@ -104,6 +104,11 @@ func scenarios() []scenario {
 		{name: "change the retention", commands: always(
 			update(fsm.FieldRetention, fsm.Settings{RetentionSeconds: 60}), update(fsm.FieldRetention, fsm.Settings{RetentionSeconds: 4 * hour}),
 		)},
+		{name: "raise the retention twice", commands: always(
+			update(fsm.FieldRetention, fsm.Settings{RetentionSeconds: 2 * hour}), update(fsm.FieldRetention, fsm.Settings{RetentionSeconds: 4 * hour}),
+		)},
+		{name: "raise the retention", commands: always(update(fsm.FieldRetention, fsm.Settings{RetentionSeconds: 100 * hour}))},
+		{name: "lower and raise a spool's retention", commands: always(limitRetention(60), limitRetention(0))},
 		{name: "change other settings", commands: always(
 			deadLetters, update(fsm.FieldDedupWindow, fsm.Settings{}), update(fsm.FieldTenantConcurrency, fsm.Settings{TenantConcurrency: 1}),
 			fsm.Command{Op: fsm.OpUpdateThisQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}}},

@@ -36,7 +36,7 @@ export function findPage({ signal, query, refused, trouble }) {
     const found = items.length + publishes.length > 0;
     if (!found && exact.length === 1) return location.replace(exact[0]);
     set(summary, found ? `Found ${countOf(items, publishes)} for ${what} in spool ${spool.get()}.`
-      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A queue remembers keys only for its deduplication window.`);
+      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A queue remembers keys only for its deduplication window, and the search does not cover the keys of channels.`);
     say(history, ...publishes.map(publish => publishNotice(publish, items)), ...items.some(isGone) ? [timeline(items)] : []);
     const stored = items.filter(item => !isGone(item));
     rows(listing.body, stored, ({ queue, id }) => `${queue} ${id}`, row);

@@ -36,6 +36,6 @@ export const timeline = items => h('section', { class: 'panel timeline' }, h('h2
 export function publishNotice({ topic, id }, items) {
   const stored = items.filter(item => item.publishId === id && !isGone(item)).length;
   return notice('info', null, 'Topic ', h('a', { href: pageOfTopic(topic) }, topic), ` accepted publish ${id}. `,
-    stored ? `${plural(stored, 'copy is', 'copies are')} still stored. Finished copies are not listed.`
-      : 'No copy is stored: all have finished, or no subscription matched. To learn how a copy ended, search for its own ID or stable ID.');
+    stored ? `${plural(stored, 'copy is', 'copies are')} still stored. Copies that were acked, discarded or expired are not listed.`
+      : 'No copy is stored. Its copies may have been acked, discarded or expired, or no subscription matched. To learn how a copy ended, search for its own ID or stable ID.');
 }

@@ -350,7 +350,10 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "replaced-quorum-retires", Breaks: "a node without a leader retires for a restored node, although its quorum is intact",
 	Rules: []string{"restart"},
-	Edits: []Edit{{"cluster/internal/meeting/retire.go", "remaining > len(v.Voters)/2", disabled}},
+	Edits: []Edit{
+		{"cluster/internal/meeting/retire.go", "v.HasLeader || v.keepsAQuorumWithout(len(v.absentVoters()))", "v.HasLeader"},
+		{"cluster/internal/meeting/retire.go", "if v.keepsAQuorumWithout(countNames(replacements)) {", "if replacements = successors; len(replacements) == 0 {"},
+	},
 }, {
 	Name: "replay-discloses-other-leases", Breaks: "a repeated receive also returns the leases of other receive keys",
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"exclusive"},

@@ -79,7 +79,7 @@ func search(ctx context.Context, api *client.Client, l client.Lookup, follow boo
 	return trail, err
 }
 
-const noSuchMessage = "no such message in this spool; a deduplication key can be found only within its queue's window"
+const noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its queue's window, and does not cover the keys of channels"
 
 func printFound(c *cobra.Command, found []client.Found, wide bool) error {
 	if len(found) == 0 {
@@ -155,10 +155,10 @@ func describePublish(p client.FoundPublish, items []client.Found) string {
 		}
 	}
 	if stored == 0 {
-		return fmt.Sprintf("topic %s accepted publish %s, but no copy is stored: all have finished, or no subscription matched. "+
+		return fmt.Sprintf("topic %s accepted publish %s, but no copy is stored. Its copies may have been acked, discarded or expired, or no subscription matched. "+
 			"To learn how a copy ended, search for its own ID or stable ID", p.Topic, p.ID)
 	}
-	return fmt.Sprintf("topic %s accepted publish %s; copies still stored: %d. Finished copies are not listed", p.Topic, p.ID, stored)
+	return fmt.Sprintf("topic %s accepted publish %s; copies still stored: %d. Copies that were acked, discarded or expired are not listed", p.Topic, p.ID, stored)
 }
 
 // describeStep says what became of a message in one queue.

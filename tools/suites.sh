@@ -146,11 +146,15 @@ applications) ## 10,000 orders through an outbox and an inbox, 100,000 coalescin
 django) ## The task backend on Django 6, with Django's own task API and with the backport
   export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft DJANGO_SETTINGS_MODULE=settings
   go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY"
-  need python3.12 -- sh -ec 'python3.12 -m venv --clear out/django && . out/django/bin/activate
-    pip install -q --disable-pip-version-check ./clients/python Django==6.0.11 django-tasks==0.12.0
-    cd clients/python/tests/django_project
-    python -B -m django test shop.tests "$@"
-    BACKPORT=1 python -B -m django test shop.tests "$@"' sh "$@"
+  python=$(need python3.12) venv=$PWD/out/django
+  [ -n "$python" ] || exit 0
+  "$python" -m venv --clear "$venv"
+  cd clients/python/tests/django_project
+  for version in 6.0.11 6.1.4; do
+    "$venv/bin/pip" install -q --disable-pip-version-check ../.. "Django==$version" django-tasks==0.12.0
+    "$venv/bin/python" -B -m django test shop.tests "$@"
+    BACKPORT=1 "$venv/bin/python" -B -m django test shop.tests "$@"
+  done
   ;;
 kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail
   long_test . ./cmd/spoolraft -timeout 0 -run '^TestKafka$' -soak "${SOAK:-5m}" "$@" ;;

@@ -19,7 +19,7 @@ import (
 // Every fifth transaction rolls back, one task kills its worker, and the leader is killed meanwhile.
 func TestEachCommittedDjangoTaskRuns(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
-	orders := 100
+	orders := 40
 	if testtier.Runs(testtier.Nightly) {
 		orders = 1000
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -273,13 +274,18 @@ func TestDiskFailsAtStart(t *testing.T) {
 		if d := (storage.DiskError{}); !errors.As(err, &d) || strings.Contains(err.Error(), "empty") || !strings.Contains(err.Error(), "log.db") {
 			t.Errorf("it says %v", err)
 		}
-		// The I/O error must also be reported as such if Raft is the first to encounter it.
+		// The I/O error must also be reported as such if Raft is the first to encounter it, when it replays the log.
 		cfg = alone(dir, storage.Bolt)
 		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore { return &failingLater{LogStore: s} }
 		n, err = Start(t.Context(), cfg)
-		if err == nil {
-			n.Shutdown(t.Context())
-			t.Fatal("it started")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Shutdown(within(t))
+		select {
+		case err = <-n.Failed():
+		case <-within(t).Done():
+			t.Fatal("it keeps running")
 		}
 		if d := (storage.DiskError{}); !errors.As(err, &d) {
 			t.Errorf("it says %v", err)
@@ -287,16 +293,14 @@ func TestDiskFailsAtStart(t *testing.T) {
 	})
 }
 
-// failingLater is a log store whose reads fail after the first.
+// failingLater is a log store that can read each entry only once.
 type failingLater struct {
 	storage.LogStore
-	reads atomic.Int64
+	read sync.Map
 }
 
 func (f *failingLater) GetLog(index uint64, l *raft.Log) error {
-	first, _ := f.FirstIndex()
-	last, _ := f.LastIndex()
-	if f.reads.Add(1) > int64(last-first+1) {
+	if _, again := f.read.LoadOrStore(index, true); again {
 		return syscall.EIO
 	}
 	return f.LogStore.GetLog(index, l)

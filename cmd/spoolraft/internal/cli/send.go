@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
@@ -139,6 +141,9 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		m.Payload = payload
 		hashKey(&m)
 		sent, err := to.send(api, c.Context(), args[0], m)
+		if m.Delay > fsm.MaxDelaySeconds*time.Second {
+			err = reword(err, http.StatusBadRequest, "", "nothing was sent, because --delay can be a week at most. To wait longer, use --deliver-at")
+		}
 		if err != nil {
 			return adviseSend(err, m.Key+m.KeyHash != "")
 		}

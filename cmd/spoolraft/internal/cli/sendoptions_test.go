@@ -25,6 +25,7 @@ func TestMistakenTimesAndPrioritiesSendNothing(t *testing.T) {
 	} {
 		s.exits(ExitUsage, says, "", "send q x "+flags)
 	}
+	s.exits(ExitRefused, "use --deliver-at", "", "send q x --delay 30d")
 	s.exits(ExitUsage, "in each item", `{"payload": "x"}`, "send q --batch --priority 1")
 	s.exits(ExitUsage, "--priority", "", "schedule put s --every 1h --queue q --priority 10")
 	s.holds("q")

@@ -101,11 +101,15 @@ var sized = map[string]func(n int) request{
 		r.headers = []string{"X-Filler", strings.Repeat("x", n-others)}
 		return r
 	},
-	"Messages per send batch":           func(n int) request { return post(queuePath+"/send-batch", `{"items":`+array(n, `{"payload":"x"}`)+`}`) },
-	"`max` of a batch receive":          func(n int) request { return post(fmt.Sprint(queuePath, "/recv-batch?max=", n), "") },
-	"Deduplication key":                 func(n int) request { return post(sendPath, "x", "Spooler-Dedup-String", strings.Repeat("k", n)) },
-	"Spool or queue name":               func(n int) request { return put("/v1/spools/default/queues/"+strings.Repeat("q", n), "") },
-	"`delaySeconds`":                    func(n int) request { return post(sendPath, "x", "Spooler-Delay-Seconds", strconv.Itoa(n)) },
+	"Messages per send batch":  func(n int) request { return post(queuePath+"/send-batch", `{"items":`+array(n, `{"payload":"x"}`)+`}`) },
+	"`max` of a batch receive": func(n int) request { return post(fmt.Sprint(queuePath, "/recv-batch?max=", n), "") },
+	"Deduplication key":        func(n int) request { return post(sendPath, "x", "Spooler-Dedup-String", strings.Repeat("k", n)) },
+	"Spool or queue name":      func(n int) request { return put("/v1/spools/default/queues/"+strings.Repeat("q", n), "") },
+	"`delaySeconds`":           func(n int) request { return post(sendPath, "x", "Spooler-Delay-Seconds", strconv.Itoa(n)) },
+	"`priority`":               func(n int) request { return post(sendPath, "x", "Spooler-Priority", strconv.Itoa(n)) },
+	"`deliverAt`": func(days int) request {
+		return post(sendPath, "x", "Spooler-Deliver-At", time.Now().UTC().AddDate(0, 0, days).Format(time.RFC3339))
+	},
 	"`waitSeconds`":                     func(n int) request { return post(fmt.Sprint(queuePath, "/recv?waitSeconds=", n), "") },
 	"`match` of a listing":              func(n int) request { return get("/v1/spools?match=" + strings.Repeat("a", n)) },
 	"`limit` of a listing":              func(n int) request { return get(fmt.Sprint("/v1/spools?limit=", n)) },

@@ -351,8 +351,8 @@ var ServerBugs = []Bug{{
 	Name: "replaced-quorum-retires", Breaks: "a node without a leader retires for a restored node, although its quorum is intact",
 	Rules: []string{"restart"},
 	Edits: []Edit{
-		{"cluster/internal/meeting/retire.go", "v.HasLeader || v.keepsAQuorumWithout(len(v.absentVoters()))", "v.HasLeader"},
-		{"cluster/internal/meeting/retire.go", "if v.keepsAQuorumWithout(countNames(replacements)) {", "if replacements = successors; len(replacements) == 0 {"},
+		{"cluster/internal/meeting/retire.go", "v.keepsAQuorumWithout(len(v.absentVoters()))", disabled},
+		{"cluster/internal/meeting/retire.go", "if v.keepsAQuorumWithout(countNames(replacements)) {", "if BUG { return successors[0].ID() }; OLD"},
 	},
 }, {
 	Name: "replay-discloses-other-leases", Breaks: "a repeated receive also returns the leases of other receive keys",

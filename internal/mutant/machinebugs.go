@@ -110,7 +110,7 @@ var MachineBugs = []Bug{
 	{Name: "copy-for-an-excluded-queue", Test: topics, Says: "Targets is", Edits: []Edit{{"fsm/topic_publish.go", "c.excludes(s) {\n\t\t\ts.Filtered++", disabled}}},
 	{Name: "rejected-publish-claims-its-key", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/send.go", "copies, r = m.checkCopies(q, c); r.Code != CodeOK {", "OLD if BUG && c.Keyed { q.remember(dedupClaim{key: c.Key, message: 1, atMs: m.nowMs}) }"}}},
 	{Name: "unsubscribing-forgets-the-keys", Test: topics, Says: "Topics.DedupKeys is", Edits: []Edit{{"fsm/topic_subscription.go", "t.subscriptions = slices.Delete(t.subscriptions, i, i+1)", "OLD; if BUG { q.clearKeys() }"}}},
-	{Name: "changed-filter-keeps-its-revision", Test: topics, Says: "Topics.FilterRevision is", Edits: []Edit{{"fsm/topic_subscription.go", "next.Filter != was.Filter", "OLD && (!BUG || was.Filter == \"\" || next.Filter == \"\")"}}},
+	{Name: "changed-filter-keeps-its-revision", Test: topics, Says: "Code is 56", Edits: []Edit{{"fsm/topic_subscription.go", "next.Filter != was.Filter", "OLD && (!BUG || was.Filter == \"\" || next.Filter == \"\")"}}},
 	{Name: "stale-item-published", Test: topics, Says: "Code is 0, not 56", Edits: []Edit{{"fsm/topic_publish.go", "s.route().Filters != t.filterVersion()", disabled}}},
 	{Name: "copies-out-of-order", Test: topics, Says: "Publication.ID.Message is", Edits: []Edit{{"fsm/topic_publish.go", "q = m.own(q)", "OLD; if BUG && len(targets) > 0 && number > 1 { number, shares = number^1, false }"}}},
 	{Name: "receipt-depends-on-the-route", Test: topics, Says: "Code is 20, not 1\n", Edits: []Edit{{"fsm/settle_receipts.go", "request.Route = nil", unless}}},

@@ -81,19 +81,18 @@ var (
 	lazy     = system.Setting{Lazy: true}
 	roomy    = system.Setting{Memory: "2GiB"}
 	tight    = system.Setting{Memory: "512MiB"}
-	small    = system.Setting{Memory: "256MiB"}
 )
 
 // The chart shows these trials and their fills. Their backlogs exceed spoolraft's memory.
 var (
-	batch1k  = trial{Setting: small, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000}
-	batch16k = trial{Setting: small, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 3000}
+	batch1k  = trial{Setting: tight, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 10_000}
+	batch16k = trial{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 10_000}
 )
 
 var rows = []row{
 	{"batch1k", []trial{batch1k}},
 	{"batch16k", []trial{batch16k}},
-	{"batch1k-random", []trial{{Setting: small, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 3000}}},
+	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 10_000}}},
 	{"jobs", []trial{{Setting: roomy, workload: jobs, size: smallPayload, clients: 64, rate: 500, idle: 2000}}},
 	// In 30 seconds, this sends about as many incompressible bytes as a node has memory, which forces snapshots and spills.
 	{"paced", []trial{{Setting: tight, workload: paced, size: 16 << 10, clients: 32, batch: 10, rate: 1000}}},

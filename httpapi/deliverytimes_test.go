@@ -58,7 +58,7 @@ func TestMistakesInADeliveryTimeAreExplained(t *testing.T) {
 		for says, item := range map[string]sentItem{
 			"ten years":     {deliverAt: inTenYears.AddDate(0, 0, 3), group: "g"},
 			"1970":          {deliverAt: time.UnixMilli(1803891600), group: "g"},
-			"both a delay":  {deliverAt: inTenYears, delay: 1, group: "g"},
+			"both a delay":  {deliverAt: time.Now().Add(time.Hour), delay: 1, group: "g"},
 			"use deliverAt": {delay: 3_600_000, group: "g"},
 		} {
 			got := c.send(t, s, "", item, sentItem{group: "g"})

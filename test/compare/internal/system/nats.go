@@ -148,7 +148,8 @@ func (c jetStream) Worker(ctx context.Context, q Queue, node int, handle func([]
 	if err != nil {
 		return nil, err
 	}
-	messages, err := consumer.Messages(jetstream.PullMaxMessages(WorkerSlots))
+	// A worker that misses the heartbeats of its pull request makes a new one, instead of failing.
+	messages, err := consumer.Messages(jetstream.PullMaxMessages(WorkerSlots), jetstream.WithMessagesErrOnMissingHeartbeat(false))
 	if err != nil {
 		return nil, err
 	}

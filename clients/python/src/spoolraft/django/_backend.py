@@ -49,6 +49,7 @@ class Backend(BaseTaskBackend):
 
     def __init__(self, alias: str, params: Mapping[str, Any]) -> None:
         super().__init__(alias, params)
+        self._misplaced = [name for name in OPTIONS if name in params]
         self._retries: int = self.options.get("RETRIES", 0)
         self._keep_results: timedelta = self.options.get("KEEP_RESULTS") or timedelta(0)
         self.supports_get_result = bool(self._keep_results)
@@ -64,6 +65,8 @@ class Backend(BaseTaskBackend):
                 yield f"The queue name {queue!r} is invalid. Use up to 128 of A-Z, a-z, 0-9, _, : and -."
             elif queue in (DEAD_LETTERS, RESULTS):
                 yield f"The backend itself uses the queue {queue!r}. Choose another name."
+        for name in self._misplaced:
+            yield f"{name} has no effect here. Move it into OPTIONS."
         for name in sorted(set(self.options).difference(OPTIONS)):
             yield f"The option {name!r} is unknown. Use one of: {', '.join(OPTIONS)}."
         if type(self._retries) is not int or self._retries < 0:

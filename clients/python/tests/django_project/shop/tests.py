@@ -256,6 +256,7 @@ class BackendTest(TransactionTestCase):
             (configured(queues=()), "must name every queue"),
             (configured(queues=("tasks-dead",)), "Choose another name"),
             (configured(RETRY=1), "'RETRY' is unknown"),
+            (override_settings(TASKS={"default": {**settings.TASKS["default"], "RETRIES": 3}}), "Move it into OPTIONS"),
             (configured(RETRIES="3"), "RETRIES must be an int"),
             (configured(KEEP_RESULTS=3600), "must be a positive timedelta"),
         ]:

@@ -41,6 +41,7 @@ class Command(BaseCommand):
             workers = [Worker(backend.client, queue, backend.handle, **limits) for queue in queues]
             if backend.supports_get_result:  # a result comes due when it is time to remove it
                 workers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
+            self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()

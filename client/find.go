@@ -49,12 +49,16 @@ type Trail struct {
 	Items []Found `json:"items"`
 	// Publishes has the publishes with the id or key. Items has only those of their copies that are still stored.
 	Publishes []FoundPublish `json:"publishes,omitempty"`
+	// LostCopies has the copies of those publishes that were discarded, expired or replaced.
+	LostCopies []Found `json:"lostCopies,omitempty"`
+	// OtherCopiesAcked is true if every copy that is in neither list was acked. Otherwise the server cannot tell.
+	OtherCopiesAcked bool `json:"otherCopiesAcked,omitempty"`
 }
 
 // Lookup says what [Client.FindTrail] searches for. Set exactly one field.
 type Lookup struct {
 	ID      string // a message id, a stable id or a publish id
-	Key     string // a deduplication key of a queue or topic, which can be found until its window ends
+	Key     string // a deduplication key of a queue, topic or channel, which can be found until its window ends
 	KeyHash string // see [Message.KeyHash]
 }
 

@@ -130,7 +130,8 @@ type Counts struct {
 	// has a tenant.
 	QuietSince time.Time `json:"quietSince,omitzero"`
 
-	UnackedSeconds int64 `json:"unackedSeconds,omitempty"` // how long the queue has kept delivering without an ack
+	UnackedSeconds   int64 `json:"unackedSeconds,omitempty"`   // how long the queue has kept delivering without an ack
+	PostponedSeconds int64 `json:"postponedSeconds,omitempty"` // by how much sends have postponed a debounced group that does not get to run
 }
 
 // QueueStats is a queue with its [Stats].

@@ -129,7 +129,7 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 		return
 	}
 	if x, ok := ch.claims.byKey.Get(channelClaim{key: q.Key}); ok && nowMs < x.endMs() {
-		a.Claim = &ClaimInfo{Owner: x.owner, Settled: x.settled, LapsesInMs: max(0, x.lapsesAtMs-nowMs)}
+		a.Claim = &ClaimInfo{Owner: x.owner, Settled: x.settled(), LapsesInMs: max(0, x.lapsesAtMs-nowMs)}
 	}
 	if d, ok := m.keyStores.Get(q.Name); ok {
 		a.Documents = []DocumentInfo{d.info()}
@@ -144,7 +144,7 @@ func (m *Machine) settleClaim(c *Command) Result {
 		return Result{Code: CodeDocumentNotFound}
 	}
 	x, held := ch.claims.heldBy(c, m.nowMs)
-	if held && !x.settled {
+	if held && !x.settled() {
 		ch.claims.settle(x, cmp.Or(c.SettledAs, c.Owner), windowEndMs(c, m.nowMs))
 	}
 	m.doneChannel(ch)
@@ -162,7 +162,7 @@ func (m *Machine) releaseClaim(c *Command) Result {
 		return Result{Code: CodeDocumentNotFound}
 	}
 	x, held := ch.claims.heldBy(c, m.nowMs)
-	held = held && !x.settled
+	held = held && !x.settled()
 	if held {
 		ch.claims.remove(x)
 		ch.claims.totals.Released++
@@ -208,6 +208,9 @@ func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	m.done(sp, q)
 	if c.WindowSeconds > 0 {
 		x := channelClaim{key: c.Key, owner: c.Owner, claimedAtMs: m.nowMs}
+		if m.rules >= WiderSearches {
+			x.stored = r.ID
+		}
 		ch.claims.take(x)
 		ch.claims.settle(x, c.Owner, windowEndMs(c, m.nowMs))
 	}

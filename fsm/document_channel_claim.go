@@ -49,8 +49,10 @@ type channelClaim struct {
 	claimedAtMs  int64
 	lapsesAtMs   int64 // when other owners may take the key; 0 once the key is marked as processed
 	windowEndsMs int64
-	settled      bool
+	stored       MessageID // the message or publish that was stored together with the claim, from log version [WiderSearches] on
 }
+
+func (x channelClaim) settled() bool { return x.lapsesAtMs == 0 }
 
 // endMs returns the time at which the machine forgets this claim on a deduplication key. Other owners may
 // take the key from lapsesAtMs on, but the claim is kept until its deduplication window ends. As long as
@@ -60,8 +62,11 @@ func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
 func (x channelClaim) digest() uint64 {
 	h := digest(6).text(string(x.key[:])).text(string(x.owner[:])).
 		word(uint64(x.claimedAtMs)).word(uint64(x.lapsesAtMs)).word(uint64(x.windowEndsMs))
-	if x.settled {
+	if x.settled() {
 		h = h.word(1)
+	}
+	if x.stored != (MessageID{}) {
+		h = h.word(x.stored.Queue).word(x.stored.Message)
 	}
 	return uint64(h)
 }
@@ -129,7 +134,7 @@ func (s *channelClaims) firstEndMs() int64 {
 func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	x, known := s.live(c.Key, nowMs)
 	switch {
-	case known && x.settled:
+	case known && x.settled():
 		return Result{Code: CodeDuplicate}
 	case known && x.owner != c.Owner && nowMs < x.lapsesAtMs:
 		return Result{Code: CodeClaimInFlight, RetryAfterMs: x.lapsesAtMs - nowMs}
@@ -147,12 +152,12 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 // would not grow the state. A claim reserves a key for one delivery.
 //
 // While the claim is remembered (see [channelClaim.endMs]), has reports true if the key is marked as
-// processed (x.settled), or if the claim has not yet timed out at lapsesAtMs. After that timeout, it
+// processed (x.settled()), or if the claim has not yet timed out at lapsesAtMs. After that timeout, it
 // reports true only for an OpClaim, which just replaces the claim. An OpClaimAndSend or OpMarkAndSend
 // would take over the claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
-	return known && nowMs < x.endMs() && (x.settled || c.Op == OpClaim || nowMs < x.lapsesAtMs)
+	return known && nowMs < x.endMs() && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
 // take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of
@@ -173,7 +178,7 @@ func (s *channelClaims) take(x channelClaim) {
 
 func (s *channelClaims) settle(x channelClaim, as Owner, windowEndsMs int64) {
 	s.remove(x)
-	x.owner, x.settled, x.lapsesAtMs, x.windowEndsMs = as, true, 0, windowEndsMs
+	x.owner, x.lapsesAtMs, x.windowEndsMs = as, 0, windowEndsMs
 	s.insert(x)
 	s.totals.Settled++
 }
@@ -200,7 +205,7 @@ func (s *channelClaims) live(key Fingerprint, nowMs int64) (channelClaim, bool) 
 // had marked the key as processed.
 func (s *channelClaims) forget(x channelClaim) {
 	s.remove(x)
-	if !x.settled {
+	if !x.settled() {
 		s.totals.Lapsed++
 	}
 }
@@ -228,7 +233,7 @@ func (s *channelClaims) insert(x channelClaim) {
 	s.byKey.Set(x)
 	s.byEnd.Set(claimEnd{x.endMs(), x.key})
 	s.content += x.digest()
-	if !x.settled {
+	if !x.settled() {
 		s.open++
 	}
 }
@@ -237,7 +242,7 @@ func (s *channelClaims) remove(x channelClaim) {
 	s.byKey.Delete(x)
 	s.byEnd.Delete(claimEnd{x.endMs(), x.key})
 	s.content -= x.digest()
-	if !x.settled {
+	if !x.settled() {
 		s.open--
 	}
 }

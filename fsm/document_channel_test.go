@@ -417,3 +417,24 @@ func TestARejectedClaimNamesItsHolderSinceVersion27(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchFindsWhatAChannelStoredUnderAKey(t *testing.T) {
+	r := newChannelRig(t)
+	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
+	r.create("q", nil)
+	r.ok(fsm.Command{Op: fsm.OpCreateSpool, Spool: "other"})
+	sent := r.ok(by(alice, fsm.OpClaimAndSend))
+	r.throughSnapshot()
+	search := func(spool string) []fsm.Found {
+		return r.m.Read(r.nowMs, fsm.Query{Kind: fsm.QueryFindKey, Spool: spool, Key: fsm.FingerprintOf("k"), Limit: 10}).FromChannels
+	}
+	if found := search(fsm.DefaultSpool); len(found) != 1 || found[0].ID != sent.ID || found[0].KeyFreeAtMs != r.nowMs+windowMs {
+		t.Errorf("the search finds %+v", found)
+	}
+	if found := search("other"); len(found) > 0 {
+		t.Errorf("another spool sees %+v", found)
+	}
+	if r.nowMs += windowMs; len(search(fsm.DefaultSpool)) > 0 {
+		t.Error("the key is found after its window")
+	}
+}

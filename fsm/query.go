@@ -88,6 +88,10 @@ type Stats struct {
 	// messages are gone or failed. A sum over queues has the maximum.
 	UnackedMs int64 `json:",omitempty"`
 
+	// These are set only for a coalescing queue, and not in a sum over queues.
+	Ungrouped uint64     `json:",omitempty"` // the stored messages without a group
+	Starving  Starvation `json:",omitzero"`
+
 	// WaitingConsumers counts long polls. Long polls are not replicated, so the leader fills in this field.
 	WaitingConsumers uint64 `json:",omitempty"`
 }
@@ -171,9 +175,9 @@ const (
 	QueryTenants QueryKind = 17 // Queue, Name ("" for all tenants), Largest, Limit, After -> Tenants, More
 
 	// QueryTrail lists the places of each message, from the given id to the one where it is stored or has ended.
-	// For the id of a publish, it lists the stored copies.
+	// For the id of a publish, it lists the stored copies, and says what became of the others.
 	// If that takes a scan of the spool and Scan is not set, it only sets More.
-	QueryTrail QueryKind = 18 // IDs, Stable, Scan -> Found, More
+	QueryTrail QueryKind = 18 // IDs, Stable, Scan -> Found, LostCopies, OtherCopiesAcked, More
 
 	lastQuery = QueryTrail
 )
@@ -280,6 +284,11 @@ type Answer struct {
 	Tenants      []TenantInfo   `json:",omitempty"`
 	Publishes    []FoundPublish `json:",omitempty"` // on the first page, from log version [Trails] on
 	Rules        Version        `json:",omitempty"` // the adopted log version; set by QuerySpool, from log version [WholeSpools] on
+
+	// These are set from log version [WiderSearches] on.
+	FromChannels     []Found `json:",omitempty"` // on the first page of QueryFindKey: what channels have stored under the key
+	LostCopies       []Found `json:",omitempty"` // the copies of the publishes that were discarded, expired or replaced
+	OtherCopiesAcked bool    `json:",omitempty"` // Found and LostCopies have every copy of the publishes that was not acked
 
 	placed *Placed // the payload's location, if it is not loaded
 }

@@ -9,7 +9,7 @@ type Found struct {
 	Ended       Ended `json:",omitzero"`  // set by [QueryTrail] if the message is gone
 }
 
-// FoundPublish is a publish that has a deduplication key. [QueryTrail] finds its stored copies.
+// FoundPublish is a publish that has a deduplication key. [QueryTrail] finds its copies.
 type FoundPublish struct {
 	Topic       string
 	ID          MessageID
@@ -35,6 +35,7 @@ func (m *Machine) findKey(nowMs int64, query *Query, a *Answer) {
 	sp, _ := m.spools.Get(query.Spool)
 	if query.After == "" && m.rules >= Trails {
 		a.Publishes = m.findPublishes(sp, query.Key, nowMs)
+		m.findChannelKey(nowMs, query, a)
 	}
 	looks, last := 0, ""
 	sp.queues.Ascend(query.After, func(name string, number uint64) bool {
@@ -48,15 +49,7 @@ func (m *Machine) findKey(nowMs int64, query *Query, a *Answer) {
 		}
 		looks, last = looks+1, name
 		if c, ok := q.remembered(query.Key, nowMs); ok {
-			f := q.found(c.message, nowMs)
-			f.KeyFreeAtMs = c.atMs + q.windowMs()
-			if f.State == AnyState {
-				f.CreatedAtMs = c.atMs
-			}
-			if m.rules >= Trails && c.message >= q.ids.From {
-				f.StableID = q.ids.Of(f.ID)
-			}
-			a.Found = append(a.Found, f)
+			a.Found = append(a.Found, q.foundByKey(c.message, c.atMs, c.atMs+q.windowMs(), nowMs))
 		}
 		return true
 	})
@@ -71,6 +64,34 @@ func (m *Machine) findPublishes(sp *spool, key Fingerprint, nowMs int64) (found 
 		return true
 	})
 	return found
+}
+
+// findChannelKey adds the messages and publishes that channels have stored in the spool under the key.
+func (m *Machine) findChannelKey(nowMs int64, query *Query, a *Answer) {
+	m.channels.Scan(func(_ string, ch *channel) bool {
+		x, claimed := ch.claims.byKey.Get(channelClaim{key: query.Key})
+		q, exists := m.queues.Get(x.stored.Queue)
+		switch {
+		case !claimed || x.endMs() <= nowMs || !exists || q.spool != query.Spool || q.drained(nowMs):
+		case q.topic != nil:
+			a.Publishes = append(a.Publishes, FoundPublish{q.name, x.stored, x.claimedAtMs, x.endMs()})
+		default:
+			a.FromChannels = append(a.FromChannels, q.foundByKey(x.stored.Message, x.claimedAtMs, x.endMs(), nowMs))
+		}
+		return true
+	})
+}
+
+func (q *queue) foundByKey(number uint64, sentAtMs, keyFreeAtMs, nowMs int64) Found {
+	f := q.found(number, nowMs)
+	f.KeyFreeAtMs = keyFreeAtMs
+	if f.State == AnyState {
+		f.CreatedAtMs = sentAtMs
+	}
+	if q.rules >= Trails && number >= q.ids.From {
+		f.StableID = q.ids.Of(f.ID)
+	}
+	return f
 }
 
 func (q *queue) found(number uint64, nowMs int64) Found {

@@ -148,6 +148,9 @@ func (q *queue) stats(nowMs int64) Stats {
 	if q.unackedSinceMs != 0 && s.Total > s.Failed {
 		s.UnackedMs = max(0, q.lastReceiveMs-max(q.unackedSinceMs, s.OldestMs))
 	}
+	if q.coalesces() {
+		s.Ungrouped, s.Starving = s.Total-uint64(q.groups.members.count), q.starvation(nowMs)
+	}
 	return s
 }
 

@@ -25,6 +25,7 @@ type search struct {
 	query *Query
 	nowMs int64
 
+	ids       []MessageID       // what the query asks for, as ordinary ids
 	paths     [][]Found         // the places of each message
 	lost      map[MessageID]int // the index in paths, by the known ids of a message whose trail breaks off
 	publishes map[MessageID]bool
@@ -39,6 +40,7 @@ func (m *Machine) search(nowMs int64, query *Query, a *Answer) {
 		if _, isMessage := s.queueOf(id); !isMessage {
 			s.publishes[id] = true
 		}
+		s.ids = append(s.ids, id)
 		s.follow(id)
 	}
 	if a.More = len(s.lost) > 0 && !query.Scan; a.More {
@@ -52,6 +54,30 @@ func (m *Machine) search(nowMs int64, query *Query, a *Answer) {
 		a.Found = append(a.Found, path...)
 	}
 	a.Found = append(a.Found, copies...)
+	a.LostCopies, a.OtherCopiesAcked = s.fates()
+}
+
+// fates returns the lost copies of the publishes, and whether there was a publish and no loss can be missing.
+func (s *search) fates() (lost []Found, complete bool) {
+	sp, _ := s.m.spools.Get(s.query.Spool)
+	known, unknown := false, false
+	for _, id := range s.ids {
+		if !s.publishes[id] {
+			continue
+		}
+		for _, number := range sp.queues.Values() {
+			if q, _ := s.m.queues.Get(number); !q.drained(s.nowMs) {
+				lost = append(lost, q.lostCopiesOf(id)...)
+			}
+		}
+		t, ok := s.m.queues.Get(id.Queue)
+		if ok && t.topic != nil && t.spool == s.query.Spool && t.issued(id.Message) && t.knowsFates(id.Message) {
+			known = true
+		} else {
+			unknown = true
+		}
+	}
+	return lost, known && !unknown
 }
 
 // queueOf returns the queue of the spool that has issued an id.

@@ -54,6 +54,9 @@ type queue struct {
 	keyed   keyedLeases
 	trail   trail
 
+	lostCopies trail // see topic_fate.go
+	watch      Watch
+
 	ranked      ranking // the waiting messages that have a priority and no group
 	prioritized int     // the number of messages in any state that have a priority
 
@@ -115,7 +118,8 @@ func (m *Machine) newQueue(number uint64, spool, name string, createdAtMs int64)
 		state:       QueueActive,
 		nextMessage: 1,
 		ids:         IDSpace{Offset: m.idOffset},
-		trail:       trail{rows: table.New[[8]uint64, struct{}](m.epoch)},
+		trail:       newTrail(m.epoch),
+		lostCopies:  newTrail(m.epoch),
 		counted:     queueCounts{dueMs: never},
 	}
 	q.clearMessages()
@@ -153,6 +157,7 @@ func (q *queue) fork(epoch uint64) *queue {
 	c.pending, c.failures, c.failedKept = q.pending.fork(epoch), q.failures.fork(epoch), q.failedKept.fork(epoch)
 	c.exhausted, c.keptIDs = q.exhausted.fork(epoch), q.keptIDs.Fork(epoch)
 	c.copies, c.topic, c.trail = q.copies.Fork(epoch), q.topic.fork(), q.trail.fork(epoch)
+	c.lostCopies = q.lostCopies.fork(epoch)
 	c.groups, c.tenants, c.keyed = q.groups.fork(epoch), q.tenants.fork(epoch), q.keyed.fork()
 	c.claims, c.invocations = q.claims.fork(epoch == imageEpoch), q.invocations.fork(epoch == imageEpoch)
 	return &c
@@ -195,6 +200,12 @@ func (q *queue) digest() uint64 {
 	}
 	if q.rules >= Trails {
 		h = h.word(q.trail.content).word(q.trail.since).word(q.trail.completeFrom).word(t.Replaced).word(t.Ungrouped)
+	}
+	if q.watch != (Watch{}) {
+		h = h.word(q.watch.Message).word(uint64(q.watch.FirstDueMs))
+	}
+	if q.lostCopies.rows.Len() > 0 {
+		h = h.word(q.lostCopies.content)
 	}
 	if q.ids.From > 0 {
 		h = h.word(q.ids.From)
@@ -299,7 +310,8 @@ func (q *queue) removeOutsideGroups(number uint64, x message, d departure) {
 	}
 	q.unindex(number, x)
 	q.messages.remove(number, x)
-	if c := q.removeCopy(number); !c.shares {
+	c := q.removeCopy(number)
+	if q.noteCopyEnding(number, c, d); !c.shares {
 		q.payloads.remove(number, x.payload, q.messages.has)
 	}
 	q.removeOrigin(number)

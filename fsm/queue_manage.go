@@ -106,10 +106,14 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueNotFound}
 	case c.UID != "" && c.UID != q.uid:
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
-	case c.Drain:
+	}
+	if q.copies.Len() > 0 || q.lostCopies.rows.Len() > 0 {
+		m.forgetFates(sp)
+	}
+	if c.Drain {
 		q.state = QueueDraining
 		m.done(sp, q)
-	default:
+	} else {
 		m.dropQueue(sp, q)
 	}
 	return Result{}
@@ -131,6 +135,9 @@ func (m *Machine) purge(sp *spool, c *Command) Result {
 	q.totals.Discarded += uint64(q.messages.len())
 	if q.rules >= Trails && q.messages.len() > 0 {
 		q.trail.completeFrom = q.nextMessage
+	}
+	if q.copies.Len() > 0 {
+		m.forgetFates(sp)
 	}
 	q.clearMessages()
 	m.done(sp, q)

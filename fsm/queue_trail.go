@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/spoolraft/spoolraft/fsm/internal/table"
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm/internal/table"
+)
 
 // Ending says how a message left a queue. The numeric values are part of the snapshot format.
 type Ending uint8
@@ -17,6 +21,9 @@ const (
 
 func (e Ending) moves() bool { return e == EndedDeadLettered || e == EndedMoved }
 
+// loses reports whether a message that ended this way will never be processed.
+func (e Ending) loses() bool { return e == EndedDiscarded || e == EndedExpired || e == EndedReplaced }
+
 // departure is the ending of one message.
 type departure struct {
 	how  Ending
@@ -29,14 +36,17 @@ func (m *Machine) ends(how Ending) departure { return departure{how: how, atMs: 
 // TrailRow describes consecutive messages that left a queue in the same way.
 type TrailRow struct {
 	First, Last  uint64
-	How          Ending    // never EndedAcked
-	FromMs, ToMs int64     // the earliest and the latest of the endings
-	To           MessageID // if they have moved, the new id of First; the others have the following ids
+	How          Ending // never EndedAcked
+	FromMs, ToMs int64  // the earliest and the latest of the endings
+
+	// To is the new id of First if the messages have moved, or the id of its publish in [QueueRecord.LostCopies].
+	// The other messages have the following ids.
+	To MessageID
 }
 
-// newID returns the id that a message of the row got from its move, or zero.
-func (r *TrailRow) newID(number uint64) MessageID {
-	if !r.How.moves() {
+// idFor returns the id that [TrailRow.To] gives to a message of the row, or zero.
+func (r *TrailRow) idFor(number uint64) MessageID {
+	if r.To == (MessageID{}) {
 		return MessageID{}
 	}
 	return MessageID{r.To.Queue, r.To.Message + number - r.First}
@@ -44,17 +54,17 @@ func (r *TrailRow) newID(number uint64) MessageID {
 
 // continuesIn reports whether one row can describe both r and next.
 func (r *TrailRow) continuesIn(next *TrailRow) bool {
-	return r.Last+1 == next.First && r.How == next.How && r.newID(next.First) == next.To
+	return r.Last+1 == next.First && r.How == next.How && r.idFor(next.First) == next.To
 }
 
 func (r *TrailRow) joined(next *TrailRow) TrailRow {
 	return TrailRow{r.First, next.Last, r.How, min(r.FromMs, next.FromMs), max(r.ToMs, next.ToMs), r.To}
 }
 
-func (r *TrailRow) valid() bool {
-	known := r.How > EndedAcked && r.How <= EndedReplaced
-	ordered := r.First <= r.Last && r.FromMs <= r.ToMs
-	return known && ordered && r.How.moves() == (r.To != MessageID{})
+func (r *TrailRow) ordered() bool { return r.First <= r.Last && r.FromMs <= r.ToMs }
+
+func (r *TrailRow) describesDepartures() bool {
+	return (r.How.moves() || r.How.loses()) && r.How.moves() == (r.To != MessageID{})
 }
 
 func (r *TrailRow) digest() uint64 {
@@ -75,6 +85,7 @@ const (
 type trail struct {
 	rows    table.Table[[8]uint64, struct{}] // by TrailRow.Last
 	content uint64                           // the sum of the rows' digests
+	endings [EndedReplaced + 1]endingRows
 
 	// since is the number of the first message that arrived after the cluster had adopted [Trails]. It is 0 in
 	// a queue that was created later.
@@ -82,6 +93,14 @@ type trail struct {
 	// completeFrom is the number from which on every ending except an ack has its row.
 	completeFrom uint64
 }
+
+// endingRows summarizes a trail's rows of one ending.
+type endingRows struct {
+	count int
+	from  uint64 // none of them ends before this number
+}
+
+func newTrail(epoch uint64) trail { return trail{rows: table.New[[8]uint64, struct{}](epoch)} }
 
 func (t *trail) fork(epoch uint64) trail {
 	c := *t
@@ -104,11 +123,18 @@ func nextTrailRow(c *table.Cursor[[8]uint64, struct{}]) (TrailRow, bool) {
 func (t *trail) add(r *TrailRow) {
 	t.rows.Set(&[8]uint64{r.Last, r.Last - r.First, uint64(r.How), uint64(r.ToMs), uint64(r.ToMs - r.FromMs), r.To.Queue, r.To.Message}, struct{}{})
 	t.content += r.digest()
+	alike := &t.endings[r.How]
+	alike.count, alike.from = alike.count+1, min(alike.from, r.Last)
 }
 
 func (t *trail) drop(r *TrailRow) {
 	t.rows.Remove(table.Key{First: r.Last})
+	t.uncount(r)
+}
+
+func (t *trail) uncount(r *TrailRow) {
 	t.content -= r.digest()
+	t.endings[r.How].count--
 }
 
 func (t *trail) record(number uint64, d departure) {
@@ -125,25 +151,57 @@ func (t *trail) record(number uint64, d departure) {
 		row = before.joined(&row)
 	}
 	if row.continuesIn(&after) {
-		t.content -= after.digest() // The joined row has its key, and overwrites it.
+		t.uncount(&after) // The joined row has its key, and overwrites it.
 		row = row.joined(&after)
 	}
 	t.add(&row)
 }
 
-// shorten drops the rows of the oldest messages until at most limit are left.
-func (t *trail) shorten(limit int) {
-	for t.rows.Len() > limit {
-		oldest, _ := t.ceiling(0)
-		t.drop(&oldest)
-		t.completeFrom = max(t.completeFrom, oldest.Last+1)
+// forgetOne drops the oldest row of the ending that has the most rows, so that routine endings do not push out
+// rare ones. The trail must not be empty.
+func (t *trail) forgetOne(rules Version) TrailRow {
+	var oldest TrailRow
+	if rules < WiderSearches {
+		oldest, _ = t.ceiling(0)
+	} else {
+		oldest = t.oldestOf(t.commonestEnding())
+	}
+	t.drop(&oldest)
+	t.completeFrom = max(t.completeFrom, oldest.Last+1)
+	return oldest
+}
+
+func (t *trail) commonestEnding() (commonest Ending) {
+	for how, alike := range t.endings {
+		if alike.count >= t.endings[commonest].count {
+			commonest = Ending(how)
+		}
+	}
+	return commonest
+}
+
+func (t *trail) oldestOf(how Ending) TrailRow {
+	for c := t.rows.Seek(table.Key{First: t.endings[how].from}); ; {
+		if row, ok := nextTrailRow(&c); !ok || row.How == how {
+			t.endings[how].from = row.Last
+			return row
+		}
+	}
+}
+
+// all yields the rows in the order of their messages.
+func (t *trail) all(yield func(TrailRow) bool) {
+	for c := t.rows.Seek(table.Key{}); ; {
+		if row, ok := nextTrailRow(&c); !ok || !yield(row) {
+			return
+		}
 	}
 }
 
 // outcome returns what is known about a message that the queue has had, and no longer has.
 func (t *trail) outcome(number uint64) Ended {
 	if r, ok := t.ceiling(number); ok && r.First <= number {
-		return Ended{How: r.How, FromMs: r.FromMs, ToMs: r.ToMs, To: r.newID(number)}
+		return Ended{How: r.How, FromMs: r.FromMs, ToMs: r.ToMs, To: r.idFor(number)}
 	}
 	if number >= t.completeFrom {
 		return Ended{How: EndedAcked}
@@ -159,20 +217,16 @@ type TrailRecord struct {
 }
 
 func (t *trail) saved() TrailRecord {
-	r := TrailRecord{Since: t.since, CompleteFrom: t.completeFrom}
-	for row, ok := t.ceiling(0); ok; row, ok = t.ceiling(row.Last + 1) {
-		r.Rows = append(r.Rows, row)
-	}
-	return r
+	return TrailRecord{Since: t.since, CompleteFrom: t.completeFrom, Rows: slices.Collect(t.all)}
 }
 
 // restore reports false if the record is impossible in a queue whose next message has the number next.
-func (t *trail) restore(r *TrailRecord, next uint64) bool {
+func (t *trail) restore(r *TrailRecord, next uint64, belongs func(*TrailRow) bool) bool {
 	t.since, t.completeFrom = r.Since, r.CompleteFrom
 	previous := uint64(0)
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		if inOrder := previous < row.First && row.Last < next; !inOrder || !row.valid() {
+		if inOrder := previous < row.First && row.Last < next; !inOrder || !row.ordered() || !belongs(row) {
 			return false
 		}
 		t.add(row)
@@ -186,6 +240,20 @@ func (m *Machine) trailShare() int {
 	return min(MaxTrailRows, clusterTrailRows/max(m.queues.Len()-m.topicCount, 1))
 }
 
+func (q *queue) longestTrail() int { return max(q.trail.rows.Len(), q.lostCopies.rows.Len()) }
+
+// shortenTrails drops the rows that exceed the queue's share.
+func (m *Machine) shortenTrails(sp *spool, q *queue) {
+	share := m.trailShare()
+	for q.trail.rows.Len() > share {
+		q.trail.forgetOne(q.rules)
+	}
+	for q.lostCopies.rows.Len() > share {
+		row := q.lostCopies.forgetOne(q.rules)
+		m.forgetFatesThrough(sp, row.idFor(row.Last))
+	}
+}
+
 // shareTrails shortens the trails that a new queue has put over their share. The argument was is the share
 // before that queue.
 func (m *Machine) shareTrails(was int) {
@@ -194,7 +262,7 @@ func (m *Machine) shareTrails(was int) {
 		return
 	}
 	for _, q := range m.queues.Values() {
-		if q.trail.rows.Len() > share {
+		if q.longestTrail() > share {
 			sp, _ := m.spools.Get(q.spool)
 			m.done(m.ownSpool(sp), m.own(q))
 		}

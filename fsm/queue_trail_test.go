@@ -23,12 +23,14 @@ func (r *rig) search(id fsm.MessageID) []fsm.Found {
 	return r.m.ImageAt(r.nowMs).Read(fsm.Query{Kind: fsm.QueryTrail, Spool: fsm.DefaultSpool, IDs: []fsm.MessageID{id}, Scan: true}).Found
 }
 
+var endingNames = [...]string{"?", "acked", "discarded", "expired", "dead-lettered", "moved", "replaced"}
+
 // wantStory compares the places of a message, each with its ending. A question mark stands for an unknown one.
 func (r *rig) wantStory(id fsm.MessageID, want string) {
 	r.t.Helper()
 	var places []string
 	for _, f := range r.search(id) {
-		how := [...]string{"?", "acked", "discarded", "expired", "dead-lettered", "moved", "replaced"}[f.Ended.How]
+		how := endingNames[f.Ended.How]
 		if f.State != fsm.AnyState {
 			how = "stored"
 		}
@@ -123,13 +125,28 @@ func TestAStoredMessageIsFoundWithoutItsTrail(t *testing.T) {
 	dead := r.finish(fsm.OpFail)
 	for range fsm.MaxTrailRows {
 		r.finish(fsm.OpAck)
-		r.finish(fsm.OpDiscard)
+		r.finish(fsm.OpFail)
 	}
 	r.wantStory(dead, "[q ? dead stored]")
 	r.create("other", nil)
 	r.moveAll("dead", "other")
 	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
 	r.wantStory(dead, "[other stored]")
+}
+
+func TestRoutineEndingsDoNotPushOutRareOnes(t *testing.T) {
+	for rules, want := range map[fsm.Version]string{fsm.WiderSearches - 1: "[q ?]", fsm.LastVersion: "[q expired]"} {
+		r := newTrailRig(t, rules)
+		rare := r.ok(send("q", "x")).ID
+		r.nowMs += 60_000
+		routine := r.finish(fsm.OpDiscard)
+		for range 2 {
+			r.discardEverySecond("q", fsm.MaxTrailRows)
+			r.throughSnapshot()
+		}
+		r.wantStory(rare, want)
+		r.wantStory(routine, "[q ?]")
+	}
 }
 
 func TestAFullTrailForgetsButIsNeverWrong(t *testing.T) {

@@ -53,6 +53,7 @@ func (q *queue) insertLatest(number uint64, x message, tenant, text string, plac
 		x.dueMs = min(x.dueMs, old.dueMs)
 	}
 	x.group, x.priority = old.group, max(x.priority, old.priority)
+	q.watchReplacement(last, &old, number, nowMs)
 	q.groups.replaceLast(last, &old, number, &x)
 	q.removeOutsideGroups(last, old, q.countReplaced(nowMs))
 	q.insertOutsideGroups(number, x, tenant, text, placed, origin)

@@ -151,3 +151,52 @@ func BenchmarkGroupedSends(b *testing.B) {
 		})
 	}
 }
+
+func TestADebouncedGroupThatNeverRunsIsReported(t *testing.T) {
+	r := newCoalescingRig(t, fsm.Debounce)
+	var latest fsm.MessageID
+	for second := range 200 {
+		if second%4 < 2 { // These groups pause after two sends, and so get to run.
+			r.ok(delayedEdit(fmt.Sprint("calm", second/4), "calm", 2))
+		}
+		latest = r.ok(delayedEdit("busy", "busy", 2)).ID
+		if r.nowMs += 1000; second%4 == 3 {
+			r.ok(withLease(fsm.OpAck, r.wantNext("calm")))
+		}
+		if second < 60 && r.stats("q").Starving != (fsm.Starvation{}) {
+			t.Fatalf("a group starves after %d seconds", second)
+		}
+	}
+	r.throughSnapshot()
+	if got := r.stats("q").Starving; got.ID != latest || got.PostponedMs < 190_000 {
+		t.Errorf("the queue reports %+v, and the busy group has %v", got, latest)
+	}
+	r.nowMs += 1000
+	if r.wantNext("busy"); r.stats("q").Starving != (fsm.Starvation{}) {
+		t.Error("the group still starves while it runs")
+	}
+}
+
+func TestSendsForOneDeliveryTimePostponeNothing(t *testing.T) {
+	r := newCoalescingRig(t, fsm.Debounce)
+	reminder := grouped("q", "meeting", "x")
+	reminder.DeliverAtMs = r.nowMs + 201_000
+	for range 200 {
+		r.nowMs += 1000
+		r.ok(reminder)
+	}
+	if got := r.stats("q").Starving; got != (fsm.Starvation{}) {
+		t.Errorf("the queue reports %+v", got)
+	}
+}
+
+func TestOnlyStoredMessagesCountAsUngrouped(t *testing.T) {
+	r := newCoalescingRig(t, fsm.Throttle)
+	r.ok(send("q", "plain"))
+	r.ok(grouped("q", "doc", "x"))
+	before := r.stats("q").Ungrouped
+	r.ok(withLease(fsm.OpAck, r.wantNext("plain")))
+	if after := r.stats("q").Ungrouped; before != 1 || after != 0 {
+		t.Errorf("%d messages are ungrouped, and %d after the ack", before, after)
+	}
+}

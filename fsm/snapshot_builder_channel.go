@@ -30,7 +30,7 @@ func (b *Builder) AddChannelClaim(r ChannelClaimRecord) error {
 		return errNoChannel
 	}
 	x := channelClaim{
-		key: r.Key, owner: r.Owner, claimedAtMs: r.ClaimedAtMs, lapsesAtMs: r.LapsesAtMs, windowEndsMs: r.WindowEndsMs, settled: r.Settled,
+		key: r.Key, owner: r.Owner, claimedAtMs: r.ClaimedAtMs, lapsesAtMs: r.LapsesAtMs, windowEndsMs: r.WindowEndsMs, stored: r.Stored,
 	}
 	_, twice := b.channel.claims.byKey.Get(x)
 	if twice || r.ClaimedAtMs > b.m.nowMs || r.WindowEndsMs <= r.ClaimedAtMs || r.Settled != (r.LapsesAtMs == 0) {

@@ -139,18 +139,18 @@ type SavedQueue struct {
 // deduplication keys.
 func (s SavedQueue) Record() QueueRecord {
 	r := s.Summary()
-	r.Trail = s.q.trail.saved()
+	r.Trail, r.LostCopies = s.q.trail.saved(), s.q.lostCopies.saved().Rows
 	return r
 }
 
-// Summary is like [SavedQueue.Record], but takes constant time because it leaves out the trail.
+// Summary is like [SavedQueue.Record], but takes constant time because it leaves out the trails.
 func (s SavedQueue) Summary() QueueRecord {
 	q := s.q
 	return QueueRecord{
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
-		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise, UnackedSinceMs: q.unackedSinceMs,
+		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise, Watch: q.watch, UnackedSinceMs: q.unackedSinceMs,
 	}
 }
 
@@ -300,7 +300,7 @@ func (s SavedChannel) Claims() iter.Seq[ChannelClaimRecord] {
 		s.ch.claims.byKey.Scan(func(x channelClaim) bool {
 			return yield(ChannelClaimRecord{
 				Key: x.key, Owner: x.owner, ClaimedAtMs: x.claimedAtMs, LapsesAtMs: x.lapsesAtMs, WindowEndsMs: x.windowEndsMs,
-				Settled: x.settled,
+				Settled: x.settled(), Stored: x.stored,
 			})
 		})
 	}

@@ -51,8 +51,10 @@ type QueueRecord struct {
 	Probation      Probation
 	Restart        Restart
 	Raise          Raise
+	Watch          Watch
 
-	Trail TrailRecord
+	Trail      TrailRecord
+	LostCopies []TrailRow // the copies of publishes that were discarded, expired or replaced
 }
 
 // MessageRecord is one stored message.
@@ -174,4 +176,5 @@ type ChannelClaimRecord struct {
 	LapsesAtMs   int64 // when the claim on the key expires unless its delivery succeeds; 0 once it has succeeded
 	WindowEndsMs int64
 	Settled      bool
+	Stored       MessageID // the message or publish that the command which settled the claim has stored, or zero
 }

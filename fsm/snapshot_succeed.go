@@ -58,6 +58,9 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 			q.gaps = append(slices.Clip(q.gaps), Gap{q.nextMessage, q.nextMessage + gap})
 		}
 		q.nextMessage += gap
+		if q.topic != nil && m.rules >= WiderSearches {
+			q.topic.fatesFrom = q.nextMessage // The skipped numbers may be publishes that the restore has lost.
+		}
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]
 			j.end(JobStopped, m.nowMs) // Stop the job, because the operator may be restoring the backup to get back messages that the job removed.

@@ -193,6 +193,13 @@ const (
 	// EndedDelays adds [Command.RunNow] and jobs that recover delayed messages. It also records the delay of a
 	// release with [Command.KeepRetention] as a backoff, so that jobs on delayed messages select it.
 	EndedDelays Version = 31
+
+	// WiderSearches makes queues remember the copies of publishes that they lost, and a channel's key the message that it
+	// stored. A full trail then forgets its commonest ending first.
+	WiderSearches Version = 31
+
+	// WatchedDebounces adds [Stats.Starving].
+	WatchedDebounces Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.
@@ -335,6 +342,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 		m.idOffset = m.secret.IDOffset()
 	}
 	startsTrails := m.rules < Trails && c.Rules >= Trails
+	startsFates := m.rules < WiderSearches && c.Rules >= WiderSearches
 	m.rules = c.Rules
 	m.defaults = c.Patch.apply(m.defaults)
 	for _, q := range m.queues.Values() {
@@ -347,6 +355,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 		}
 		if startsTrails && q.topic == nil {
 			q.trail.since, q.trail.completeFrom = q.nextMessage, q.nextMessage
+		}
+		if startsFates && q.topic != nil {
+			q.topic.fatesFrom = q.nextMessage
 		}
 		m.done(m.ownSpool(sp), q)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
 )
@@ -34,8 +35,13 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (warnings []string
 	if s.Coalesce == 0 {
 		return nil
 	}
-	if n := q.Stats.Totals.Ungrouped; n > 0 {
-		warnings = append(warnings, fmt.Sprintf("Messages without a group never coalesce, and the queue has had %d. "+
+	if starving := q.Stats.Starving; starving.PostponedMs > 0 {
+		warnings = append(warnings, fmt.Sprintf("A debounced group does not get to run: new sends have postponed it by at least %d seconds, and its latest message is %s. "+
+			"It runs only once it has paused for its delay and a consumer is free. Shorten the delay, add consumers, or use a queue that throttles.",
+			starving.PostponedMs/1000, format.ID(starving.ID)))
+	}
+	if n := q.Stats.Ungrouped; n > 0 {
+		warnings = append(warnings, fmt.Sprintf("Messages without a group never coalesce, and the queue holds %d. "+
 			"Give each send, publish, schedule and channel a group. SQS clients can set a group only if the queue's name ends in :fifo. "+
 			"Do not subscribe the queue as unordered, because its copies then lose their groups.", n))
 	}

@@ -56,7 +56,10 @@ func TestEachRiskOfCoalescingHasItsWarning(t *testing.T) {
 		"With ContentBasedDeduplication": func(_ *fsm.QueueStats, sqs *sqsQueueJSON) {
 			sqs.Attributes["ContentBasedDeduplication"] = "true"
 		},
-		"a group. SQS clients can set a group only if": func(q *fsm.QueueStats, _ *sqsQueueJSON) { q.Stats.Totals.Ungrouped = 1 },
+		"a group. SQS clients can set a group only if": func(q *fsm.QueueStats, _ *sqsQueueJSON) { q.Stats.Ungrouped = 1 },
+		"by at least 90 seconds, and its latest message is 2-7": func(q *fsm.QueueStats, _ *sqsQueueJSON) {
+			q.Stats.Starving = fsm.Starvation{ID: fsm.MessageID{Queue: 2, Message: 7}, PostponedMs: 90_000}
+		},
 	} {
 		var q fsm.QueueStats
 		q.Settings = fsm.Settings{Coalesce: fsm.Throttle, DedupWindowSeconds: 60, LeaseTimeoutSeconds: 30}

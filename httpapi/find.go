@@ -9,7 +9,9 @@ import (
 
 type searchJSON struct {
 	page[foundJSON]
-	Publishes []foundPublishJSON `json:"publishes,omitempty"`
+	Publishes        []foundPublishJSON `json:"publishes,omitempty"`
+	LostCopies       []foundJSON        `json:"lostCopies,omitempty"`
+	OtherCopiesAcked bool               `json:"otherCopiesAcked,omitempty"`
 }
 
 // foundJSON is one result of a search for a message.
@@ -69,7 +71,7 @@ func findMessages(c *request) *problem {
 	return nil
 }
 
-// findTrail is like findMessages, but also searches topics, and follows each message through its moves.
+// findTrail is like findMessages, but also searches topics and channels, and follows each message through its moves.
 func findTrail(c *request) *problem {
 	if c.s.delivery.Rules() < fsm.Trails {
 		return findMessages(c)
@@ -81,12 +83,15 @@ func findTrail(c *request) *problem {
 	if c.send.Keyed {
 		search = c.trailOfKey
 	}
-	found, publishes, p := search()
+	answer, p := search()
 	if p != nil {
 		return p
 	}
-	out := searchJSON{page: pageOf(found, false, c.foundOf, nil)}
-	for _, p := range publishes {
+	out := searchJSON{page: pageOf(answer.Found, false, c.foundOf, nil), OtherCopiesAcked: answer.OtherCopiesAcked}
+	for i := range answer.LostCopies {
+		out.LostCopies = append(out.LostCopies, c.foundOf(&answer.LostCopies[i]))
+	}
+	for _, p := range answer.Publishes {
 		out.Publishes = append(out.Publishes, foundPublishJSON{p.Topic, format.ID(p.ID), format.Time(p.AtMs), format.OptionalTime(p.KeyFreeAtMs)})
 	}
 	c.respondJSON(http.StatusOK, out)
@@ -120,37 +125,38 @@ func (c *request) lookUpKey() (all fsm.Answer, _ *problem) {
 			return fsm.Answer{}, p
 		}
 		all.Found, all.Publishes, q.After = append(all.Found, answer.Found...), append(all.Publishes, answer.Publishes...), answer.Next
+		all.FromChannels = append(all.FromChannels, answer.FromChannels...)
 	}
 	return all, nil
 }
 
 // trailOfID follows a message on a copy of the state, unless the live state has it under that id.
-func (c *request) trailOfID() ([]fsm.Found, []fsm.FoundPublish, *problem) {
+func (c *request) trailOfID() (fsm.Answer, *problem) {
 	id := c.query.id
 	if !c.query.stableID {
 		answer, p := c.lookUpID()
 		if inPlace := len(answer.Found) > 0 && answer.Found[0].State != fsm.AnyState; inPlace || p != nil {
-			return answer.Found, nil, p
+			return answer, p
 		}
 	}
 	answer, p := c.follow([]fsm.MessageID{id}, c.query.stableID)
 	if len(answer.Found) == 0 {
-		return nil, nil, p
+		return answer, p
 	}
 	if from := answer.Found[0].Publication; from != nil && (from.ID == id || from.StableID == fsm.StableID(id)) {
-		return answer.Found, []fsm.FoundPublish{{Topic: from.Topic, ID: from.ID, AtMs: from.AtMs}}, nil
+		answer.Publishes = []fsm.FoundPublish{{Topic: from.Topic, ID: from.ID, AtMs: from.AtMs}}
 	}
-	return answer.Found, nil, nil
+	return answer, nil
 }
 
 // trailOfKey first looks up the key, which only the live state can do quickly. It then follows the messages
 // on a copy of the state, unless all of them are still in place.
-func (c *request) trailOfKey() ([]fsm.Found, []fsm.FoundPublish, *problem) {
+func (c *request) trailOfKey() (fsm.Answer, *problem) {
 	withKey, p := c.lookUpKey()
 	if p != nil {
-		return nil, nil, p
+		return withKey, p
 	}
-	sent, publishes := withKey.Found, withKey.Publishes
+	sent, publishes := append(withKey.Found, withKey.FromChannels...), withKey.Publishes
 	allInPlace := len(publishes) == 0
 	var ids []fsm.MessageID
 	byID := make(map[fsm.MessageID]*fsm.Found, len(sent))
@@ -159,7 +165,7 @@ func (c *request) trailOfKey() ([]fsm.Found, []fsm.FoundPublish, *problem) {
 		ids, byID[f.ID], allInPlace = append(ids, f.ID), f, allInPlace && f.State != fsm.AnyState
 	}
 	if allInPlace {
-		return sent, publishes, nil
+		return fsm.Answer{Found: sent}, nil
 	}
 	for _, p := range publishes {
 		ids = append(ids, p.ID)
@@ -170,7 +176,8 @@ func (c *request) trailOfKey() ([]fsm.Found, []fsm.FoundPublish, *problem) {
 			f.CreatedAtMs, f.KeyFreeAtMs, f.StableID = keyed.CreatedAtMs, keyed.KeyFreeAtMs, keyed.StableID
 		}
 	}
-	return answer.Found, publishes, p
+	answer.Publishes = publishes
+	return answer, p
 }
 
 // follow reads the trails of messages. It waits for a scan only if they break off.

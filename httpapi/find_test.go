@@ -81,8 +81,13 @@ func TestTheTrailOfAPublish(t *testing.T) {
 		}
 	}
 	wantStatus(t, do(s, "POST", spoolURL+"/ack", "", headerLease, recv(t, s).lease), 204)
-	if got := byKey(); len(got.Items) > 0 || got.Publishes[0].ID != id {
+	if got := byKey(); len(got.Items) > 0 || got.Publishes[0].ID != id || !got.OtherCopiesAcked || got.LostCopies != nil {
 		t.Errorf("after the ack: %+v", got)
+	}
+	id = do(s, "POST", testTopic+"/publish", "x").Header().Get(headerMessageID)
+	wantStatus(t, do(s, "POST", spoolURL+"/discard", "", headerLease, recv(t, s).lease), 204)
+	if got := decode[searchJSON](t, do(s, "GET", spoolURL+"/trail?id="+id, "")); len(got.Items) > 0 || len(got.LostCopies) != 1 || got.LostCopies[0].Ended != "discarded" {
+		t.Errorf("after a discard: %+v", got)
 	}
 }
 

@@ -47,6 +47,7 @@ type statsJSON struct {
 	Tenants           uint64 `json:"tenants,omitempty"`
 	QuietSince        string `json:"quietSince,omitempty"`
 	UnackedSeconds    int64  `json:"unackedSeconds,omitempty"`
+	PostponedSeconds  int64  `json:"postponedSeconds,omitempty"`
 }
 
 func statsOf(s *fsm.Stats) statsJSON {
@@ -62,6 +63,7 @@ func statsOf(s *fsm.Stats) statsJSON {
 		WaitingReceives: s.WaitingConsumers, LastReceiveAt: format.OptionalTime(s.LastReceiveMs), OldestActiveAt: format.OptionalTime(s.OldestActiveMs),
 		DeliverableSince: format.OptionalTime(s.DeliverableSinceMs), FailedExpiresAt: format.OptionalTime(s.FailedExpiresAtMs),
 		Tenants: s.Tenants, QuietSince: format.OptionalTime(s.QuietSinceMs), UnackedSeconds: s.UnackedMs / 1000,
+		PostponedSeconds: s.Starving.PostponedMs / 1000,
 	}
 }
 

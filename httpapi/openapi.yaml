@@ -3269,6 +3269,7 @@ components:
         asOf: { $ref: "#/components/schemas/AsOf" }
         deadLetteredTotal: { type: integer, format: int64, minimum: 0, description: "Messages moved to the dead-letter queue. They also count as discarded. Absent if 0." }
         replacedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that coalescing removed. They also count as discarded. Absent if 0." }
+        postponedSeconds: { type: integer, format: int64, minimum: 0, description: "By how much new sends have postponed a debounced group that does not get to run. Absent if none is known." }
         ungroupedTotal: { type: integer, format: int64, minimum: 0, description: "Messages that reached a coalescing queue without a group. Absent if 0." }
         groups: { type: integer, format: int64, minimum: 0, description: "Ordered groups that have messages. Absent if 0." }
         readyGroups: { type: integer, format: int64, minimum: 0, description: "Groups whose first message is deliverable. Absent if 0." }
@@ -3456,6 +3457,11 @@ components:
               createdAt: { $ref: "#/components/schemas/Time" }
               dedupUntil: { $ref: "#/components/schemas/Time" }
         items: { type: array, items: { $ref: "#/components/schemas/FoundMessage" } }
+        lostCopies:
+          description: The copies of the publishes that were discarded, expired or replaced. Absent if none is known.
+          type: array
+          items: { $ref: "#/components/schemas/FoundMessage" }
+        otherCopiesAcked: { type: boolean, description: "True if every copy of the publishes that is in neither list was acked. Absent if the server cannot tell." }
     NewJob:
       type: object
       additionalProperties: false

@@ -130,7 +130,7 @@ func TestForgedSnapshots(t *testing.T) {
 			f.block(blockRecords, appendSpool(appendQueue(nil, queue, Version), fsm.SpoolRecord{Name: "z"}))
 		}, "a record of kind 1"},
 		{"claim of a channel without one", func(f *forge, n counts) {
-			f.block(blockRecords, appendChannelClaim(nil, fsm.ChannelClaimRecord{}))
+			f.block(blockRecords, appendChannelClaim(nil, fsm.ChannelClaimRecord{}, Version))
 		}, "a record of kind 6"},
 		{"queue after a channel", func(f *forge, n counts) {
 			f.block(blockRecords, appendQueue(appendChannel(nil, channel), queue, Version))
@@ -144,7 +144,7 @@ func TestForgedSnapshots(t *testing.T) {
 			f.block(blockRecords, appendChannel(nil, later))
 		}, "impossible version"},
 		{"claim that is settled and can lapse", func(f *forge, n counts) {
-			f.block(blockRecords, appendChannelClaim(appendChannel(nil, channel), fsm.ChannelClaimRecord{Settled: true, LapsesAtMs: 1, WindowEndsMs: 1}))
+			f.block(blockRecords, appendChannelClaim(appendChannel(nil, channel), fsm.ChannelClaimRecord{Settled: true, LapsesAtMs: 1, WindowEndsMs: 1}, Version))
 		}, "a claim of channel"},
 		{"channel in version 1", func(f *forge, n counts) {
 			header := appendHeader(nil, emptyMachine().Image().Header(), 1)
@@ -379,7 +379,7 @@ func FuzzRecords(f *testing.F) {
 	f.Add(appendReceipt(appendMessage(appendQueue(nil, ordered, Version), message, nil, Version), fsm.ReceiptRecord{Sent: message.Origin.ID}))
 	f.Add(appendSpool(nil, fsm.SpoolRecord{Name: "z", Suspended: true, Caps: fsm.Caps{MaxMessages: 300}}))
 	open := fsm.ChannelClaimRecord{Key: fsm.Fingerprint{1}, Owner: fsm.Owner{2}, LapsesAtMs: 5, WindowEndsMs: 7}
-	f.Add(appendConnector(appendChannelClaim(appendChannel(nil, channel), open), channel.DocumentRecord))
+	f.Add(appendConnector(appendChannelClaim(appendChannel(nil, channel), open, Version), channel.DocumentRecord))
 	f.Fuzz(func(t *testing.T, records []byte) {
 		forged, n := emptyForge()
 		forged.block(blockRecords, records).block(blockEnd, appendEnd(nil, n, Version))
@@ -409,7 +409,7 @@ func recode(records []byte) (again []byte, ok bool) {
 		case recordChannel:
 			again = appendChannel(again, d.channel())
 		case recordChannelClaim:
-			again = appendChannelClaim(again, d.channelClaim())
+			again = appendChannelClaim(again, d.channelClaim(), Version)
 		case recordConnector:
 			again = appendConnector(again, d.document())
 		case recordKeyStores:

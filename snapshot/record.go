@@ -164,6 +164,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		for _, j := range q.Jobs {
 			dst = appendBool(dst, j.IncludeLater)
 		}
+		dst = appendUvarints(appendTrailRows(dst, q.LostCopies), q.Watch.Message, uint64(q.Watch.FirstDueMs))
 	}
 	return dst
 }
@@ -266,12 +267,15 @@ func appendChannel(dst []byte, c fsm.ChannelRecord) []byte {
 	return appendUvarints(dst, c.Totals.Claimed, c.Totals.Settled, c.Totals.Released, c.Totals.Lapsed)
 }
 
-func appendChannelClaim(dst []byte, c fsm.ChannelClaimRecord) []byte {
+func appendChannelClaim(dst []byte, c fsm.ChannelClaimRecord, version uint32) []byte {
 	dst = append(dst, recordChannelClaim)
 	dst = append(dst, c.Key[:]...)
 	dst = append(dst, c.Owner[:]...)
 	dst = appendUvarints(dst, uint64(c.ClaimedAtMs), uint64(c.LapsesAtMs), uint64(c.WindowEndsMs))
-	return appendBool(dst, c.Settled)
+	if dst = appendBool(dst, c.Settled); version >= 8 {
+		dst = appendUvarints(dst, c.Stored.Queue, c.Stored.Message)
+	}
+	return dst
 }
 
 func appendMark(dst []byte, m fsm.MarkRecord) []byte {
@@ -423,6 +427,8 @@ func (d *decoder) queue() fsm.QueueRecord {
 		for i := range q.Jobs {
 			q.Jobs[i].IncludeLater = d.Bool()
 		}
+		q.LostCopies = d.trailRows()
+		q.Watch = fsm.Watch{Message: d.Uvarint(), FirstDueMs: d.Int63()}
 	}
 	return q
 }
@@ -522,7 +528,9 @@ func (d *decoder) channelClaim() fsm.ChannelClaimRecord {
 	copy(c.Key[:], d.Fixed(len(c.Key)))
 	copy(c.Owner[:], d.Fixed(len(c.Owner)))
 	c.ClaimedAtMs, c.LapsesAtMs, c.WindowEndsMs = d.Int63(), d.Int63(), d.Int63()
-	c.Settled = d.Bool()
+	if c.Settled = d.Bool(); d.version >= 8 {
+		c.Stored = d.messageID()
+	}
 	return c
 }
 

@@ -70,7 +70,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 	for t := range img.Topics() {
 		writeTopic(out, t, version, &n)
 	}
-	writeDocuments(out, img, &n)
+	writeDocuments(out, img, version, &n)
 	for r := range img.Receipts() {
 		out.room(0)
 		out.buf = appendReceipt(out.buf, r)
@@ -88,7 +88,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 
 func writeQueue(out *blockWriter, q fsm.SavedQueue, texts *textSource, version uint32, n *counts) {
 	record := q.Record()
-	out.room(len(record.Jobs)*maxJobBytes + len(record.Gaps)*maxGapBytes + len(record.Trail.Rows)*maxTrailRowBytes + len(record.Metadata.Text))
+	out.room(len(record.Jobs)*maxJobBytes + len(record.Gaps)*maxGapBytes + (len(record.Trail.Rows)+len(record.LostCopies))*maxTrailRowBytes + len(record.Metadata.Text))
 	out.buf = appendQueue(out.buf, record, version)
 	n.queues++
 	for m := range q.Records() {
@@ -112,7 +112,7 @@ func writeClaims(out *blockWriter, claims iter.Seq[fsm.ClaimRecord], version uin
 	}
 }
 
-func writeDocuments(out *blockWriter, img *fsm.Image, n *counts) {
+func writeDocuments(out *blockWriter, img *fsm.Image, version uint32, n *counts) {
 	for ch := range img.Channels() {
 		record := ch.Record()
 		out.room(len(record.Document))
@@ -120,7 +120,7 @@ func writeDocuments(out *blockWriter, img *fsm.Image, n *counts) {
 		n.channels++
 		for c := range ch.Claims() {
 			out.room(0)
-			out.buf = appendChannelClaim(out.buf, c)
+			out.buf = appendChannelClaim(out.buf, c, version)
 			n.channelClaims++
 			if out.err != nil {
 				return

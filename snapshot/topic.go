@@ -33,6 +33,9 @@ func appendTopic(dst []byte, t *fsm.TopicRecord, version uint32) []byte {
 	if version >= 6 {
 		dst = appendUvarints(dst, t.Evicted)
 	}
+	if version >= 8 {
+		dst = appendUvarints(dst, t.FatesFrom)
+	}
 	return dst
 }
 
@@ -61,6 +64,9 @@ func (d *decoder) topic() fsm.TopicRecord {
 	}
 	if d.version >= 6 {
 		t.Evicted = d.Uvarint()
+	}
+	if d.version >= 8 {
+		t.FatesFrom = d.Uvarint()
 	}
 	return t
 }

@@ -211,7 +211,8 @@ export async function find(what, signal) {
   const look = (query, headers) => search('/trail', query, headers)
     .catch(error => error.status === 404 && !error.kind ? search('/messages', query, headers) : Promise.reject(error)); // An older node has no trails.
   const found = await Promise.all([look({}, await keyHeader(what)), ...(/^([0-9]+-[0-9]+|[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12})$/i.test(what) ? [look({ id: what })] : [])]);
-  return { items: found.flatMap(({ items }) => items), publishes: found.flatMap(({ publishes = [] }) => publishes) };
+  const all = field => found.flatMap(result => result[field] ?? []);
+  return { items: all('items'), publishes: all('publishes'), lostCopies: all('lostCopies'), otherCopiesAcked: found.some(result => result.otherCopiesAcked) };
 }
 
 const jobPath = (queue, id) => `${queuePath(queue)}/jobs/${id}`;

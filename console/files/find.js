@@ -3,14 +3,14 @@
 import { find, linkTo, pageOf, pageOfTopic, queueNames, spool, topicNames } from './api.js';
 import { h, plural, poll, problems, rows, say, set, table } from './ui.js';
 import { columns, messageRow, onlyLooks } from './message.js';
-import { isGone, publishNotice, timeline } from './timeline.js';
+import { copiesNotice, isGone, publishNotice, timeline } from './timeline.js';
 
 const where = ['Queue', 'name'];
 const isName = /^[A-Za-z0-9_:-]+$/;
 
 /** A message that has moved has several items, and counts once. */
 function countOf(items, publishes) {
-  if (!items.length) return plural(publishes.length, 'publish', 'publishes');
+  if (!items.length) return plural(Math.max(publishes.length, 1), 'publish', 'publishes');
   return plural(Math.max(items.filter(({ movedTo }) => !movedTo).length, 1), 'message');
 }
 
@@ -31,13 +31,16 @@ export function findPage({ signal, query, refused, trouble }) {
   };
   const refresh = wrong.shown(async () => {
     const named = list => isName.test(name) ? list(`(?i)${name}`) : Promise.resolve([]);
-    const [{ items, publishes }, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames).catch(() => [])]); // An older leader has no topics.
+    const [trail, ofQueues, ofTopics] = await Promise.all([find(what, signal), named(queueNames), named(topicNames).catch(() => [])]); // An older leader has no topics.
     const exact = [ofQueues.includes(name) && pageOf(name), ofTopics.includes(name) && pageOfTopic(name)].filter(Boolean);
-    const found = items.length + publishes.length > 0;
+    const { items, publishes, lostCopies, otherCopiesAcked } = trail;
+    const isPublish = publishes.length + lostCopies.length > 0 || otherCopiesAcked;
+    const found = items.length > 0 || isPublish;
     if (!found && exact.length === 1) return location.replace(exact[0]);
     set(summary, found ? `Found ${countOf(items, publishes)} for ${what} in spool ${spool.get()}.`
-      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A queue remembers keys only for its deduplication window, and the search does not cover the keys of channels.`);
-    say(history, ...publishes.map(publish => publishNotice(publish, items)), ...items.some(isGone) ? [timeline(items)] : []);
+      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A key is remembered only for its deduplication window. The search finds a channel’s key only if the channel has one enqueue step and keeps its keys in the cluster.`);
+    const places = [...items, ...lostCopies];
+    say(history, ...publishes.map(publish => publishNotice(publish, items)), ...isPublish ? [copiesNotice(trail)] : [], ...places.some(isGone) ? [timeline(places)] : []);
     const stored = items.filter(item => !isGone(item));
     rows(listing.body, stored, ({ queue, id }) => `${queue} ${id}`, row);
     listing.element.hidden = !stored.length;

@@ -36,7 +36,7 @@ function queueRow(queue) {
       set(dead, dead.hidden ? '' : holds ? plural(holds, 'dead letter') : `${count(inTarget)} in ${settings.deadLetterQueue}`);
       const needsConsumer = !settings.paused && !deadLetters.has(name);
       set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`,
-        finishesNothing(stats) && 'finishes nothing', needsConsumer && isUnattended(stats) && 'no consumer'].filter(Boolean).join(', '));
+        finishesNothing(stats) && 'finishes nothing', stats.postponedSeconds && 'a group never runs', needsConsumer && isUnattended(stats) && 'no consumer'].filter(Boolean).join(', '));
       badge.hidden = !badge.textContent;
       line.push(stats.total);
       [stats.visible, stats.delayed, stats.pending, stats.failed].forEach((n, i) => setNumber(cells[i + 2], n));

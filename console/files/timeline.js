@@ -36,6 +36,15 @@ export const timeline = items => h('section', { class: 'panel timeline' }, h('h2
 export function publishNotice({ topic, id }, items) {
   const stored = items.filter(item => item.publishId === id && !isGone(item)).length;
   return notice('info', null, 'Topic ', h('a', { href: pageOfTopic(topic) }, topic), ` accepted publish ${id}. `,
-    stored ? `${plural(stored, 'copy is', 'copies are')} still stored. Copies that were acked, discarded or expired are not listed.`
-      : 'No copy is stored. Its copies may have been acked, discarded or expired, or no subscription matched. To learn how a copy ended, search for its own ID or stable ID.');
+    stored ? `${plural(stored, 'copy is', 'copies are')} still stored.` : 'No copy is stored.');
+}
+
+/** Says what became of the copies of a publish that are no longer stored. */
+export function copiesNotice({ lostCopies, otherCopiesAcked }) {
+  if (!lostCopies.length) {
+    return notice('info', null, otherCopiesAcked ? 'No copy was lost: each one that a subscription made is stored or was acked.'
+      : 'If a copy has left its queue, the cluster no longer knows how.');
+  }
+  return notice('warn', null, `${plural(lostCopies.length, 'copy', 'copies')} ended without an ack. `,
+    otherCopiesAcked ? 'No other copy was lost.' : 'If another copy has left its queue, the cluster no longer knows how.');
 }

@@ -119,6 +119,11 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 		if m.rules < 30 && c.Rules >= 30 {
 			m.beginDiaries()
 		}
+		if m.rules < 31 && c.Rules >= 31 {
+			for _, s := range m.spools {
+				s.forgetFates()
+			}
+		}
 		m.rules = c.Rules
 		change(&m.defaults, c.Patch)
 	}
@@ -353,6 +358,9 @@ func (m *Model) delete(c *fsm.Command) fsm.Result {
 		info := m.info(q)
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	}
+	if q.holdsCopies() || q.lostCopies() {
+		m.forgetFates()
+	}
 	q.draining = true // catchUp deletes the queue once its last message is gone.
 	if !c.Drain {
 		q.messages = nil
@@ -372,6 +380,9 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 	q.totals.Discarded += uint64(len(q.messages))
 	if m.rules >= 30 && len(q.messages) > 0 {
 		q.forgottenTo = q.messagesMade
+	}
+	if q.holdsCopies() {
+		m.forgetFates()
 	}
 	q.messages, q.claims = nil, nil
 	return fsm.Result{}

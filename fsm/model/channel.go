@@ -29,6 +29,8 @@ type channelClaim struct {
 	lapsesAtMs   int64
 	windowEndsMs int64
 	settled      bool
+	stored       fsm.MessageID
+	storedAtMs   int64
 }
 
 // over reports whether the claim can be deleted. That requires that its deduplication window has ended,
@@ -253,11 +255,16 @@ func (m *Model) sendOnce(d *document, c *fsm.Command) fsm.Result {
 	if full := m.full(c, nil); full.Code != fsm.CodeOK {
 		return full
 	}
+	r := m.add(q, c)
 	if keyed {
-		m.take(d, c, 0).settled = true
+		claim := m.take(d, c, 0)
+		claim.settled = true
 		d.totals.Settled++
+		if m.rules >= 31 {
+			claim.stored, claim.storedAtMs = r.ID, m.nowMs
+		}
 	}
-	return m.add(q, c)
+	return r
 }
 
 func (m *Model) documentsOf(kind fsm.DocumentKind) (all []*document) {

@@ -32,7 +32,37 @@ func (m *Model) coalesce(q *queue, msg, last *message) {
 		msg.visibleAtMs = min(msg.visibleAtMs, last.visibleAtMs)
 	}
 	msg.priority = max(msg.priority, last.priority)
+	if m.rules >= 31 && q.settings.Coalesce == fsm.Debounce && loser == last {
+		switch q.watchedMessage() {
+		case nil:
+			q.watched, q.watchedDueMs = msg.number, last.visibleAtMs
+		case last:
+			q.watched = msg.number
+		}
+	}
 	q.totals.Replaced++
 	q.totals.Discarded++
 	m.remove(q, loser, ending{how: fsm.EndedReplaced, atMs: m.nowMs})
+}
+
+func (q *queue) watchedMessage() *message {
+	for _, msg := range q.messages {
+		if msg.number == q.watched && msg.moves == 0 && msg.state == fsm.StateVisible {
+			return msg
+		}
+	}
+	return nil
+}
+
+func (q *queue) addCoalescingStats(s *fsm.Stats) {
+	for _, msg := range q.messages {
+		if msg.group == "" {
+			s.Ungrouped++
+		}
+	}
+	if msg := q.watchedMessage(); msg != nil {
+		if postponedMs := msg.visibleAtMs - q.watchedDueMs; postponedMs >= 60_000 && postponedMs >= 10*(msg.visibleAtMs-msg.createdAtMs) {
+			s.Starving = fsm.Starvation{ID: q.id(msg), PostponedMs: postponedMs}
+		}
+	}
 }

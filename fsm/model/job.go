@@ -396,6 +396,7 @@ func (m *Model) Find(query fsm.Query) fsm.Answer {
 	var a fsm.Answer
 	if firstPage := query.Kind == fsm.QueryFindKey && query.After == ""; firstPage && m.rules >= 30 {
 		a.Publishes = m.publishesWith(query.Key)
+		m.findChannelKey(query.Key, &a)
 	}
 	looks, last := 0, ""
 	for _, q := range m.queuesByName() {

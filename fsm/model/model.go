@@ -62,6 +62,9 @@ type queue struct {
 	diary       []ending // how every former message left the queue, from log version 30 on
 	upgradedAt  uint64   // how many messages the queue had had when log version 30 was adopted
 	forgottenTo uint64   // the machine cannot know which messages up to this number were acked
+
+	watched      uint64 // the waiting message of the debounced group whose postponements are counted
+	watchedDueMs int64  // when that group was due at first
 }
 
 type message struct {
@@ -365,6 +368,9 @@ func (m *Model) remove(q *queue, msg *message, e ending) {
 		if later.unblockedAtMs = max(later.unblockedAtMs, msg.unblockedAtMs); e.how != fsm.EndedReplaced {
 			later.unblockedAtMs = max(later.unblockedAtMs, e.atMs)
 		}
+	}
+	if lost := e.how != fsm.EndedAcked && e.to == (fsm.MessageID{}); lost && msg.publication != nil && m.rules >= 31 {
+		e.lostPublish = msg.publication.ID
 	}
 	if e.number = msg.number; m.rules >= 30 {
 		q.diary = append(slices.Clip(q.diary), e)

@@ -234,6 +234,9 @@ func (m *Model) stats(q *queue) fsm.Stats {
 		last := slices.Max(q.unacked)
 		s.UnackedMs = min(last-q.unacked[0], max(last-s.OldestMs, 0))
 	}
+	if q.settings.Coalesce != 0 {
+		q.addCoalescingStats(&s)
+	}
 	return s
 }
 

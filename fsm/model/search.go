@@ -14,6 +14,23 @@ type ending struct {
 	how    fsm.Ending
 	atMs   int64
 	to     fsm.MessageID
+
+	lostPublish fsm.MessageID // from log version 31 on, the publish of a copy that was neither acked nor moved
+}
+
+// forgetFates makes the search unsure of the acks of all publishes so far.
+func (s *spool) forgetFates() {
+	for _, t := range s.topics {
+		t.fatesForgottenTo = t.messagesMade
+	}
+}
+
+func (q *queue) holdsCopies() bool {
+	return slices.ContainsFunc(q.messages, func(msg *message) bool { return msg.publication != nil })
+}
+
+func (q *queue) lostCopies() bool {
+	return slices.ContainsFunc(q.diary, func(e ending) bool { return e.lostPublish != fsm.MessageID{} })
 }
 
 func (m *Model) beginDiaries() {
@@ -60,14 +77,21 @@ func (q *queue) ended(number uint64) fsm.Ended {
 	case e.how == fsm.EndedAcked:
 		return fsm.Ended{How: e.how}
 	}
-	out := fsm.Ended{How: e.how, FromMs: e.atMs, ToMs: e.atMs, To: e.to}
+	out := q.endedAlike(e, func(e ending) fsm.MessageID { return e.to })
+	out.To = e.to
+	return out
+}
+
+// endedAlike gives the period in which e and its neighbors ended, as far as their ids in link are consecutive too.
+func (q *queue) endedAlike(e ending, link func(ending) fsm.MessageID) fsm.Ended {
+	out := fsm.Ended{How: e.how, FromMs: e.atMs, ToMs: e.atMs}
 	for _, step := range []int64{-1, 1} {
 		for distance := step; ; distance += step {
-			other, to := q.endingOf(number+uint64(distance)), e.to
+			other, to := q.endingOf(e.number+uint64(distance)), link(e)
 			if to.Queue != 0 {
 				to.Message += uint64(distance)
 			}
-			if other.how != e.how || other.to != to {
+			if other.how != e.how || link(other) != to {
 				break
 			}
 			out.FromMs, out.ToMs = min(out.FromMs, other.atMs), max(out.ToMs, other.atMs)
@@ -108,7 +132,52 @@ func (m *Model) search(query fsm.Query) (a fsm.Answer) {
 		a.Found, publishes = append(a.Found, path...), append(publishes, id)
 	}
 	a.Found = append(a.Found, m.copiesOf(publishes)...)
+	publishes = slices.DeleteFunc(publishes, func(id fsm.MessageID) bool { return m.issuer(id) != nil })
+	a.OtherCopiesAcked = m.rules >= 31 && len(publishes) > 0
+	for _, id := range publishes {
+		a.LostCopies = append(a.LostCopies, m.lostCopiesOf(id)...)
+		a.OtherCopiesAcked = a.OtherCopiesAcked && slices.ContainsFunc(m.topics, func(t *topic) bool {
+			return t.number == id.Queue && t.fatesForgottenTo < id.Message && id.Message <= t.messagesMade
+		})
+	}
 	return a
+}
+
+func (m *Model) lostCopiesOf(publish fsm.MessageID) (lost []fsm.Found) {
+	for _, q := range m.queuesByName() {
+		for _, e := range slices.SortedFunc(slices.Values(q.diary), func(a, b ending) int { return cmp.Compare(a.number, b.number) }) {
+			if e.lostPublish == publish && publish != (fsm.MessageID{}) {
+				id := fsm.MessageID{Queue: q.number, Message: e.number}
+				ended := q.endedAlike(e, func(e ending) fsm.MessageID { return e.lostPublish })
+				lost = append(lost, fsm.Found{Queue: q.name, MessageInfo: fsm.MessageInfo{ID: id}, Ended: ended})
+			}
+		}
+	}
+	return lost
+}
+
+// findChannelKey adds what channels have stored in the spool under the key.
+func (m *Model) findChannelKey(key fsm.Fingerprint, a *fsm.Answer) {
+	for _, d := range m.documentsOf(fsm.ChannelDocument) {
+		i := d.find(key)
+		if i < 0 {
+			continue
+		}
+		c := d.claims[i]
+		for _, t := range m.topics {
+			if t.number == c.stored.Queue {
+				a.Publishes = append(a.Publishes, fsm.FoundPublish{Topic: t.name, ID: c.stored, AtMs: c.storedAtMs, KeyFreeAtMs: c.windowEndsMs})
+			}
+		}
+		if q := m.issuer(c.stored); q != nil {
+			f := fsm.Found{Queue: q.name, MessageInfo: fsm.MessageInfo{ID: c.stored, CreatedAtMs: c.storedAtMs}}
+			if here := m.storedWhere(func(q *queue, msg *message) bool { return q.id(msg) == c.stored }); here != nil {
+				f = here[0]
+			}
+			f.KeyFreeAtMs, f.StableID = c.windowEndsMs, q.ids.Of(c.stored)
+			a.FromChannels = append(a.FromChannels, f)
+		}
+	}
 }
 
 func (m *Model) publishesWith(key fsm.Fingerprint) (found []fsm.FoundPublish) {

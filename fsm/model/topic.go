@@ -20,6 +20,8 @@ type topic struct {
 	revisions      uint64 // counts the changes of subscriptions
 	filterRevision uint64 // the revision at which a filter last changed
 	subscriptions  []fsm.SubscriptionRecord
+
+	fatesForgottenTo uint64 // the machine cannot know which copies of the publishes up to this number were acked
 }
 
 func (t *topic) copy() *topic {

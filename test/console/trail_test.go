@@ -51,6 +51,17 @@ func timelines(t *testing.T, b *browser, c *client.Client) {
 	_, err = c.Publish(t.Context(), "paid", client.Message{Key: "payment-7"})
 	must(t, err)
 	b.open("#/messages?find=payment-7", "No copy is stored")
+
+	_, err = c.Subscribe(t.Context(), "paid", "orders", client.SubscribeOptions{})
+	must(t, err)
+	_, err = c.Publish(t.Context(), "paid", client.Message{Key: "payment-8"})
+	must(t, err)
+	d, err = c.Receive(t.Context(), "orders", stepTimeout)
+	must(t, err)
+	must(t, c.Discard(t.Context(), d.Lease))
+	b.open("#/messages?find=payment-8", "1 copy ended without an ack")
+	b.shows(".timeline ol", `^orders 2-3: Discarded at`)
+	b.screenshot("lost-copy")
 }
 
 // loseOneDiscard is a script that drops the response to the page's next discard.

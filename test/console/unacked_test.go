@@ -54,5 +54,17 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.press("← Queues")
 	b.shows("tbody tr", `^jobs\s+finishes nothing`)
 	b.shows("tbody tr", `^forgotten\s+no consumer`)
+
+	fill(t, c, "digests", 2)
+	b.await("a group has starved for a minute", `(() => {
+		const parse = Response.prototype.json;
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			for (const queue of body.queues?.items ?? []) if (queue.name === 'digests') queue.stats.postponedSeconds = 60;
+			return body;
+		};
+		return true;
+	})()`)
+	b.shows("tbody tr", `^digests\s+a group never runs`)
 	b.screenshot("queues-in-trouble")
 }

@@ -198,14 +198,14 @@ export class Admin<P extends object> {
     checkOptions(lookup, "id", "dedupKey");
     const { id, dedupKey } = lookup;
     if ((id === undefined) === (dedupKey === undefined)) throw new TypeError("Pass either id or dedupKey.");
-    const { items, publishes = [] } = await this.call(this.requests.find("trail", id, dedupKey, handles), {
+    const trail = await this.call(this.requests.find("trail", id, dedupKey, handles), {
       signal,
     }).catch((error: unknown) => {
       const lacksRoute = error instanceof SpoolraftError && error.status === 404 && !error.kind;
       if (!lacksRoute) throw error;
       return this.call(this.requests.find("messages", id, dedupKey, handles), { signal }); // An older node follows no moves.
     });
-    return { items, publishes };
+    return { ...trail, publishes: trail.publishes ?? [] };
   }
 
   /** Reads a stored message without leasing it. After the error `stale_token`, look for the message again. */

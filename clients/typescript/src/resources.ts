@@ -25,6 +25,7 @@ type Open = Record<string, unknown>;
 /** Each is absent while it is 0. */
 interface CoalescingStats {
   replacedTotal?: number;
+  postponedSeconds?: number;
   ungroupedTotal?: number;
 }
 
@@ -100,6 +101,10 @@ export interface Trail {
   items: Found[];
   /** The publishes with the id or key. `items` has only those of their copies that are still stored. */
   publishes: { topic: string; id: string; createdAt?: string; dedupUntil?: string }[];
+  /** The copies of those publishes that were discarded, expired or replaced. It is absent if none is known. */
+  lostCopies?: Found[];
+  /** It is true if every copy that is in neither list was acked, and absent if the server cannot tell. */
+  otherCopiesAcked?: boolean;
 }
 
 export interface TopicSettings {

@@ -181,7 +181,8 @@ class Client:
         """Searches the spool by a message id, stable id or publish id, or by a key whose window has not ended.
 
         The result's `items` has an entry for each queue that a message has been in. One whose `state` is "gone" has
-        `ended`, unless the server no longer knows. `publishes` has the publishes with the id or key. With
+        `ended`, unless the server no longer knows. `publishes` has the publishes with the id or key. If one
+        has lost copies, they are in `lostCopies`, and `otherCopiesAcked` is present if no loss can be missing. With
         `handles`, a message that is still stored has a `handle`.
         """
         if (id is None) == (dedup_key is None):

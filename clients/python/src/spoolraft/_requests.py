@@ -297,7 +297,8 @@ def _read_page(response: Response) -> Page:
 
 def _read_trail(response: Response) -> Json:
     trail = response.json()
-    return {"items": trail["items"], "publishes": trail.get("publishes", [])}
+    fates = {name: trail[name] for name in ("lostCopies", "otherCopiesAcked") if name in trail}
+    return {"items": trail["items"], "publishes": trail.get("publishes", []), **fates}
 
 
 def _read_sent(response: Response) -> Sent:

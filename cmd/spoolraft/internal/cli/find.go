@@ -29,8 +29,9 @@ func findCommand() *cobra.Command {
 		Long: `Find a message by its ID, its stable ID (the SQS MessageId), or a deduplication key whose
 window has not ended. Without --json, the command fails if it has no message to list.
 
-With --trail, it also accepts the ID or key of a publish, and lists each queue that a message
-has been in. If the message has left one, a timeline on standard error says how and when.`,
+With --trail, it also accepts the ID or key of a publish and the key of a channel, and lists each
+queue that a message has been in. If the message has left one, a timeline on standard error says
+how and when.`,
 		GroupID: groupMessages,
 		Example: `  spoolraft find 7-1
   spoolraft find --dedup-key order-1 --trail`,
@@ -79,11 +80,14 @@ func search(ctx context.Context, api *client.Client, l client.Lookup, follow boo
 	return trail, err
 }
 
-const noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its queue's window, and does not cover the keys of channels"
+const (
+	noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its window"
+	channelLimits = ". It finds a channel's key only if the channel has one enqueue step and keeps its keys in the cluster"
+)
 
 func printFound(c *cobra.Command, found []client.Found, wide bool) error {
 	if len(found) == 0 {
-		return Failure{errors.New(noSuchMessage + ". To search for publishes and moved messages too, add --trail")}
+		return Failure{errors.New(noSuchMessage + ". To search for publishes, moved messages and the keys of channels too, add --trail")}
 	}
 	if err := table(c.OutOrStdout(), foundRows(found, wide)); err != nil {
 		return err
@@ -98,18 +102,24 @@ func printTrail(c *cobra.Command, l client.Lookup, trail client.Trail, wide bool
 	for _, p := range trail.Publishes {
 		notef(c.ErrOrStderr(), "%s", describePublish(p, trail.Items))
 	}
-	switch {
-	case len(trail.Items) > 0:
+	isPublish := len(trail.Publishes) > 0 || len(trail.LostCopies) > 0 || trail.OtherCopiesAcked
+	if isPublish {
+		notef(c.ErrOrStderr(), "%s", describeOtherCopies(trail))
+	}
+	if len(trail.Items) > 0 {
 		if err := table(c.OutOrStdout(), foundRows(trail.Items, wide)); err != nil {
 			return err
 		}
-		return printTimeline(c.ErrOrStderr(), trail.Items)
-	case len(trail.Publishes) > 0:
+	}
+	switch err := printTimeline(c.ErrOrStderr(), slices.Concat(trail.Items, trail.LostCopies)); {
+	case err != nil || len(trail.Items) > 0:
+		return err
+	case isPublish:
 		return Failure{errors.New("no message to list")}
 	case l.ID != "":
 		return Failure{errors.New("no such message in this spool: it is not stored, and the cluster has no record of how it ended")}
 	}
-	return Failure{errors.New(noSuchMessage)}
+	return Failure{errors.New(noSuchMessage + channelLimits)}
 }
 
 func foundRows(found []client.Found, wide bool) [][]string {
@@ -155,10 +165,23 @@ func describePublish(p client.FoundPublish, items []client.Found) string {
 		}
 	}
 	if stored == 0 {
-		return fmt.Sprintf("topic %s accepted publish %s, but no copy is stored. Its copies may have been acked, discarded or expired, or no subscription matched. "+
-			"To learn how a copy ended, search for its own ID or stable ID", p.Topic, p.ID)
+		return fmt.Sprintf("topic %s accepted publish %s, but no copy is stored", p.Topic, p.ID)
 	}
-	return fmt.Sprintf("topic %s accepted publish %s; copies still stored: %d. Copies that were acked, discarded or expired are not listed", p.Topic, p.ID, stored)
+	return fmt.Sprintf("topic %s accepted publish %s; copies still stored: %d", p.Topic, p.ID, stored)
+}
+
+// describeOtherCopies says what became of the copies of a publish that are no longer stored.
+func describeOtherCopies(trail client.Trail) string {
+	lost := fmt.Sprintf("copies that ended without an ack: %d", len(trail.LostCopies))
+	switch {
+	case !trail.OtherCopiesAcked && len(trail.LostCopies) == 0:
+		return "if a copy has left its queue, the cluster no longer knows how"
+	case !trail.OtherCopiesAcked:
+		return lost + ". If another copy has left its queue, the cluster no longer knows how"
+	case len(trail.LostCopies) == 0:
+		return "no copy was lost: each one that a subscription made is stored or was acked"
+	}
+	return lost + ". No other copy was lost"
 }
 
 // describeStep says what became of a message in one queue.

@@ -73,6 +73,10 @@ func TestFindPrintsATimeline(t *testing.T) {
 	s.exits(ExitDone, "copies still stored: 1", "", "find --dedup-key payment-1 --trail")
 	s.ok("recv orders --ack")
 	s.exits(ExitFailed, "no copy is stored", "", "find --dedup-key payment-1 --trail")
+	s.exits(ExitFailed, "no copy was lost", "", "find --dedup-key payment-1 --trail")
+	s.ok("publish paid x --dedup-key payment-3")
+	s.ok("queue purge orders")
+	s.exits(ExitFailed, "orders  2-4  discarded at", "", "find --dedup-key payment-3 --trail")
 	s.exits(ExitFailed, "no such message", "", "find --dedup-key payment-2 --trail")
 }
 

@@ -1,0 +1,124 @@
+package fsm_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// newFateRig returns a trail rig whose queue q subscribes to a topic.
+func newFateRig(t *testing.T, rules fsm.Version) *rig {
+	r := newTrailRig(t, rules)
+	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "events"})
+	r.ok(subscribe("q"))
+	return r
+}
+
+// fate lists the stored and the lost copies of a publish, and then "acked" or "?" for any others.
+func (r *rig) fate(id fsm.MessageID) string {
+	a := r.m.ImageAt(r.nowMs).Read(fsm.Query{Kind: fsm.QueryTrail, Spool: fsm.DefaultSpool, IDs: []fsm.MessageID{id}, Scan: true})
+	var parts []string
+	for _, f := range a.Found {
+		parts = append(parts, f.Queue+" stored")
+	}
+	for _, f := range a.LostCopies {
+		parts = append(parts, f.Queue+" "+endingNames[f.Ended.How])
+	}
+	if a.OtherCopiesAcked {
+		return fmt.Sprint(append(parts, "acked"))
+	}
+	return fmt.Sprint(append(parts, "?"))
+}
+
+func TestASearchTellsAProcessedPublishFromALostOne(t *testing.T) {
+	settle := func(op fsm.Op) func(*rig) { return func(r *rig) { r.ok(withLease(op, r.ok(recv("q")))) } }
+	deadLetter := func(r *rig) {
+		settle(fsm.OpFail)(r)
+		r.ok(fsm.Command{Op: fsm.OpDeadLetter, Queue: "q", Count: 10})
+	}
+	expire := func(r *rig) { r.nowMs += 60_000 }
+	do := func(c fsm.Command) func(*rig) { return func(r *rig) { r.ok(c) } }
+	remove := func(queue string) func(*rig) { return do(fsm.Command{Op: fsm.OpDeleteQueue, Queue: queue}) }
+	redrive := func(r *rig) { r.moveAll("dead", "q") }
+	restore := func(r *rig) { r.m.Succeed("successor", fsm.Secret{8}) }
+	for name, c := range map[string]struct {
+		steps []func(*rig)
+		want  string
+	}{
+		"waiting":                  {nil, "[q stored acked]"},
+		"acked":                    {[]func(*rig){settle(fsm.OpAck)}, "[acked]"},
+		"discarded":                {[]func(*rig){settle(fsm.OpDiscard)}, "[q discarded acked]"},
+		"expired":                  {[]func(*rig){expire}, "[q expired acked]"},
+		"dead letter":              {[]func(*rig){deadLetter}, "[dead stored acked]"},
+		"acked after a redrive":    {[]func(*rig){deadLetter, redrive, settle(fsm.OpAck)}, "[acked]"},
+		"expired after a redrive":  {[]func(*rig){deadLetter, redrive, expire}, "[q expired acked]"},
+		"purged":                   {[]func(*rig){do(fsm.Command{Op: fsm.OpPurge, Queue: "q"})}, "[?]"},
+		"deleted with its queue":   {[]func(*rig){remove("q")}, "[?]"},
+		"expired in a drain":       {[]func(*rig){do(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q", Drain: true}), expire}, "[?]"},
+		"its queue deleted later":  {[]func(*rig){settle(fsm.OpDiscard), remove("q")}, "[?]"},
+		"an idle queue is deleted": {[]func(*rig){settle(fsm.OpAck), remove("q")}, "[acked]"},
+		"restored":                 {[]func(*rig){settle(fsm.OpDiscard), restore}, "[q discarded ?]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newFateRig(t, fsm.LastVersion)
+			id := r.ok(publish("x")).ID
+			for _, step := range c.steps {
+				step(r)
+			}
+			r.throughSnapshot()
+			if got := r.fate(id); got != c.want {
+				t.Errorf("the search says %s, want %s", got, c.want)
+			}
+			if next := (fsm.MessageID{Queue: id.Queue, Message: id.Message + 1}); r.fate(next) != "[?]" {
+				t.Errorf("of a publish that never happened, the search says %s", r.fate(next))
+			}
+		})
+	}
+}
+
+func TestACopyThatWasLostBeforeTheUpgradeDoesNotLookAcked(t *testing.T) {
+	r := newFateRig(t, fsm.WiderSearches-1)
+	before := r.ok(publish("x")).ID
+	r.ok(withLease(fsm.OpDiscard, r.ok(recv("q"))))
+	meanwhile := r.fate(before)
+	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
+	after := r.ok(publish("x")).ID
+	r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))
+	if got := meanwhile + r.fate(before) + r.fate(after); got != "[?][?][acked]" {
+		t.Errorf("the search says %s", got)
+	}
+}
+
+func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
+	r, random := newFateRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
+	var publishes []fsm.MessageID
+	var leases []fsm.Result
+	for range 6000 {
+		publishes, leases = append(publishes, r.ok(publish("x")).ID), append(leases, r.ok(recv("q")))
+	}
+	truth := make([]string, len(leases))
+	for _, i := range random.Perm(len(leases)) {
+		op := fsm.OpAck
+		if truth[i] = "[acked]"; random.IntN(2) == 0 {
+			op, truth[i] = fsm.OpDiscard, "[q discarded acked]"
+		}
+		r.ok(withLease(op, leases[i]))
+	}
+	r.throughSnapshot()
+	unknown := 0
+	for i, id := range publishes {
+		got := r.fate(id)
+		switch unsure := got == "[?]" || got == strings.Replace(truth[i], "acked", "?", 1); {
+		case unsure && i < len(leases)-2*fsm.MaxTrailRows:
+			unknown++
+		case got != truth[i]:
+			t.Fatalf("publish %v ended as %s, but the search says %s", id, truth[i], got)
+		}
+	}
+	if unknown == 0 {
+		t.Error("the trail has dropped no row")
+	}
+}

@@ -25,6 +25,9 @@ func (e DiskError) Error() string {
 	switch {
 	case IsNoSpace(e.err):
 		return fmt.Sprintf("%s cannot be written: the disk is full (%v). Free some space, then start the node again", e.path, e.err)
+	case errors.Is(e.err, syscall.EACCES):
+		return fmt.Sprintf("%s cannot be used: the user %d, as whom the node runs, lacks permission (%v). "+
+			"Make that user the owner of the data directory and its files, then start the node again", e.path, os.Getuid(), e.err)
 	case e.writing:
 		return fmt.Sprintf("%s cannot be written: the disk rejects writes (%v). Check the disk and its mount, then start the node again", e.path, e.err)
 	default:

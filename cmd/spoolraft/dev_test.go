@@ -126,6 +126,9 @@ func TestDevKeepsData(t *testing.T) {
 		t.Fatalf("send: %+v", r)
 	}
 	p.Kill()
+	if r := runCLI(t, nil, "dev", "--listen", "127.0.0.1:0", "--data", data); r.code != 1 || !strings.Contains(r.stderr, "start it with --nodes 3") {
+		t.Errorf("dev without its nodes: %+v", r)
+	}
 	p = devStarted(t, nil, "--nodes", "3", "--data", data)
 	if r := runCLI(t, env(p), "recv", "jobs", "--ack", "--raw"); r.code != 0 || r.stdout != "kept" {
 		t.Errorf("recv after the restart: %+v", r)

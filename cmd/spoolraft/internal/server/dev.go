@@ -133,6 +133,9 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	if err == nil {
 		err = awaitReady(ctx, nodes)
 	}
+	if stored := storedNodes(data); err != nil && stored > config.nodes {
+		err = fmt.Errorf("%w. %s has the data of %d nodes, so start it with --nodes %[3]d", err, data, stored)
+	}
 	if err == nil && ctx.Err() == nil {
 		io.WriteString(stdout, config.welcome(listeners))
 		err = waitAny(ctx, nodes, stderr)
@@ -198,6 +201,18 @@ func (c devConfig) directory() (data string, remove func(), err error) {
 	return data, func() { os.RemoveAll(data) }, nil
 }
 
+func devNodeID(index int) string { return "n" + strconv.Itoa(index+1) }
+
+// storedNodes counts the nodes that have a directory in data.
+func storedNodes(data string) (count int) {
+	for ; count < maxDevNodes; count++ {
+		if _, err := os.Stat(filepath.Join(data, devNodeID(count))); err != nil {
+			break
+		}
+	}
+	return count
+}
+
 // start starts one node for each set of listeners. If a node fails, the error is returned together with
 // the nodes that are already running.
 func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaration, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
@@ -209,7 +224,7 @@ func (c devConfig) start(ctx context.Context, listeners []apiListeners, data str
 	}
 	var nodes []*node
 	for i, l := range listeners {
-		id := "n" + strconv.Itoa(i+1)
+		id := devNodeID(i)
 		n, err := startNode(ctx, nodeConfig{cluster: cluster.Config{
 			NodeID:     id,
 			DataDir:    filepath.Join(data, id),

@@ -1,10 +1,10 @@
 // What is wrong, and what to do about it.
 
-import { allQueues, documents, linkTo, may, spoolSums, spools } from './api.js';
+import { documents, linkTo, may, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
 import { deadLetterNotice } from './deadletters.js';
-import { finishesNothing } from './queues.js';
 import { caps } from './spools.js';
+import { troubleNotices } from './trouble.js';
 import { undeliveredNotices } from './undelivered.js';
 
 /** A node's health as a label and a colour. */
@@ -55,20 +55,18 @@ export function aboutNodes(now) {
   ].flat().filter(Boolean);
 }
 
-const linksToUnacked = async (spoolName, signal) => (await allQueues(undefined, signal, spoolName))
-  .filter(({ stats }) => finishesNothing(stats))
-  .map(({ name, stats }) => h('li', {}, h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spoolName) }, `${name} in spool ${spoolName}, for ${span(stats.unackedSeconds)}`)));
-
 /** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
-export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
+export async function aboutContents(countDeadLetters, scanUndelivered, listSuspects, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
   const scans = may('read') ? await scanUndelivered(teams.map(({ name }) => name)) : [];
-  const failed = [], dead = [], unacked = [];
+  const failed = [], dead = [], suspects = [];
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
-    if (stats) for (const entry of await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => [])) dead.push([name, ...entry]);
-    if (finishesNothing(stats)) unacked.push(...await linksToUnacked(name, signal).catch(() => []));
-    if (stats?.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
+    if (!stats) continue;
+    const deadLetters = await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => new Map());
+    for (const entry of deadLetters) dead.push([name, ...entry]);
+    suspects.push(await listSuspects(name, stats, deadLetters).catch(() => []));
+    if (stats.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');
   const full = teams.flatMap(team => caps.filter(cap => cap.share(team) >= 0.9).map(cap => `${team.name} holds ${cap.text(team)} ${cap.unit}`));
@@ -76,7 +74,7 @@ export async function aboutContents(countDeadLetters, scanUndelivered, signal) {
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
     ...undeliveredNotices(scans, true),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
-    unacked.length > 0 && notice('warn', 'Messages are delivered, but none is acked.', h('ul', { class: 'links' }, unacked)),
+    ...troubleNotices(suspects.flat()),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
     deadLetterNotice(dead, true),
   ].filter(Boolean);

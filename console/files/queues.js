@@ -131,7 +131,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
 }
 
 /** How long a queue may go without an ack, or without a receive, before the console says so. */
-const patienceSeconds = 60;
+export const patienceSeconds = 60;
 
 export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
 

@@ -56,15 +56,21 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.shows("tbody tr", `^forgotten\s+no consumer`)
 
 	fill(t, c, "digests", 2)
-	b.await("a group has starved for a minute", `(() => {
+	b.await("a group has starved, and a queue has waited", `(() => {
 		const parse = Response.prototype.json;
 		Response.prototype.json = async function () {
 			const body = await parse.call(this);
 			for (const queue of body.queues?.items ?? []) if (queue.name === 'digests') queue.stats.postponedSeconds = 60;
+			for (const queue of body.queues?.items ?? []) if (queue.name === 'forgotten') queue.stats.deliverableSince = '2020-01-01T00:00:00Z';
 			return body;
 		};
 		return true;
 	})()`)
 	b.shows("tbody tr", `^digests\s+a group never runs`)
 	b.screenshot("queues-in-trouble")
+	b.press("Cluster")
+	b.see("A debounced group does not get to run.")
+	b.see("Messages are ready, but no consumer is active.")
+	b.see("forgotten in spool payments")
+	b.screenshot("cluster-in-trouble")
 }

@@ -25,7 +25,7 @@ func (m *importFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.batch, "batch", false, "send the messages in a JSON batch, or in the output of recv --json or peek --json")
 	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep exported messages that were delayed hidden until the same time")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
-	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import by an older spoolraft")
+	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import that began with such keys")
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
 }
 

@@ -2,7 +2,7 @@ package fsm
 
 // This file lets a search tell a publish that was processed from one that was lost, from log version [WiderSearches]
 // on. Each queue has a second trail, which names the publish of every copy that it lost. A copy that is neither
-// stored nor in such a trail was acked, unless its topic says that the cluster has forgotten a loss since.
+// stored nor in such a trail was acked, unless its topic says that a loss since then has no row.
 
 func (r *TrailRow) describesLostCopies() bool { return r.How.loses() && r.To != MessageID{} }
 
@@ -10,6 +10,13 @@ func (r *TrailRow) describesLostCopies() bool { return r.How.loses() && r.To != 
 func (q *queue) noteCopyEnding(number uint64, c copyOf, d departure) {
 	if c.topic != nil && d.how.loses() && q.rules >= WiderSearches {
 		q.lostCopies.record(number, departure{how: d.how, atMs: d.atMs, to: c.id})
+	}
+}
+
+// noteMissedCopy records that a subscription of the topic t had no queue for a publish. No trail has that loss.
+func (t *queue) noteMissedCopy(publish uint64) {
+	if t.rules >= WiderSearches {
+		t.topic.fatesFrom = publish + 1
 	}
 }
 

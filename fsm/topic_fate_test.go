@@ -79,6 +79,17 @@ func TestASearchTellsAProcessedPublishFromALostOne(t *testing.T) {
 	}
 }
 
+func TestAPublishThatMissedASubscriberDoesNotLookAcked(t *testing.T) {
+	r := newFateRig(t, fsm.LastVersion)
+	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
+	missed := r.ok(publish("x")).ID
+	r.create("q", nil)
+	later := r.ok(publish("x")).ID
+	if got := r.fate(missed) + r.fate(later); got != "[?][q stored acked]" {
+		t.Errorf("the search says %s", got)
+	}
+}
+
 func TestACopyThatWasLostBeforeTheUpgradeDoesNotLookAcked(t *testing.T) {
 	r := newFateRig(t, fsm.WiderSearches-1)
 	before := r.ok(publish("x")).ID

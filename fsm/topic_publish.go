@@ -162,6 +162,7 @@ func (m *Machine) fanOut(t *queue, c *Command, number uint64, text string, paylo
 		q := m.target(t, s, m.nowMs)
 		if q == nil {
 			s.Skipped++
+			t.noteMissedCopy(number)
 			continue
 		}
 		q = m.own(q)

@@ -38,7 +38,7 @@ export function findPage({ signal, query, refused, trouble }) {
     const found = items.length > 0 || isPublish;
     if (!found && exact.length === 1) return location.replace(exact[0]);
     set(summary, found ? `Found ${countOf(items, publishes)} for ${what} in spool ${spool.get()}.`
-      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A key is remembered only for its deduplication window. The search finds a channel’s key only if the channel has one enqueue step and keeps its keys in the cluster.`);
+      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A key is found only within its deduplication window, and only while its queue or topic exists. A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store. One from before the upgrade to 0.7.0 is not found either.`);
     const places = [...items, ...lostCopies];
     say(history, ...publishes.map(publish => publishNotice(publish, items)), ...isPublish ? [copiesNotice(trail)] : [], ...places.some(isGone) ? [timeline(places)] : []);
     const stored = items.filter(item => !isGone(item));

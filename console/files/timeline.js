@@ -42,9 +42,9 @@ export function publishNotice({ topic, id }, items) {
 /** Says what became of the copies of a publish that are no longer stored. */
 export function copiesNotice({ lostCopies, otherCopiesAcked }) {
   if (!lostCopies.length) {
-    return notice('info', null, otherCopiesAcked ? 'No copy was lost: each one that a subscription made is stored or was acked.'
-      : 'If a copy has left its queue, the cluster no longer knows how.');
+    return notice('info', null, otherCopiesAcked ? 'No copy was lost: each is stored or was acked, or no subscription matched.'
+      : 'The cluster cannot tell whether a copy was lost, or whether a subscribed queue missed the publish.');
   }
   return notice('warn', null, `${plural(lostCopies.length, 'copy', 'copies')} ended without an ack. `,
-    otherCopiesAcked ? 'No other copy was lost.' : 'If another copy has left its queue, the cluster no longer knows how.');
+    otherCopiesAcked ? 'No other copy was lost.' : 'The cluster cannot tell whether others were lost too.');
 }

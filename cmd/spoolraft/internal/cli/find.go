@@ -81,8 +81,9 @@ func search(ctx context.Context, api *client.Client, l client.Lookup, follow boo
 }
 
 const (
-	noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its window"
-	channelLimits = ". It finds a channel's key only if the channel has one enqueue step and keeps its keys in the cluster"
+	noSuchMessage = "no such message in this spool. A search finds a deduplication key only within its window, and only while its queue or topic exists"
+	channelLimits = ". It finds a channel's key only if the channel has a single step, which enqueues or publishes, and uses the replicated store. " +
+		"A channel's key from before the upgrade to 0.7.0 is not found either"
 )
 
 func printFound(c *cobra.Command, found []client.Found, wide bool) error {
@@ -175,11 +176,11 @@ func describeOtherCopies(trail client.Trail) string {
 	lost := fmt.Sprintf("copies that ended without an ack: %d", len(trail.LostCopies))
 	switch {
 	case !trail.OtherCopiesAcked && len(trail.LostCopies) == 0:
-		return "if a copy has left its queue, the cluster no longer knows how"
+		return "the cluster cannot tell whether a copy was lost, or whether a subscribed queue missed the publish"
 	case !trail.OtherCopiesAcked:
-		return lost + ". If another copy has left its queue, the cluster no longer knows how"
+		return lost + ". The cluster cannot tell whether others were lost too"
 	case len(trail.LostCopies) == 0:
-		return "no copy was lost: each one that a subscription made is stored or was acked"
+		return "no copy was lost: each is stored or was acked, or no subscription matched"
 	}
 	return lost + ". No other copy was lost"
 }

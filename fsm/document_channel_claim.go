@@ -157,7 +157,8 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 // would take over the claim and also append a message.
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
-	return known && nowMs < x.endMs() && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs)
+	remembered := known && nowMs < x.endMs()
+	return remembered && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs)
 }
 
 // take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of

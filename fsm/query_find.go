@@ -71,8 +71,10 @@ func (m *Machine) findChannelKey(nowMs int64, query *Query, a *Answer) {
 	m.channels.Scan(func(_ string, ch *channel) bool {
 		x, claimed := ch.claims.byKey.Get(channelClaim{key: query.Key})
 		q, exists := m.queues.Get(x.stored.Queue)
+		remembered := claimed && nowMs < x.endMs()
+		storedInSpool := exists && q.spool == query.Spool && !q.drained(nowMs)
 		switch {
-		case !claimed || x.endMs() <= nowMs || !exists || q.spool != query.Spool || q.drained(nowMs):
+		case !remembered || !storedInSpool:
 		case q.topic != nil:
 			a.Publishes = append(a.Publishes, FoundPublish{q.name, x.stored, x.claimedAtMs, x.endMs()})
 		default:

@@ -54,11 +54,11 @@ func (m *Machine) search(nowMs int64, query *Query, a *Answer) {
 		a.Found = append(a.Found, path...)
 	}
 	a.Found = append(a.Found, copies...)
-	a.LostCopies, a.OtherCopiesAcked = s.fates()
+	a.LostCopies, a.OtherCopiesAcked = s.lostCopies()
 }
 
-// fates returns the lost copies of the publishes, and whether there was a publish and no loss can be missing.
-func (s *search) fates() (lost []Found, complete bool) {
+// lostCopies returns the lost copies of the publishes, and whether there was a publish and no loss can be missing.
+func (s *search) lostCopies() (lost []Found, complete bool) {
 	sp, _ := s.m.spools.Get(s.query.Spool)
 	known, unknown := false, false
 	for _, id := range s.ids {
@@ -70,14 +70,22 @@ func (s *search) fates() (lost []Found, complete bool) {
 				lost = append(lost, q.lostCopiesOf(id)...)
 			}
 		}
-		t, ok := s.m.queues.Get(id.Queue)
-		if ok && t.topic != nil && t.spool == s.query.Spool && t.issued(id.Message) && t.knowsFates(id.Message) {
+		if t, published := s.topicOf(id); published && t.knowsLostCopies(id.Message) {
 			known = true
 		} else {
 			unknown = true
 		}
 	}
 	return lost, known && !unknown
+}
+
+// topicOf returns the topic of the spool that has issued the id of a publish.
+func (s *search) topicOf(id MessageID) (*queue, bool) {
+	t, ok := s.m.queues.Get(id.Queue)
+	if !ok || t.topic == nil || t.spool != s.query.Spool {
+		return nil, false
+	}
+	return t, t.issued(id.Message)
 }
 
 // queueOf returns the queue of the spool that has issued an id.

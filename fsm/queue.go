@@ -54,7 +54,7 @@ type queue struct {
 	keyed   keyedLeases
 	trail   trail
 
-	lostCopies trail // see topic_fate.go
+	lostCopies trail // see topic_losses.go
 	watch      Watch
 
 	ranked      ranking // the waiting messages that have a priority and no group

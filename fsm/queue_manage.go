@@ -28,7 +28,7 @@ func (m *Machine) createQueue(sp *spool, c *Command) Result {
 			return Result{Code: CodeQueueLimit, Max: limit}
 		}
 	}
-	defer m.shareTrails(m.trailShare())
+	defer m.shareTrails(m.trailRoom())
 	q := m.newQueue(m.nextQueue, sp.name, c.Queue, m.nowMs)
 	q.settings = c.Patch.apply(m.defaults)
 	q.retentionMs = retentionMs(sp, &q.settings)
@@ -108,7 +108,7 @@ func (m *Machine) deleteQueue(sp *spool, c *Command) Result {
 		return Result{Code: CodeQueueReplaced, Queue: q.info()}
 	}
 	if q.copies.Len() > 0 || q.lostCopies.rows.Len() > 0 {
-		m.forgetFates(sp)
+		m.forgetCopyAcks(sp)
 	}
 	if c.Drain {
 		q.state = QueueDraining
@@ -137,7 +137,7 @@ func (m *Machine) purge(sp *spool, c *Command) Result {
 		q.trail.completeFrom = q.nextMessage
 	}
 	if q.copies.Len() > 0 {
-		m.forgetFates(sp)
+		m.forgetCopyAcks(sp)
 	}
 	q.clearMessages()
 	m.done(sp, q)

@@ -71,13 +71,6 @@ func (r *TrailRow) digest() uint64 {
 	return uint64(digest(61).word(r.First).word(r.Last).word(uint64(r.How)).word(uint64(r.FromMs)).word(uint64(r.ToMs)).word(r.To.Queue).word(r.To.Message))
 }
 
-// A queue keeps at most MaxTrailRows rows, and at most an equal share of clusterTrailRows. A row takes less
-// memory than the message that it stands for, so a removal needs none, and these limits bound what stays.
-const (
-	MaxTrailRows     = 1_000
-	clusterTrailRows = 250_000
-)
-
 // trail remembers how a queue's messages ended, from log version [Trails] on. An ack leaves no row.
 //
 // Neighboring rows are always joined if they can be, so the rows do not depend on the order of the endings.
@@ -85,19 +78,12 @@ const (
 type trail struct {
 	rows    table.Table[[8]uint64, struct{}] // by TrailRow.Last
 	content uint64                           // the sum of the rows' digests
-	endings [EndedReplaced + 1]endingRows
 
 	// since is the number of the first message that arrived after the cluster had adopted [Trails]. It is 0 in
 	// a queue that was created later.
 	since uint64
 	// completeFrom is the number from which on every ending except an ack has its row.
 	completeFrom uint64
-}
-
-// endingRows summarizes a trail's rows of one ending.
-type endingRows struct {
-	count int
-	from  uint64 // none of them ends before this number
 }
 
 func newTrail(epoch uint64) trail { return trail{rows: table.New[[8]uint64, struct{}](epoch)} }
@@ -123,18 +109,11 @@ func nextTrailRow(c *table.Cursor[[8]uint64, struct{}]) (TrailRow, bool) {
 func (t *trail) add(r *TrailRow) {
 	t.rows.Set(&[8]uint64{r.Last, r.Last - r.First, uint64(r.How), uint64(r.ToMs), uint64(r.ToMs - r.FromMs), r.To.Queue, r.To.Message}, struct{}{})
 	t.content += r.digest()
-	alike := &t.endings[r.How]
-	alike.count, alike.from = alike.count+1, min(alike.from, r.Last)
 }
 
 func (t *trail) drop(r *TrailRow) {
 	t.rows.Remove(table.Key{First: r.Last})
-	t.uncount(r)
-}
-
-func (t *trail) uncount(r *TrailRow) {
 	t.content -= r.digest()
-	t.endings[r.How].count--
 }
 
 func (t *trail) record(number uint64, d departure) {
@@ -151,42 +130,10 @@ func (t *trail) record(number uint64, d departure) {
 		row = before.joined(&row)
 	}
 	if row.continuesIn(&after) {
-		t.uncount(&after) // The joined row has its key, and overwrites it.
+		t.content -= after.digest() // The joined row has its key, and overwrites it.
 		row = row.joined(&after)
 	}
 	t.add(&row)
-}
-
-// forgetOne drops the oldest row of the ending that has the most rows, so that routine endings do not push out
-// rare ones. The trail must not be empty.
-func (t *trail) forgetOne(rules Version) TrailRow {
-	var oldest TrailRow
-	if rules < WiderSearches {
-		oldest, _ = t.ceiling(0)
-	} else {
-		oldest = t.oldestOf(t.commonestEnding())
-	}
-	t.drop(&oldest)
-	t.completeFrom = max(t.completeFrom, oldest.Last+1)
-	return oldest
-}
-
-func (t *trail) commonestEnding() (commonest Ending) {
-	for how, alike := range t.endings {
-		if alike.count >= t.endings[commonest].count {
-			commonest = Ending(how)
-		}
-	}
-	return commonest
-}
-
-func (t *trail) oldestOf(how Ending) TrailRow {
-	for c := t.rows.Seek(table.Key{First: t.endings[how].from}); ; {
-		if row, ok := nextTrailRow(&c); !ok || row.How == how {
-			t.endings[how].from = row.Last
-			return row
-		}
-	}
 }
 
 // all yields the rows in the order of their messages.
@@ -226,45 +173,13 @@ func (t *trail) restore(r *TrailRecord, next uint64, belongs func(*TrailRow) boo
 	previous := uint64(0)
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		if inOrder := previous < row.First && row.Last < next; !inOrder || !row.ordered() || !belongs(row) {
+		followsPrevious, wasIssued := previous < row.First, row.Last < next
+		fits := followsPrevious && wasIssued && row.ordered()
+		if !fits || !belongs(row) {
 			return false
 		}
 		t.add(row)
 		previous = row.Last
 	}
 	return r.Since <= r.CompleteFrom && r.CompleteFrom <= next
-}
-
-// trailShare returns how many rows each queue may keep.
-func (m *Machine) trailShare() int {
-	return min(MaxTrailRows, clusterTrailRows/max(m.queues.Len()-m.topicCount, 1))
-}
-
-func (q *queue) longestTrail() int { return max(q.trail.rows.Len(), q.lostCopies.rows.Len()) }
-
-// shortenTrails drops the rows that exceed the queue's share.
-func (m *Machine) shortenTrails(sp *spool, q *queue) {
-	share := m.trailShare()
-	for q.trail.rows.Len() > share {
-		q.trail.forgetOne(q.rules)
-	}
-	for q.lostCopies.rows.Len() > share {
-		row := q.lostCopies.forgetOne(q.rules)
-		m.forgetFatesThrough(sp, row.idFor(row.Last))
-	}
-}
-
-// shareTrails shortens the trails that a new queue has put over their share. The argument was is the share
-// before that queue.
-func (m *Machine) shareTrails(was int) {
-	share := m.trailShare()
-	if share == was {
-		return
-	}
-	for _, q := range m.queues.Values() {
-		if q.longestTrail() > share {
-			sp, _ := m.spools.Get(q.spool)
-			m.done(m.ownSpool(sp), m.own(q))
-		}
-	}
 }

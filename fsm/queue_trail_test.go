@@ -123,7 +123,7 @@ func TestASearchAfterARestore(t *testing.T) {
 func TestAStoredMessageIsFoundWithoutItsTrail(t *testing.T) {
 	r := newTrailRig(t, fsm.LastVersion)
 	dead := r.finish(fsm.OpFail)
-	for range fsm.MaxTrailRows {
+	for range fsm.MaxTrailRows + fsm.MaxOlderTrailRows {
 		r.finish(fsm.OpAck)
 		r.finish(fsm.OpFail)
 	}
@@ -149,10 +149,66 @@ func TestRoutineEndingsDoNotPushOutRareOnes(t *testing.T) {
 	}
 }
 
+// endRandomly sends messages and ends them in a random order within each round. The weights are those of acks,
+// discards, dead letters and expiries. It returns how each message has ended.
+func (r *rig) endRandomly(random *rand.Rand, weights [4]int) map[fsm.MessageID]fsm.Ending {
+	var endings []fsm.Ending
+	for i, how := range []fsm.Ending{fsm.EndedAcked, fsm.EndedDiscarded, fsm.EndedDeadLettered, fsm.EndedExpired} {
+		endings = append(endings, slices.Repeat([]fsm.Ending{how}, weights[i])...)
+	}
+	ops := map[fsm.Ending]fsm.Op{fsm.EndedAcked: fsm.OpAck, fsm.EndedDiscarded: fsm.OpDiscard, fsm.EndedDeadLettered: fsm.OpFail, fsm.EndedExpired: fsm.OpRelease}
+	truth := map[fsm.MessageID]fsm.Ending{}
+	for len(truth) < 8000 {
+		leases := make([]fsm.Result, 1+random.IntN(100))
+		for i := range leases {
+			r.ok(send("q", "x"))
+			leases[i] = r.ok(recv("q"))
+		}
+		for _, i := range random.Perm(len(leases)) {
+			how := endings[random.IntN(len(endings))]
+			r.ok(withLease(ops[how], leases[i]))
+			truth[leases[i].ID] = how
+		}
+		r.do(fsm.Command{Op: fsm.OpDeadLetter, Queue: "q", Count: 100}) // A round may have no failure.
+		r.nowMs += 60_000
+	}
+	return truth
+}
+
+func TestATrailKnowsEverythingThatItKnewInTheLastRelease(t *testing.T) {
+	for seed := range uint64(6) {
+		known := map[fsm.Version]map[fsm.MessageID]bool{}
+		for _, rules := range []fsm.Version{fsm.WiderSearches - 1, fsm.LastVersion} {
+			r, random := newTrailRig(t, rules), rand.New(rand.NewPCG(seed, 2))
+			truth := r.endRandomly(random, [4]int{1 + random.IntN(60), 20 + random.IntN(20), 1 + random.IntN(20), 1 + random.IntN(3)})
+			r.throughSnapshot()
+			image := r.m.ImageAt(r.nowMs)
+			known[rules] = map[fsm.MessageID]bool{}
+			for id, how := range truth {
+				found := image.Read(fsm.Query{Kind: fsm.QueryTrail, Spool: fsm.DefaultSpool, IDs: []fsm.MessageID{id}}).Found
+				if known[rules][id] = len(found) > 0; known[rules][id] && found[0].Ended.How != how {
+					t.Fatalf("seed %d: %v ended by %d, but the search says %d", seed, id, how, found[0].Ended.How)
+				}
+			}
+		}
+		forgotten := 0
+		for id, knew := range known[fsm.WiderSearches-1] {
+			if knows := known[fsm.LastVersion][id]; knew && !knows {
+				t.Fatalf("seed %d: only the earlier rule knows how %v ended", seed, id)
+			} else if !knows {
+				forgotten++
+			}
+		}
+		if forgotten == 0 {
+			t.Errorf("seed %d: the trail has dropped no row", seed)
+		}
+	}
+}
+
 func TestAFullTrailForgetsButIsNeverWrong(t *testing.T) {
 	r, random := newTrailRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 	var leases []fsm.Result
-	for range 6000 {
+	for range 8000 {
 		r.ok(send("q", "x"))
 		leases = append(leases, r.ok(recv("q")))
 	}
@@ -227,20 +283,20 @@ func (r *rig) discardEverySecond(queue string, pairs int) {
 
 func TestQueuesShareTheRowsOfTheirTrails(t *testing.T) {
 	r := newTrailRig(t, fsm.LastVersion)
-	r.discardEverySecond("q", 1500)
+	r.discardEverySecond("q", 2000)
 	rows := func() (n int) {
 		for q := range r.m.Image().Queues() {
 			n += len(q.Record().Trail.Rows)
 		}
 		return n
 	}
-	if got := rows(); got != 1000 {
+	if got := rows(); got < 1250 || got > 1500 {
 		t.Errorf("%d rows in one queue", got)
 	}
 	for i := range 9998 {
 		r.create(fmt.Sprint("idle", i), nil)
 	}
-	if got := rows(); got != 25 {
+	if got := rows(); got < 25 || got > 37 {
 		t.Errorf("%d rows in one of 10,000 queues", got)
 	}
 	r.throughSnapshot()

@@ -59,7 +59,7 @@ func (m *Machine) Succeed(clusterID string, secret Secret) {
 		}
 		q.nextMessage += gap
 		if q.topic != nil && m.rules >= WiderSearches {
-			q.topic.fatesFrom = q.nextMessage // The skipped numbers may be publishes that the restore has lost.
+			q.topic.completeFrom = q.nextMessage // The skipped numbers may be publishes that the restore has lost.
 		}
 		for i := q.jobs.next(); i >= 0; i = q.jobs.next() {
 			j := q.jobs.all[i]

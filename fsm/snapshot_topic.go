@@ -8,17 +8,17 @@ import (
 
 // TopicRecord is the saved state of a topic, without its deduplication keys.
 type TopicRecord struct {
-	Number      uint64
-	Spool       string
-	Name        string
-	CreatedAtMs int64
-	Settings    TopicSettings
-	NextPublish uint64 // the number of the next publish
-	Published   uint64
-	Unrouted    uint64
-	Evicted     uint64
-	Metadata    Metadata
-	FatesFrom   uint64 // the first publish from which on every lost copy is in a [QueueRecord.LostCopies]
+	Number       uint64
+	Spool        string
+	Name         string
+	CreatedAtMs  int64
+	Settings     TopicSettings
+	NextPublish  uint64 // the number of the next publish
+	Published    uint64
+	Unrouted     uint64
+	Evicted      uint64
+	Metadata     Metadata
+	CompleteFrom uint64 // the first publish from which on every lost copy is in a [QueueRecord.LostCopies]
 
 	LastRevision   uint64               // the latest revision that a subscription was given
 	FilterRevision uint64               // see [TopicStats]
@@ -51,7 +51,7 @@ func (s SavedTopic) Record() TopicRecord {
 	r := TopicRecord{
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, Settings: q.topicInfo().Settings,
 		NextPublish: q.nextMessage, Published: q.totals.Added, Unrouted: t.unrouted, Evicted: t.evicted, Metadata: q.metadata,
-		LastRevision: t.lastRevision, FilterRevision: t.filterRevision, FatesFrom: t.fatesFrom,
+		LastRevision: t.lastRevision, FilterRevision: t.filterRevision, CompleteFrom: t.completeFrom,
 	}
 	for i := range t.subscriptions {
 		r.Subscriptions = append(r.Subscriptions, t.subscriptions[i].SubscriptionRecord)
@@ -77,14 +77,14 @@ func (b *Builder) AddTopic(r TopicRecord) error {
 	switch {
 	case r.Number == 0, numbered, r.Number >= b.m.nextQueue, named, !ValidTopicName(r.Name):
 		return fmt.Errorf("the number or name of topic %d (%q) is invalid or taken", r.Number, r.Name)
-	case b.m.rules < Topics, !r.Settings.valid(), r.NextPublish == 0, r.FatesFrom > r.NextPublish, r.CreatedAtMs > b.m.nowMs, !r.validSubscriptions(),
+	case b.m.rules < Topics, !r.Settings.valid(), r.NextPublish == 0, r.CompleteFrom > r.NextPublish, r.CreatedAtMs > b.m.nowMs, !r.validSubscriptions(),
 		!r.Metadata.valid(), r.Metadata.Revision == 0 && r.Metadata.Text != "":
 		return fmt.Errorf("topic %d has an impossible state or setting", r.Number)
 	}
 	q := b.m.addTopic(sp, r.Number, r.Name, r.CreatedAtMs, r.Settings)
 	q.nextMessage, q.totals.Added = r.NextPublish, r.Published
 	q.setMetadata(r.Metadata)
-	q.topic.evicted, q.topic.fatesFrom = r.Evicted, r.FatesFrom
+	q.topic.evicted, q.topic.completeFrom = r.Evicted, r.CompleteFrom
 	q.topic.unrouted, q.topic.lastRevision, q.topic.filterRevision = r.Unrouted, r.LastRevision, r.FilterRevision
 	for _, s := range r.Subscriptions {
 		q.topic.subscriptions = append(q.topic.subscriptions, newSubscription(s))

@@ -56,7 +56,7 @@ type topic struct {
 	lastRevision   uint64         // incremented whenever a subscription is written or removed; a written subscription takes it as its Revision
 	filterRevision uint64         // changes whenever a filter is added, changed or removed; 0 while no subscription has a filter
 	subscriptions  []subscription // sorted by queue name
-	fatesFrom      uint64         // see [TopicRecord.FatesFrom]
+	completeFrom   uint64         // see [TopicRecord.CompleteFrom]
 }
 
 // fork returns a copy of t whose changes do not affect t. It returns nil if t is nil.
@@ -81,8 +81,8 @@ func (t *topic) digest() uint64 {
 	if t.evicted > 0 {
 		h = h.word(t.evicted)
 	}
-	if t.fatesFrom > 0 {
-		h = h.word(uint64(digest(62).word(t.fatesFrom)))
+	if t.completeFrom > 0 {
+		h = h.word(uint64(digest(62).word(t.completeFrom)))
 	}
 	return uint64(h)
 }

@@ -195,7 +195,7 @@ const (
 	EndedDelays Version = 31
 
 	// WiderSearches makes queues remember the copies of publishes that they lost, and a channel's key the message that it
-	// stored. A full trail then forgets its commonest ending first.
+	// stored. A full trail then also keeps older rows of rare endings.
 	WiderSearches Version = 31
 
 	// WatchedDebounces adds [Stats.Starving].
@@ -342,7 +342,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 		m.idOffset = m.secret.IDOffset()
 	}
 	startsTrails := m.rules < Trails && c.Rules >= Trails
-	startsFates := m.rules < WiderSearches && c.Rules >= WiderSearches
+	startsLostCopies := m.rules < WiderSearches && c.Rules >= WiderSearches
 	m.rules = c.Rules
 	m.defaults = c.Patch.apply(m.defaults)
 	for _, q := range m.queues.Values() {
@@ -356,8 +356,8 @@ func (m *Machine) adoptRules(c *Command) Result {
 		if startsTrails && q.topic == nil {
 			q.trail.since, q.trail.completeFrom = q.nextMessage, q.nextMessage
 		}
-		if startsFates && q.topic != nil {
-			q.topic.fatesFrom = q.nextMessage
+		if startsLostCopies && q.topic != nil {
+			q.topic.completeFrom = q.nextMessage
 		}
 		m.done(m.ownSpool(sp), q)
 	}

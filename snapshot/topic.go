@@ -34,7 +34,7 @@ func appendTopic(dst []byte, t *fsm.TopicRecord, version uint32) []byte {
 		dst = appendUvarints(dst, t.Evicted)
 	}
 	if version >= 8 {
-		dst = appendUvarints(dst, t.FatesFrom)
+		dst = appendUvarints(dst, t.CompleteFrom)
 	}
 	return dst
 }
@@ -66,7 +66,7 @@ func (d *decoder) topic() fsm.TopicRecord {
 		t.Evicted = d.Uvarint()
 	}
 	if d.version >= 8 {
-		t.FatesFrom = d.Uvarint()
+		t.CompleteFrom = d.Uvarint()
 	}
 	return t
 }

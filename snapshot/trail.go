@@ -26,7 +26,7 @@ func (d *decoder) trail() fsm.TrailRecord {
 
 func (d *decoder) trailRows() (rows []fsm.TrailRow) {
 	n := d.Uvarint()
-	if n > fsm.MaxTrailRows {
+	if n > fsm.MaxTrailRows+fsm.MaxOlderTrailRows {
 		d.Fail()
 	}
 	for ; n > 0 && d.Err == nil; n-- {

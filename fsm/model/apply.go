@@ -121,7 +121,7 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 		}
 		if m.rules < 31 && c.Rules >= 31 {
 			for _, s := range m.spools {
-				s.forgetFates()
+				s.forgetCopyAcks()
 			}
 		}
 		m.rules = c.Rules
@@ -359,7 +359,7 @@ func (m *Model) delete(c *fsm.Command) fsm.Result {
 		return fsm.Result{Code: fsm.CodeQueueReplaced, Queue: &info}
 	}
 	if q.holdsCopies() || q.lostCopies() {
-		m.forgetFates()
+		m.forgetCopyAcks()
 	}
 	q.draining = true // catchUp deletes the queue once its last message is gone.
 	if !c.Drain {
@@ -382,7 +382,7 @@ func (m *Model) purge(c *fsm.Command) fsm.Result {
 		q.forgottenTo = q.messagesMade
 	}
 	if q.holdsCopies() {
-		m.forgetFates()
+		m.forgetCopyAcks()
 	}
 	q.messages, q.claims = nil, nil
 	return fsm.Result{}

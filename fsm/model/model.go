@@ -369,7 +369,8 @@ func (m *Model) remove(q *queue, msg *message, e ending) {
 			later.unblockedAtMs = max(later.unblockedAtMs, e.atMs)
 		}
 	}
-	if lost := e.how != fsm.EndedAcked && e.to == (fsm.MessageID{}); lost && msg.publication != nil && m.rules >= 31 {
+	lost := e.how != fsm.EndedAcked && e.to == (fsm.MessageID{})
+	if lost && msg.publication != nil && m.rules >= 31 {
 		e.lostPublish = msg.publication.ID
 	}
 	if e.number = msg.number; m.rules >= 30 {

@@ -96,7 +96,7 @@ func (m *Model) publish(c *fsm.Command) fsm.Result {
 			s.Filtered++
 		case m.receiver(*s) == "":
 			s.Skipped++
-			t.fatesForgottenTo = t.messagesMade
+			t.forgottenTo = t.messagesMade
 		case m.receiver(*s) != s.Queue:
 			s.DeadLettered++
 			r.Targets = append(r.Targets, m.addCopy(c, s, r.ID))

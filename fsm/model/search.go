@@ -18,10 +18,10 @@ type ending struct {
 	lostPublish fsm.MessageID // from log version 31 on, the publish of a copy that was neither acked nor moved
 }
 
-// forgetFates makes the search unsure of the acks of all publishes so far.
-func (s *spool) forgetFates() {
+// forgetCopyAcks makes the search unsure of the acks of all publishes so far.
+func (s *spool) forgetCopyAcks() {
 	for _, t := range s.topics {
-		t.fatesForgottenTo = t.messagesMade
+		t.forgottenTo = t.messagesMade
 	}
 }
 
@@ -137,7 +137,7 @@ func (m *Model) search(query fsm.Query) (a fsm.Answer) {
 	for _, id := range publishes {
 		a.LostCopies = append(a.LostCopies, m.lostCopiesOf(id)...)
 		a.OtherCopiesAcked = a.OtherCopiesAcked && slices.ContainsFunc(m.topics, func(t *topic) bool {
-			return t.number == id.Queue && t.fatesForgottenTo < id.Message && id.Message <= t.messagesMade
+			return t.number == id.Queue && t.forgottenTo < id.Message && id.Message <= t.messagesMade
 		})
 	}
 	return a

@@ -21,7 +21,7 @@ type topic struct {
 	filterRevision uint64 // the revision at which a filter last changed
 	subscriptions  []fsm.SubscriptionRecord
 
-	fatesForgottenTo uint64 // the machine cannot know which copies of the publishes up to this number were acked
+	forgottenTo uint64 // the machine cannot know which copies of the publishes up to this number were acked
 }
 
 func (t *topic) copy() *topic {

@@ -86,8 +86,8 @@ var MachineBugs = []Bug{
 	{Name: "expiry-frees-a-slot-unnoticed", Test: "TestAFreeSlotWakesConsumers", Says: "sleep through the free slot", Edits: []Edit{{"fsm/machine.go", "q.settings.TenantConcurrency > 0", disabled}}},
 
 	{Name: "purge-looks-like-acks", Test: "TestASearchNeverMistakesALossForAnAck", Says: "acked", Edits: []Edit{{"fsm/queue_manage.go", "q.trail.completeFrom = q.nextMessage", unless}}},
-	{Name: "dropped-row-looks-like-acks", Test: "TestAFullTrailForgetsButIsNeverWrong", Says: "the search says", Edits: []Edit{{"fsm/queue_trail.go", "t.completeFrom = max(t.completeFrom, oldest.Last+1)", unless}}},
-	{Name: "forgotten-copy-looks-acked", Test: "TestAFullTrailOfCopiesForgetsButIsNeverWrong", Says: "the search says", Edits: []Edit{{"fsm/topic_fate.go", "t.topic.fatesFrom = publish.Message + 1", unless}}},
+	{Name: "dropped-row-looks-like-acks", Test: "TestAFullTrailForgetsButIsNeverWrong", Says: "the search says", Edits: []Edit{{"fsm/queue_trail_limit.go", "t.completeFrom = max(t.completeFrom, row.Last+1)", unless}}},
+	{Name: "forgotten-copy-looks-acked", Test: "TestAFullTrailOfCopiesForgetsButIsNeverWrong", Says: "the search says", Edits: []Edit{{"fsm/topic_losses.go", "t.topic.completeFrom = publish.Message + 1", unless}}},
 	{Name: "running-message-is-replaced", Test: "TestASendDuringARunRunsAfterIt", Says: "want 2", Edits: []Edit{{"fsm/send_coalesce.go", "old.moves > 0", disabled}}},
 	{Name: "redrive-undoes-newer-work", Test: "TestABrokenHandlerMakesDeadLettersThatUndoNothing", Says: "received", Edits: []Edit{{"fsm/send_coalesce.go", "born.before(q.birth(last, &x))", disabled}}},
 

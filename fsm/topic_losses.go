@@ -16,34 +16,34 @@ func (q *queue) noteCopyEnding(number uint64, c copyOf, d departure) {
 // noteMissedCopy records that a subscription of the topic t had no queue for a publish. No trail has that loss.
 func (t *queue) noteMissedCopy(publish uint64) {
 	if t.rules >= WiderSearches {
-		t.topic.fatesFrom = publish + 1
+		t.topic.completeFrom = publish + 1
 	}
 }
 
-// forgetFatesThrough stops inferring acks for a publish, and for the earlier ones of its topic.
-func (m *Machine) forgetFatesThrough(sp *spool, publish MessageID) {
-	if t, ok := m.queues.Get(publish.Queue); ok && t.topic != nil && t.topic.fatesFrom <= publish.Message {
+// forgetCopyAcksThrough stops inferring acks for a publish, and for the earlier ones of its topic.
+func (m *Machine) forgetCopyAcksThrough(sp *spool, publish MessageID) {
+	if t, ok := m.queues.Get(publish.Queue); ok && t.topic != nil && t.topic.completeFrom <= publish.Message {
 		t = m.own(t)
-		t.topic.fatesFrom = publish.Message + 1
+		t.topic.completeFrom = publish.Message + 1
 		m.count(sp, t, t.counts())
 	}
 }
 
-// forgetFates stops inferring acks for all publishes so far. It serves commands that drop a queue's copies
+// forgetCopyAcks stops inferring acks for all publishes so far. It serves commands that drop a queue's copies
 // without looking at them, and so cannot tell their topics.
-func (m *Machine) forgetFates(sp *spool) {
+func (m *Machine) forgetCopyAcks(sp *spool) {
 	if m.rules < WiderSearches {
 		return
 	}
 	for _, number := range sp.topics.Values() {
 		t, _ := m.queues.Get(number)
-		m.forgetFatesThrough(sp, MessageID{number, t.nextMessage - 1})
+		m.forgetCopyAcksThrough(sp, MessageID{number, t.nextMessage - 1})
 	}
 }
 
-// knowsFates reports whether every lost copy of a publish to the topic t has its row.
-func (t *queue) knowsFates(publish uint64) bool {
-	return t.rules >= WiderSearches && t.topic.fatesFrom <= publish
+// knowsLostCopies reports whether every lost copy of a publish to the topic t has its row.
+func (t *queue) knowsLostCopies(publish uint64) bool {
+	return t.rules >= WiderSearches && t.topic.completeFrom <= publish
 }
 
 // lostCopiesOf returns the copies of a publish that the queue remembers to have lost.

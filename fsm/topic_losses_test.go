@@ -3,22 +3,23 @@ package fsm_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// newFateRig returns a trail rig whose queue q subscribes to a topic.
-func newFateRig(t *testing.T, rules fsm.Version) *rig {
+// newCopyRig returns a trail rig whose queue q subscribes to a topic.
+func newCopyRig(t *testing.T, rules fsm.Version) *rig {
 	r := newTrailRig(t, rules)
 	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "events"})
 	r.ok(subscribe("q"))
 	return r
 }
 
-// fate lists the stored and the lost copies of a publish, and then "acked" or "?" for any others.
-func (r *rig) fate(id fsm.MessageID) string {
+// copyEndings lists the stored and the lost copies of a publish, and then "acked" or "?" for any others.
+func (r *rig) copyEndings(id fsm.MessageID) string {
 	a := r.m.ImageAt(r.nowMs).Read(fsm.Query{Kind: fsm.QueryTrail, Spool: fsm.DefaultSpool, IDs: []fsm.MessageID{id}, Scan: true})
 	var parts []string
 	for _, f := range a.Found {
@@ -63,51 +64,51 @@ func TestASearchTellsAProcessedPublishFromALostOne(t *testing.T) {
 		"restored":                 {[]func(*rig){settle(fsm.OpDiscard), restore}, "[q discarded ?]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newFateRig(t, fsm.LastVersion)
+			r := newCopyRig(t, fsm.LastVersion)
 			id := r.ok(publish("x")).ID
 			for _, step := range c.steps {
 				step(r)
 			}
 			r.throughSnapshot()
-			if got := r.fate(id); got != c.want {
+			if got := r.copyEndings(id); got != c.want {
 				t.Errorf("the search says %s, want %s", got, c.want)
 			}
-			if next := (fsm.MessageID{Queue: id.Queue, Message: id.Message + 1}); r.fate(next) != "[?]" {
-				t.Errorf("of a publish that never happened, the search says %s", r.fate(next))
+			if next := (fsm.MessageID{Queue: id.Queue, Message: id.Message + 1}); r.copyEndings(next) != "[?]" {
+				t.Errorf("of a publish that never happened, the search says %s", r.copyEndings(next))
 			}
 		})
 	}
 }
 
 func TestAPublishThatMissedASubscriberDoesNotLookAcked(t *testing.T) {
-	r := newFateRig(t, fsm.LastVersion)
+	r := newCopyRig(t, fsm.LastVersion)
 	r.ok(fsm.Command{Op: fsm.OpDeleteQueue, Queue: "q"})
 	missed := r.ok(publish("x")).ID
 	r.create("q", nil)
 	later := r.ok(publish("x")).ID
-	if got := r.fate(missed) + r.fate(later); got != "[?][q stored acked]" {
+	if got := r.copyEndings(missed) + r.copyEndings(later); got != "[?][q stored acked]" {
 		t.Errorf("the search says %s", got)
 	}
 }
 
 func TestACopyThatWasLostBeforeTheUpgradeDoesNotLookAcked(t *testing.T) {
-	r := newFateRig(t, fsm.WiderSearches-1)
+	r := newCopyRig(t, fsm.WiderSearches-1)
 	before := r.ok(publish("x")).ID
 	r.ok(withLease(fsm.OpDiscard, r.ok(recv("q"))))
-	meanwhile := r.fate(before)
+	meanwhile := r.copyEndings(before)
 	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
 	after := r.ok(publish("x")).ID
 	r.ok(withLease(fsm.OpAck, r.ok(recv("q"))))
-	if got := meanwhile + r.fate(before) + r.fate(after); got != "[?][?][acked]" {
+	if got := meanwhile + r.copyEndings(before) + r.copyEndings(after); got != "[?][?][acked]" {
 		t.Errorf("the search says %s", got)
 	}
 }
 
 func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
-	r, random := newFateRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
+	r, random := newCopyRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 	var publishes []fsm.MessageID
 	var leases []fsm.Result
-	for range 6000 {
+	for range 8000 {
 		publishes, leases = append(publishes, r.ok(publish("x")).ID), append(leases, r.ok(recv("q")))
 	}
 	truth := make([]string, len(leases))
@@ -121,7 +122,7 @@ func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
 	r.throughSnapshot()
 	unknown := 0
 	for i, id := range publishes {
-		got := r.fate(id)
+		got := r.copyEndings(id)
 		switch unsure := got == "[?]" || got == strings.Replace(truth[i], "acked", "?", 1); {
 		case unsure && i < len(leases)-2*fsm.MaxTrailRows:
 			unknown++
@@ -131,5 +132,33 @@ func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
 	}
 	if unknown == 0 {
 		t.Error("the trail has dropped no row")
+	}
+}
+
+// A lost copy takes a row in each of its queue's trails, and both must fit into what the copy was charged.
+func TestLostCopiesNeedNoFurtherMemory(t *testing.T) {
+	for _, publishes := range []int{1, 25, 2000} {
+		r, random := newCopyRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
+		const queues = 50
+		for i := range queues {
+			r.create(fmt.Sprint("q", i), nil)
+			r.ok(subscribe(fmt.Sprint("q", i)))
+		}
+		for range publishes {
+			r.ok(publish(""))
+		}
+		var leases []fsm.Result
+		for i := range queues * publishes {
+			leases = append(leases, r.ok(recv(fmt.Sprint("q", i/publishes))))
+		}
+		before := liveBytes() + r.m.Reserve()
+		for i := 0; i < len(leases); i += 2 {
+			r.nowMs += random.Int64N(2)
+			r.ok(withLease(fsm.OpDiscard, leases[i]))
+		}
+		if after := liveBytes() + r.m.Reserve(); after > before {
+			t.Errorf("with %d copies in each queue, the memory grows from %d to %d bytes", publishes, before, after)
+		}
+		runtime.KeepAlive(leases)
 	}
 }

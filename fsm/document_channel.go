@@ -104,7 +104,7 @@ func (m *Machine) claim(c *Command) Result {
 	if r.Code == CodeOK {
 		r.LeaseExpiresAtMs = m.nowMs + int64(c.LapseMs)
 		ch.claims.take(channelClaim{
-			key: c.Key, owner: c.Owner, claimedAtMs: m.nowMs, lapsesAtMs: r.LeaseExpiresAtMs, windowEndsMs: windowEndMs(c, m.nowMs),
+			key: c.Key, owner: c.Owner, claimedAtMs: m.nowMs, state: openUntil(r.LeaseExpiresAtMs), windowEndsMs: windowEndMs(c, m.nowMs),
 		})
 	}
 	m.doneChannel(ch)
@@ -129,7 +129,7 @@ func (m *Machine) readClaim(nowMs int64, q *Query, a *Answer) {
 		return
 	}
 	if x, ok := ch.claims.byKey.Get(channelClaim{key: q.Key}); ok && nowMs < x.endMs() {
-		a.Claim = &ClaimInfo{Owner: x.owner, Settled: x.settled(), LapsesInMs: max(0, x.lapsesAtMs-nowMs)}
+		a.Claim = &ClaimInfo{Owner: x.owner, Settled: x.settled(), LapsesInMs: max(0, x.lapsesAtMs()-nowMs)}
 	}
 	if d, ok := m.keyStores.Get(q.Name); ok {
 		a.Documents = []DocumentInfo{d.info()}
@@ -209,7 +209,7 @@ func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 	if c.WindowSeconds > 0 {
 		x := channelClaim{key: c.Key, owner: c.Owner, claimedAtMs: m.nowMs}
 		if m.rules >= WiderSearches {
-			x.stored = r.ID
+			x.state = claimState(r.ID)
 		}
 		ch.claims.take(x)
 		ch.claims.settle(x, c.Owner, windowEndMs(c, m.nowMs))

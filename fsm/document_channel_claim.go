@@ -47,26 +47,47 @@ type channelClaim struct {
 	key          Fingerprint
 	owner        Owner
 	claimedAtMs  int64
-	lapsesAtMs   int64 // when other owners may take the key; 0 once the key is marked as processed
 	windowEndsMs int64
-	stored       MessageID // the message or publish that was stored together with the claim, from log version [WiderSearches] on
+	state        claimState
 }
 
-func (x channelClaim) settled() bool { return x.lapsesAtMs == 0 }
+// claimState holds either the id that was stored together with a settled claim, or, without a queue number, the time at
+// which an open claim lapses. No claim needs both, and a channel can hold millions of claims.
+type claimState MessageID
+
+func openUntil(lapsesAtMs int64) claimState { return claimState{Message: uint64(lapsesAtMs)} }
+
+// lapsesAtMs returns when other owners may take the key, or 0 once the key is marked as processed.
+func (x channelClaim) lapsesAtMs() int64 {
+	if x.state.Queue != 0 {
+		return 0
+	}
+	return int64(x.state.Message)
+}
+
+// stored returns the message or publish that was stored together with the claim, from log version [WiderSearches] on.
+func (x channelClaim) stored() MessageID {
+	if x.state.Queue == 0 {
+		return MessageID{}
+	}
+	return MessageID(x.state)
+}
+
+func (x channelClaim) settled() bool { return x.lapsesAtMs() == 0 }
 
 // endMs returns the time at which the machine forgets this claim on a deduplication key. Other owners may
 // take the key from lapsesAtMs on, but the claim is kept until its deduplication window ends. As long as
 // no other owner has taken the key, the claim's owner may still mark it as processed.
-func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs, x.windowEndsMs) }
+func (x channelClaim) endMs() int64 { return max(x.lapsesAtMs(), x.windowEndsMs) }
 
 func (x channelClaim) digest() uint64 {
 	h := digest(6).text(string(x.key[:])).text(string(x.owner[:])).
-		word(uint64(x.claimedAtMs)).word(uint64(x.lapsesAtMs)).word(uint64(x.windowEndsMs))
+		word(uint64(x.claimedAtMs)).word(uint64(x.lapsesAtMs())).word(uint64(x.windowEndsMs))
 	if x.settled() {
 		h = h.word(1)
 	}
-	if x.stored != (MessageID{}) {
-		h = h.word(x.stored.Queue).word(x.stored.Message)
+	if x.stored() != (MessageID{}) {
+		h = h.word(x.stored().Queue).word(x.stored().Message)
 	}
 	return uint64(h)
 }
@@ -136,8 +157,8 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 	switch {
 	case known && x.settled():
 		return Result{Code: CodeDuplicate}
-	case known && x.owner != c.Owner && nowMs < x.lapsesAtMs:
-		return Result{Code: CodeClaimInFlight, RetryAfterMs: x.lapsesAtMs - nowMs}
+	case known && x.owner != c.Owner && nowMs < x.lapsesAtMs():
+		return Result{Code: CodeClaimInFlight, RetryAfterMs: x.lapsesAtMs() - nowMs}
 	case known || s.byKey.Len() < int(c.MaxKeys):
 		return Result{}
 	}
@@ -158,7 +179,7 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	remembered := known && nowMs < x.endMs()
-	return remembered && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs)
+	return remembered && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs())
 }
 
 // take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of
@@ -179,7 +200,7 @@ func (s *channelClaims) take(x channelClaim) {
 
 func (s *channelClaims) settle(x channelClaim, as Owner, windowEndsMs int64) {
 	s.remove(x)
-	x.owner, x.lapsesAtMs, x.windowEndsMs = as, 0, windowEndsMs
+	x.owner, x.state, x.windowEndsMs = as, claimState(x.stored()), windowEndsMs
 	s.insert(x)
 	s.totals.Settled++
 }

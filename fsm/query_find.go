@@ -70,15 +70,15 @@ func (m *Machine) findPublishes(sp *spool, key Fingerprint, nowMs int64) (found 
 func (m *Machine) findChannelKey(nowMs int64, query *Query, a *Answer) {
 	m.channels.Scan(func(_ string, ch *channel) bool {
 		x, claimed := ch.claims.byKey.Get(channelClaim{key: query.Key})
-		q, exists := m.queues.Get(x.stored.Queue)
+		q, exists := m.queues.Get(x.stored().Queue)
 		remembered := claimed && nowMs < x.endMs()
 		storedInSpool := exists && q.spool == query.Spool && !q.drained(nowMs)
 		switch {
 		case !remembered || !storedInSpool:
 		case q.topic != nil:
-			a.Publishes = append(a.Publishes, FoundPublish{q.name, x.stored, x.claimedAtMs, x.endMs()})
+			a.Publishes = append(a.Publishes, FoundPublish{q.name, x.stored(), x.claimedAtMs, x.endMs()})
 		default:
-			a.FromChannels = append(a.FromChannels, q.foundByKey(x.stored.Message, x.claimedAtMs, x.endMs(), nowMs))
+			a.FromChannels = append(a.FromChannels, q.foundByKey(x.stored().Message, x.claimedAtMs, x.endMs(), nowMs))
 		}
 		return true
 	})

@@ -29,11 +29,14 @@ func (b *Builder) AddChannelClaim(r ChannelClaimRecord) error {
 	if b.channel == nil {
 		return errNoChannel
 	}
-	x := channelClaim{
-		key: r.Key, owner: r.Owner, claimedAtMs: r.ClaimedAtMs, lapsesAtMs: r.LapsesAtMs, windowEndsMs: r.WindowEndsMs, stored: r.Stored,
+	x := channelClaim{key: r.Key, owner: r.Owner, claimedAtMs: r.ClaimedAtMs, windowEndsMs: r.WindowEndsMs, state: openUntil(r.LapsesAtMs)}
+	if r.Settled {
+		x.state = claimState(r.Stored)
 	}
 	_, twice := b.channel.claims.byKey.Get(x)
-	if twice || r.ClaimedAtMs > b.m.nowMs || r.WindowEndsMs <= r.ClaimedAtMs || r.Settled != (r.LapsesAtMs == 0) {
+	timesFit := r.ClaimedAtMs <= b.m.nowMs && r.ClaimedAtMs < r.WindowEndsMs
+	stateFits := x.settled() == r.Settled && x.lapsesAtMs() == r.LapsesAtMs && x.stored() == r.Stored
+	if twice || !timesFit || !stateFits {
 		return fmt.Errorf("a claim of channel %q is invalid or out of order", b.channel.document.name)
 	}
 	b.channel.claims.insert(x)

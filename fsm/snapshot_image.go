@@ -299,8 +299,8 @@ func (s SavedChannel) Claims() iter.Seq[ChannelClaimRecord] {
 	return func(yield func(ChannelClaimRecord) bool) {
 		s.ch.claims.byKey.Scan(func(x channelClaim) bool {
 			return yield(ChannelClaimRecord{
-				Key: x.key, Owner: x.owner, ClaimedAtMs: x.claimedAtMs, LapsesAtMs: x.lapsesAtMs, WindowEndsMs: x.windowEndsMs,
-				Settled: x.settled(), Stored: x.stored,
+				Key: x.key, Owner: x.owner, ClaimedAtMs: x.claimedAtMs, LapsesAtMs: x.lapsesAtMs(), WindowEndsMs: x.windowEndsMs,
+				Settled: x.settled(), Stored: x.stored(),
 			})
 		})
 	}

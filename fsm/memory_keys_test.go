@@ -1,0 +1,26 @@
+package fsm_test
+
+import (
+	"math"
+	"strconv"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func TestTheEstimateForAChannelsKeysIsNearTheHeap(t *testing.T) {
+	const n = 50_000
+	l := newLoad(t)
+	l.m.Apply(l.m.AppliedIndex()+1, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(fsm.LastVersion, false)}})
+	l.apply(put("in", "{}"))
+	heap := l.growth(func() {
+		l.each(n, func(i int) fsm.Command {
+			c := by(alice, fsm.OpClaim)
+			c.Key, c.MaxKeys = fsm.FingerprintOf(strconv.Itoa(i)), n
+			return c
+		})
+	})
+	if estimate := float64(l.m.KeyBytes()); math.Abs(heap/estimate-1) > 0.05 {
+		t.Errorf("a key takes %.0f bytes, but the estimate is %.0f", heap/n, estimate/n)
+	}
+}

@@ -56,16 +56,16 @@ export function aboutNodes(now) {
 }
 
 /** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
-export async function aboutContents(countDeadLetters, scanUndelivered, listSuspects, signal) {
+export async function aboutContents(countDeadLetters, scanUndelivered, listTroubles, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
   const scans = may('read') ? await scanUndelivered(teams.map(({ name }) => name)) : [];
-  const failed = [], dead = [], suspects = [];
+  const failed = [], dead = [], troubles = [];
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
     if (!stats) continue;
     const deadLetters = await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => new Map());
     for (const entry of deadLetters) dead.push([name, ...entry]);
-    suspects.push(await listSuspects(name, stats, deadLetters).catch(() => []));
+    troubles.push(await listTroubles(name, stats, deadLetters).catch(() => []));
     if (stats.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');
@@ -74,7 +74,7 @@ export async function aboutContents(countDeadLetters, scanUndelivered, listSuspe
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
     ...undeliveredNotices(scans, true),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
-    ...troubleNotices(suspects.flat()),
+    ...troubleNotices(troubles.flat()),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
     deadLetterNotice(dead, true),
   ].filter(Boolean);

@@ -3,7 +3,7 @@ import { h, plural, poll, rows, say, set, setNumber, table, tableRow, time } fro
 import { aboutContents, aboutNodes, stateOf, verdict } from './advice.js';
 import { recalling, trafficCharts } from './charts.js';
 import { deadLetterCounter } from './deadletters.js';
-import { suspectLister } from './trouble.js';
+import { troubleLister } from './trouble.js';
 import { undeliveredScanner } from './undelivered.js';
 
 const leads = []; // who led, as this page saw it: at, term, leader
@@ -82,9 +82,9 @@ export function clusterPage({ signal }) {
   };
   signal.addEventListener('abort', () => { update = () => {}; });
   update();
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listSuspects = suspectLister(signal);
+  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister(signal);
   // What cannot be read is left out: the nodes are what is wrong then, or the key.
-  poll(signal, 5000, async () => say(advice, ...await aboutContents(countDeadLetters, scanUndelivered, listSuspects, signal).catch(() => [])));
+  poll(signal, 5000, async () => say(advice, ...await aboutContents(countDeadLetters, scanUndelivered, listTroubles, signal).catch(() => [])));
   return [h('h1', {}, 'Cluster'), summary, nodeAdvice, advice, rest];
 }
 

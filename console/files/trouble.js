@@ -2,7 +2,7 @@
 
 import { allQueues, linkTo } from './api.js';
 import { finishesNothing, isUnattended, patienceSeconds } from './queues.js';
-import { h, notice, secondsSince, span } from './ui.js';
+import { h, linkList, notice, secondsSince, span } from './ui.js';
 
 const rescan = 30_000; // ms between looks at all queues of a spool
 
@@ -16,25 +16,31 @@ const kinds = [
   ['A debounced group does not get to run.', ({ stats }) => stats.postponedSeconds],
 ];
 
-/** Returns a function that lists the queues of a spool, if the spool's sums leave room for trouble. */
-export function suspectLister(signal) {
+/** Returns a function that lists the troubles of a spool's queues, if the spool's sums leave room for any. */
+export function troubleLister(signal) {
   const latest = new Map(); // by spool
   return async (spool, sums, deadLetters) => {
     const urgent = finishesNothing(sums);
     if (!urgent && !hasWaited(sums) && !sums.replacedTotal) return [];
     const isFresh = performance.now() - latest.get(spool)?.at < rescan;
-    if (urgent || !isFresh) latest.set(spool, { at: performance.now(), queues: await allQueues(undefined, signal, spool) });
-    return latest.get(spool).queues.map(queue => ({ ...queue, spool, holdsDeadLetters: deadLetters.has(queue.name) }));
+    if (urgent || !isFresh) latest.set(spool, { at: performance.now(), troubles: await scan(spool, deadLetters, signal) });
+    return latest.get(spool).troubles;
   };
 }
 
-function link({ name, spool }, seconds) {
-  return h('li', {}, h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`));
+/** Judges the queues as soon as they are read, because older statistics would make a busy consumer look idle. */
+async function scan(spool, deadLetters, signal) {
+  const queues = await allQueues(undefined, signal, spool);
+  return queues.flatMap(queue => kinds
+    .map(([title, secondsOf]) => ({ title, spool, name: queue.name, seconds: secondsOf({ ...queue, holdsDeadLetters: deadLetters.has(queue.name) }) }))
+    .filter(({ seconds }) => seconds));
 }
 
-export function troubleNotices(queues) {
-  return kinds.flatMap(([title, secondsOf]) => {
-    const links = queues.filter(secondsOf).map(queue => link(queue, secondsOf(queue)));
-    return links.length ? [notice('warn', title, h('ul', { class: 'links' }, links))] : [];
+const link = ({ name, spool, seconds }) => h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`);
+
+export function troubleNotices(troubles) {
+  return kinds.flatMap(([title]) => {
+    const longestFirst = troubles.filter(one => one.title === title).sort((a, b) => b.seconds - a.seconds);
+    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link))] : [];
   });
 }

@@ -133,7 +133,7 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	if err == nil {
 		err = awaitReady(ctx, nodes)
 	}
-	if stored := storedNodes(data); err != nil && stored > config.nodes {
+	if stored := storedNodes(data); errors.Is(err, errNotReady) && stored > config.nodes {
 		err = fmt.Errorf("%w. %s has the data of %d nodes, so start it with --nodes %[3]d", err, data, stored)
 	}
 	if err == nil && ctx.Err() == nil {
@@ -257,7 +257,7 @@ func awaitReady(ctx context.Context, nodes []*node) error {
 				return fmt.Errorf("a node failed: %w", err)
 			case <-ctx.Done():
 				if context.Cause(ctx) == errNotReady {
-					return fmt.Errorf("the nodes did not become ready: %w", n.broker.Ready())
+					return fmt.Errorf("%w: %w", errNotReady, n.broker.Ready())
 				}
 				return nil
 			}
@@ -266,7 +266,7 @@ func awaitReady(ctx context.Context, nodes []*node) error {
 	return nil
 }
 
-var errNotReady = errors.New("not ready")
+var errNotReady = errors.New("the nodes did not become ready")
 
 // waitAny waits until a node fails, or returns nil when ctx ends. If a node is removed from the
 // cluster, the others keep running.

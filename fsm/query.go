@@ -89,8 +89,10 @@ type Stats struct {
 	UnackedMs int64 `json:",omitempty"`
 
 	// These are set only for a coalescing queue, and not in a sum over queues.
-	Ungrouped uint64     `json:",omitempty"` // the stored messages without a group
-	Starving  Starvation `json:",omitzero"`
+	Starving Starvation `json:",omitzero"`
+	// UngroupedLongAgo says that the queue has had messages without a group, but holds none and has delivered none for a
+	// day. It is false before log version [UngroupedTimes].
+	UngroupedLongAgo bool `json:",omitempty"`
 
 	// WaitingConsumers counts long polls. Long polls are not replicated, so the leader fills in this field.
 	WaitingConsumers uint64 `json:",omitempty"`

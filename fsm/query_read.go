@@ -149,7 +149,7 @@ func (q *queue) stats(nowMs int64) Stats {
 		s.UnackedMs = max(0, q.lastReceiveMs-max(q.unackedSinceMs, s.OldestMs))
 	}
 	if q.coalesces() {
-		s.Ungrouped, s.Starving = s.Total-uint64(q.groups.members.count), q.starvation(nowMs)
+		s.Starving, s.UngroupedLongAgo = q.starvation(nowMs), q.ungroupedLongAgo(s.Total, nowMs)
 	}
 	return s
 }

@@ -57,6 +57,8 @@ type queue struct {
 	lostCopies trail // see topic_losses.go
 	watch      Watch
 
+	ungroupedGrantMs int64 // when a coalescing queue last delivered a message without a group, or 0
+
 	ranked      ranking // the waiting messages that have a priority and no group
 	prioritized int     // the number of messages in any state that have a priority
 
@@ -200,6 +202,9 @@ func (q *queue) digest() uint64 {
 	}
 	if q.rules >= Trails {
 		h = h.word(q.trail.content).word(q.trail.since).word(q.trail.completeFrom).word(t.Replaced).word(t.Ungrouped)
+	}
+	if q.ungroupedGrantMs != 0 {
+		h = h.word(uint64(q.ungroupedGrantMs))
 	}
 	if q.watch != (Watch{}) {
 		h = h.word(q.watch.Message).word(uint64(q.watch.FirstDueMs))

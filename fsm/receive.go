@@ -181,6 +181,7 @@ func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bo
 	if x.tenant == 0 && q.rules >= Tenants {
 		q.unnamedGrantMs = nowMs
 	}
+	q.noteUngroupedGrant(&x, nowMs)
 	q.countChange(&after)
 	q.replaceGranted(number, x, after, nowMs)
 	return after

@@ -59,6 +59,26 @@ func (q *queue) insertLatest(number uint64, x message, tenant, text string, plac
 	q.insertOutsideGroups(number, x, tenant, text, placed, origin)
 }
 
+// ungroupedMemoryMs is how long the delivery of a message without a group counts as recent. Consumers that keep up leave
+// no such message in the queue, so the stored messages alone would hide a producer that sets no group.
+const ungroupedMemoryMs = 86_400_000
+
+func (q *queue) noteUngroupedGrant(x *message, nowMs int64) {
+	if x.group == nil && q.coalesces() && q.rules >= UngroupedTimes {
+		q.ungroupedGrantMs = nowMs
+	}
+}
+
+// ungroupedLongAgo computes [Stats.UngroupedLongAgo] for a queue that stores total messages.
+func (q *queue) ungroupedLongAgo(total uint64, nowMs int64) bool {
+	if q.rules < UngroupedTimes || q.totals.Ungrouped == 0 {
+		return false
+	}
+	holdsOne := total > uint64(q.groups.members.count)
+	deliveredLately := q.ungroupedGrantMs != 0 && nowMs-q.ungroupedGrantMs < ungroupedMemoryMs
+	return !holdsOne && !deliveredLately
+}
+
 // hasNewerThan reports whether a coalescing queue holds a later send of a group. A message that is moved here,
 // as by a redrive, must not undo that.
 func (q *queue) hasNewerThan(group *Fingerprint, born Birth, nowMs int64) bool {

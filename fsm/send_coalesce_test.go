@@ -190,13 +190,34 @@ func TestSendsForOneDeliveryTimePostponeNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyStoredMessagesCountAsUngrouped(t *testing.T) {
+func TestUngroupedMessagesAreLongAgoADayAfterTheirLastDelivery(t *testing.T) {
 	r := newCoalescingRig(t, fsm.Throttle)
+	want := func(longAgo bool, when string) {
+		t.Helper()
+		if r.throughSnapshot(); r.stats("q").UngroupedLongAgo != longAgo {
+			t.Errorf("%s, UngroupedLongAgo is %t", when, !longAgo)
+		}
+	}
+	stray := r.ok(send("q", "stray"))
+	want(false, "while one is stored")
+	r.ok(withHandle(fsm.OpDiscard, stray))
+	want(true, "after its discard")
 	r.ok(send("q", "plain"))
-	r.ok(grouped("q", "doc", "x"))
-	before := r.stats("q").Ungrouped
 	r.ok(withLease(fsm.OpAck, r.wantNext("plain")))
-	if after := r.stats("q").Ungrouped; before != 1 || after != 0 {
-		t.Errorf("%d messages are ungrouped, and %d after the ack", before, after)
+	r.nowMs += 86_400_000 - 1
+	r.ok(grouped("q", "doc", "x"))
+	r.wantNext("x")
+	want(false, "within a day of a delivery")
+	r.nowMs++
+	want(true, "a day after a delivery")
+}
+
+func TestUngroupedMessagesAreNotLongAgoBeforeTheUpgrade(t *testing.T) {
+	r := newTrailRig(t, fsm.UngroupedTimes-1)
+	r.create("unique", func(s *fsm.Settings) { s.Coalesce, s.DeadLetterQueue = fsm.Throttle, "dead" })
+	r.ok(send("unique", "plain"))
+	r.ok(withLease(fsm.OpAck, r.ok(recv("unique"))))
+	if r.stats("unique").UngroupedLongAgo {
+		t.Error("the queue cannot know when it delivered the message, but says that it was long ago")
 	}
 }

@@ -85,7 +85,8 @@ func (b *Builder) AddQueue(r QueueRecord) error {
 	q.state, q.settings, q.nextMessage, q.rateMicros, q.totals = r.State, r.Settings, r.NextMessage, r.RateMicros, r.Totals
 	q.changes, q.lastReceiveMs, q.gaps, q.ids.From = r.Changes, r.LastReceiveMs, r.Gaps, r.OffsetFrom
 	q.unnamedGrantMs, q.schedule, q.lastSuspect, q.unackedSinceMs = r.UnnamedGrantMs, r.Schedule, r.LastSuspect, r.UnackedSinceMs
-	q.probation, q.restart, q.raise, q.watch = r.Probation, r.Restart, r.Raise, r.Watch
+	q.probation, q.restart, q.raise = r.Probation, r.Restart, r.Raise
+	q.watch, q.ungroupedGrantMs = r.Watch, r.UngroupedGrantMs
 	q.setMetadata(r.Metadata)
 	if !q.trail.restore(&r.Trail, r.NextMessage, (*TrailRow).describesDepartures) ||
 		!q.lostCopies.restore(&TrailRecord{Rows: r.LostCopies}, r.NextMessage, (*TrailRow).describesLostCopies) {

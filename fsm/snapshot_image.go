@@ -150,7 +150,8 @@ func (s SavedQueue) Summary() QueueRecord {
 		Number: q.number, Spool: q.spool, Name: q.name, CreatedAtMs: q.createdAtMs, State: q.state, Settings: q.settings,
 		NextMessage: q.nextMessage, RateMicros: q.rateMicros, Totals: q.totals, Jobs: q.jobs.all,
 		Changes: q.changes, LastReceiveMs: q.lastReceiveMs, Gaps: q.gaps, Metadata: q.metadata, OffsetFrom: q.ids.From,
-		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise, Watch: q.watch, UnackedSinceMs: q.unackedSinceMs,
+		UnnamedGrantMs: q.unnamedGrantMs, Schedule: q.schedule, LastSuspect: q.lastSuspect, Probation: q.probation, Restart: q.restart, Raise: q.raise,
+		Watch: q.watch, UngroupedGrantMs: q.ungroupedGrantMs, UnackedSinceMs: q.unackedSinceMs,
 	}
 }
 

@@ -53,6 +53,8 @@ type QueueRecord struct {
 	Raise          Raise
 	Watch          Watch
 
+	UngroupedGrantMs int64 // when a coalescing queue last delivered a message without a group, or 0
+
 	Trail      TrailRecord
 	LostCopies []TrailRow // the copies of publishes that were discarded, expired or replaced
 }

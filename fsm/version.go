@@ -200,6 +200,9 @@ const (
 
 	// WatchedDebounces adds [Stats.Starving].
 	WatchedDebounces Version = 31
+
+	// UngroupedTimes adds [Stats.UngroupedLongAgo].
+	UngroupedTimes Version = 31
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

@@ -40,10 +40,11 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (warnings []string
 			"It runs only once it has paused for its delay and a consumer is free. Shorten the delay, add consumers, or use a queue that throttles.",
 			starving.PostponedMs/1000, format.ID(starving.ID)))
 	}
-	if n := q.Stats.Ungrouped; n > 0 {
-		warnings = append(warnings, fmt.Sprintf("Messages without a group never coalesce, and the queue holds %d. "+
+	if n := q.Stats.Totals.Ungrouped; n > 0 && !q.Stats.UngroupedLongAgo {
+		warnings = append(warnings, fmt.Sprintf("Messages without a group never coalesce, and the queue has had %d. "+
 			"Give each send, publish, schedule and channel a group. SQS clients can set a group only if the queue's name ends in :fifo. "+
-			"Do not subscribe the queue as unordered, because its copies then lose their groups.", n))
+			"Do not subscribe the queue as unordered, because its copies then lose their groups. "+
+			"This warning ends once the queue holds no such message and has delivered none for a day.", n))
 	}
 	if s.DedupWindowSeconds == 0 {
 		warnings = append(warnings, "The queue has no deduplication window, so a late retry of a send can replace a newer message. "+

@@ -10,7 +10,7 @@ import (
 const uniqueQueue = spoolURL + "/queues/unique"
 
 func TestCoalescingMistakesAreExplained(t *testing.T) {
-	s, _ := newDeliveryServer(t, "")
+	s, b := newDeliveryServer(t, "")
 	refused := func(method, queue, body, why string) {
 		t.Helper()
 		if p := wantProblem(t, do(s, method, queue, body), 400, ""); !strings.Contains(p.Message, why) {
@@ -47,6 +47,11 @@ func TestCoalescingMistakesAreExplained(t *testing.T) {
 	if q := decode[queueJSON](t, do(s, "GET", uniqueQueue, "")); q.Stats.UngroupedTotal != 3 || len(q.Warnings) != 1 {
 		t.Errorf("%+v", q)
 	}
+	wantStatus(t, do(s, "PUT", uniqueQueue+"/jobs/purge", `{"action":"discard"}`), 201)
+	b.apply(fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "unique", Count: 100})
+	if q := decode[queueJSON](t, do(s, "GET", uniqueQueue, "")); q.Stats.Total != 0 || q.Warnings != nil {
+		t.Errorf("after a purge: %+v", q)
+	}
 }
 
 func TestEachRiskOfCoalescingHasItsWarning(t *testing.T) {
@@ -56,7 +61,7 @@ func TestEachRiskOfCoalescingHasItsWarning(t *testing.T) {
 		"With ContentBasedDeduplication": func(_ *fsm.QueueStats, sqs *sqsQueueJSON) {
 			sqs.Attributes["ContentBasedDeduplication"] = "true"
 		},
-		"a group. SQS clients can set a group only if": func(q *fsm.QueueStats, _ *sqsQueueJSON) { q.Stats.Ungrouped = 1 },
+		"a group. SQS clients can set a group only if": func(q *fsm.QueueStats, _ *sqsQueueJSON) { q.Stats.Totals.Ungrouped = 1 },
 		"by at least 90 seconds, and its latest message is 2-7": func(q *fsm.QueueStats, _ *sqsQueueJSON) {
 			q.Stats.Starving = fsm.Starvation{ID: fsm.MessageID{Queue: 2, Message: 7}, PostponedMs: 90_000}
 		},

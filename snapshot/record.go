@@ -164,7 +164,7 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		for _, j := range q.Jobs {
 			dst = appendBool(dst, j.IncludeLater)
 		}
-		dst = appendUvarints(appendTrailRows(dst, q.LostCopies), q.Watch.Message, uint64(q.Watch.FirstDueMs))
+		dst = appendUvarints(appendTrailRows(dst, q.LostCopies), q.Watch.Message, uint64(q.Watch.FirstDueMs), uint64(q.UngroupedGrantMs))
 	}
 	return dst
 }
@@ -429,6 +429,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 		}
 		q.LostCopies = d.trailRows()
 		q.Watch = fsm.Watch{Message: d.Uvarint(), FirstDueMs: d.Int63()}
+		q.UngroupedGrantMs = d.Int63()
 	}
 	return q
 }

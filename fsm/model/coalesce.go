@@ -1,6 +1,10 @@
 package model
 
-import "github.com/spoolraft/spoolraft/fsm"
+import (
+	"slices"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
 
 func lacksCoalescingTarget(s fsm.Settings, p fsm.Patch) bool {
 	change(&s, p)
@@ -54,11 +58,10 @@ func (q *queue) watchedMessage() *message {
 	return nil
 }
 
-func (q *queue) addCoalescingStats(s *fsm.Stats) {
-	for _, msg := range q.messages {
-		if msg.group == "" {
-			s.Ungrouped++
-		}
+func (m *Model) addCoalescingStats(q *queue, s *fsm.Stats) {
+	holdsUngrouped := slices.ContainsFunc(q.messages, func(msg *message) bool { return msg.group == "" })
+	if m.rules >= 31 && q.totals.Ungrouped > 0 {
+		s.UngroupedLongAgo = !holdsUngrouped && m.nowMs >= q.ungroupedRecentUntilMs
 	}
 	if msg := q.watchedMessage(); msg != nil {
 		if postponedMs := msg.visibleAtMs - q.watchedDueMs; postponedMs >= 60_000 && postponedMs >= 10*(msg.visibleAtMs-msg.createdAtMs) {

@@ -65,6 +65,8 @@ type queue struct {
 
 	watched      uint64 // the waiting message of the debounced group whose postponements are counted
 	watchedDueMs int64  // when that group was due at first
+
+	ungroupedRecentUntilMs int64 // a day after the last delivery of a message without a group
 }
 
 type message struct {

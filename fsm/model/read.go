@@ -235,7 +235,7 @@ func (m *Model) stats(q *queue) fsm.Stats {
 		s.UnackedMs = min(last-q.unacked[0], max(last-s.OldestMs, 0))
 	}
 	if q.settings.Coalesce != 0 {
-		q.addCoalescingStats(&s)
+		m.addCoalescingStats(q, &s)
 	}
 	return s
 }

@@ -64,6 +64,9 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 		m.lease(q, msg, c)
 		m.changed(q, msg)
 		m.noteGrant(q, msg)
+		if m.rules >= 31 && msg.group == "" {
+			q.ungroupedRecentUntilMs = m.nowMs + 24*3_600_000
+		}
 		granted = append(granted, msg)
 		g.leases = append(g.leases, fsm.Token{Message: msg.number, Moves: msg.moves})
 		if out.room == 0 || m.rateWaitMs(q) > 0 {

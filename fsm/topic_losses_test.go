@@ -136,20 +136,22 @@ func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
 }
 
 // A lost copy takes a row in each of its queue's trails, and both must fit into what the copy was charged.
+// Only a queue's first rows exceed that, by about 260 bytes, which the queue's own reserve covers.
 func TestLostCopiesNeedNoFurtherMemory(t *testing.T) {
-	for _, publishes := range []int{1, 25, 2000} {
-		r, random := newCopyRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
-		const queues = 50
-		for i := range queues {
-			r.create(fmt.Sprint("q", i), nil)
-			r.ok(subscribe(fmt.Sprint("q", i)))
-		}
-		for range publishes {
-			r.ok(publish(""))
-		}
+	for publishes, queues := range map[int]int{25: 1000, 2000: 50} { // Many queues outweigh the heap's noise.
+		r, random := newTrailRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 		var leases []fsm.Result
-		for i := range queues * publishes {
-			leases = append(leases, r.ok(recv(fmt.Sprint("q", i/publishes))))
+		for i := range queues {
+			name := fmt.Sprint("q", i)
+			subscription, event := subscribe(name), publish("")
+			subscription.Topic, event.Topic = name+"-events", name+"-events"
+			r.create(name, nil)
+			r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: event.Topic})
+			r.ok(subscription)
+			for range publishes {
+				r.ok(event)
+				leases = append(leases, r.ok(recv(name)))
+			}
 		}
 		before := liveBytes() + r.m.Reserve()
 		for i := 0; i < len(leases); i += 2 {

@@ -1,6 +1,7 @@
 """Stable ids, searches, coalescing and the cancellation of a group."""
 
 import asyncio
+import pickle
 from collections.abc import Callable
 from unittest import mock
 
@@ -8,7 +9,7 @@ import pytest
 from conftest import Observed, Scripted, Spool
 
 import spoolraft
-from spoolraft import Cancellation, Delivery
+from spoolraft import Cancellation, Delivery, Permanent
 
 
 def test_a_message_keeps_its_stable_id_and_leaves_a_trail(spool: Spool) -> None:
@@ -51,6 +52,15 @@ def test_a_missing_stable_id_is_an_error() -> None:
 def test_a_delivery_without_a_stable_id_or_json_can_be_mocked() -> None:
     for build in mock.Mock, mock.create_autospec:
         assert isinstance(build(spec=Delivery("1-1", b"plain text", "lease")), Delivery)
+
+
+def test_a_handler_cannot_mistake_a_payload_that_is_not_json_for_a_missing_attribute(spool: Spool) -> None:
+    spool.client.send("q", "plain text")
+    received = spool.receive()
+    inspected = spool.client.inspect(spool.client.list_messages("q", handles=True)[0]["handle"])
+    for delivery in received, pickle.loads(pickle.dumps(received)), inspected:
+        with pytest.raises(Permanent):
+            getattr(delivery, "data", None)
 
 
 def test_coalescing_counts_and_warns_once(spool: Spool, caplog: pytest.LogCaptureFixture) -> None:

@@ -60,7 +60,8 @@ class Cancelled(BaseException):
     """The worker wants the handler to stop. Like KeyboardInterrupt, it passes through `except Exception`."""
 
 
-# Properties of a Delivery raise these. Mock(spec=delivery) reads every property, and skips only an AttributeError.
+# A Delivery that a test has built raises these, because Mock(spec=delivery) reads every property and skips only an
+# AttributeError. A received one must not: a handler that catches AttributeError would ack its message.
 
 
 class NotJson(Permanent, AttributeError):

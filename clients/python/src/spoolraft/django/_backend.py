@@ -20,6 +20,7 @@ from .._log import describe, warn
 from .._messages import Delivery, Inspected, Message
 from .._transport import is_retryable
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals
+from ._call import call
 from ._commit import after_commit
 from ._record import Record, now
 
@@ -145,7 +146,7 @@ class Backend(BaseTaskBackend):
             record = Record.decode(earlier)
         record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
         try:
-            record.value = self._call(record.to_result(task, Status.RUNNING))
+            record.value = self._call(record.to_result(task, Status.RUNNING), delivery)
         except BaseException as e:
             self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
             raise
@@ -160,10 +161,10 @@ class Backend(BaseTaskBackend):
             raise
         signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.SUCCESSFUL))
 
-    def _call(self, result: Any) -> Any:
+    def _call(self, result: Any, delivery: Delivery) -> Any:
         signals.task_started.send(type(self), task_result=result)
         context = [base.TaskContext(task_result=result)] if result.task.takes_context else []
-        return normalize_json(result.task.call(*context, *result.args, **result.kwargs))
+        return normalize_json(call(result.task, [*context, *result.args], result.kwargs, delivery))
 
     def _fail(self, delivery: Delivery, record: Record, task: Any, error: BaseException, *, retry: bool) -> None:
         """Records an attempt's error, and raises Permanent unless the task gets another attempt."""
@@ -203,7 +204,7 @@ class Backend(BaseTaskBackend):
         else:
             status = Status.FAILED
             if not record.errors:
-                record.add_error(Permanent("The task expired, timed out, crashed its workers or could not be loaded."))
+                record.add_error(_unrecorded_failure(job or dead_letter))
         return record.to_result(record.load_task(self.alias), status)
 
     def _read(self, queue: str, task_id: str) -> Inspected | None:
@@ -217,3 +218,10 @@ class Backend(BaseTaskBackend):
                     return None
                 if e.kind != "stale_token":
                     raise
+
+
+def _unrecorded_failure(message: Inspected | None) -> Permanent:
+    """Stands for an error whose record was never stored or has been removed, with what the queue knows about it."""
+    facts = (message.moved_from or {"reason": message.reason}) if message else {}
+    known = ", ".join(f"{name}: {facts[name]}" for name in ("failedBy", "reason") if facts.get(name))
+    return Permanent(f"The task failed, but no traceback is stored ({known or 'the queue knows no reason'}).")

@@ -1,7 +1,12 @@
+import asyncio
 import importlib
 from typing import Any
 
+from asgiref.sync import sync_to_async
 from django.conf import settings
+from django.db import connection
+
+import spoolraft
 
 api = importlib.import_module(settings.TASK_API)
 outage: list[Exception] = []  # each attempt at `fragile` raises one of these
@@ -15,6 +20,18 @@ def echo(value: Any = None) -> Any:
 @api.task(queue_name="mail")
 async def double(number: int) -> int:
     return 2 * number
+
+
+@api.task
+async def hang() -> None:
+    await asyncio.to_thread(spoolraft.Client().send, "mail", "the task has begun")
+    await asyncio.Event().wait()
+
+
+@api.task
+async def query_and_exit() -> None:
+    await sync_to_async(connection.ensure_connection)()
+    raise SystemExit(3)
 
 
 @api.task(takes_context=True)

@@ -73,6 +73,9 @@ class BackendTest(TransactionTestCase):
                 yield
             finally:
                 process.terminate()
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.wait(120)
+                process.kill()
         assert process.returncode == 0
 
     def test_a_task_goes_through_its_states(self) -> None:
@@ -179,8 +182,9 @@ class BackendTest(TransactionTestCase):
 
     def test_a_task_that_fails_without_a_record_is_reported(self) -> None:
         result = echo.enqueue()
-        self.spool.client.fail(self.spool.client.receive("default"))
+        self.spool.client.fail(self.spool.client.receive("default"), reason="out of stock")
         assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", spoolraft.Permanent)
+        assert "reason: out of stock" in result.errors[0].traceback
 
     def test_an_attempt_that_lost_its_lease_does_not_replace_the_result(self) -> None:
         client, result = self.spool.client, tasks.fragile.enqueue()
@@ -248,6 +252,17 @@ class BackendTest(TransactionTestCase):
             self.spool.run_now("tasks-results")
             until(lambda: not self.spool.sent("tasks-results"))
         assert client.get_queue("default")["settings"]["maxRetries"] == 3
+
+    def test_a_shutdown_cancels_a_coroutine_and_returns_its_task(self) -> None:
+        result = tasks.hang.enqueue()
+        with self.worker("--queue", "default", "--drain-timeout", "0"):
+            until(lambda: self.spool.sent("mail"))
+        assert (refreshed(result).status, result.errors) == ("READY", [])
+
+    def test_a_coroutine_that_exits_fails_its_task(self) -> None:
+        result = tasks.query_and_exit.enqueue()
+        self.drain()
+        assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", SystemExit)
 
     def test_mistakes_are_named(self) -> None:
         assert backend.check() == []

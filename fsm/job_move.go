@@ -26,7 +26,7 @@ func (q *queue) moveTo(to *queue, number uint64, x message, nowMs int64, deadLet
 	if outdated {
 		to.insert(to.nextMessage, moved, tenant, text, placed, origin)
 	} else {
-		to.insertLatest(to.nextMessage, moved, tenant, text, placed, origin, nowMs)
+		to.insertLatest(to.nextMessage, moved, "", tenant, text, placed, origin, nowMs)
 	}
 	if q.rules >= PayloadIdentity && birth != impliedBirth(MessageID{to.number, to.nextMessage}, nowMs, origin) {
 		to.addBirth(to.nextMessage, birth)

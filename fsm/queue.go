@@ -207,7 +207,7 @@ func (q *queue) digest() uint64 {
 		h = h.word(uint64(q.ungroupedGrantMs))
 	}
 	if q.watch != (Watch{}) {
-		h = h.word(q.watch.Message).word(uint64(q.watch.FirstDueMs))
+		h = h.text(q.watch.Group).word(q.watch.Message).word(uint64(q.watch.FirstDueMs))
 	}
 	if q.lostCopies.rows.Len() > 0 {
 		h = h.word(q.lostCopies.content)

@@ -158,7 +158,7 @@ func (m *Machine) store(q *queue, number uint64, c *Command, text string, payloa
 		x.group = new(FingerprintOf(group))
 	}
 	q.forgetExpiredTenants(m.nowMs)
-	q.insertLatest(number, x, c.Envelope.Tenant(), text, nil, nil, m.nowMs)
+	q.insertLatest(number, x, group, c.Envelope.Tenant(), text, nil, nil, m.nowMs)
 }
 
 // ackAndSend atomically acks a leased message and appends another. It checks the lease first,

@@ -38,8 +38,8 @@ func ParseCoalescing(name string) (Coalescing, bool) {
 func (q *queue) coalesces() bool { return q.settings.Coalesce != 0 }
 
 // insertLatest is like [queue.insert]. In a coalescing queue, x replaces the waiting message of its group, and
-// takes its place in line and the higher of both priorities.
-func (q *queue) insertLatest(number uint64, x message, tenant, text string, placed *Placed, origin *Origin, nowMs int64) {
+// takes its place in line and the higher of both priorities. The name of the group may be empty if it is not at hand.
+func (q *queue) insertLatest(number uint64, x message, group, tenant, text string, placed *Placed, origin *Origin, nowMs int64) {
 	if q.coalesces() && x.group == nil {
 		q.totals.Ungrouped++
 	}
@@ -53,7 +53,7 @@ func (q *queue) insertLatest(number uint64, x message, tenant, text string, plac
 		x.dueMs = min(x.dueMs, old.dueMs)
 	}
 	x.group, x.priority = old.group, max(x.priority, old.priority)
-	q.watchReplacement(last, &old, number, nowMs)
+	q.watchReplacement(group, last, &old, number, nowMs)
 	q.groups.replaceLast(last, &old, number, &x)
 	q.removeOutsideGroups(last, old, q.countReplaced(nowMs))
 	q.insertOutsideGroups(number, x, tenant, text, placed, origin)

@@ -154,12 +154,11 @@ func BenchmarkGroupedSends(b *testing.B) {
 
 func TestADebouncedGroupThatNeverRunsIsReported(t *testing.T) {
 	r := newCoalescingRig(t, fsm.Debounce)
-	var latest fsm.MessageID
 	for second := range 200 {
 		if second%4 < 2 { // These groups pause after two sends, and so get to run.
 			r.ok(delayedEdit(fmt.Sprint("calm", second/4), "calm", 2))
 		}
-		latest = r.ok(delayedEdit("busy", "busy", 2)).ID
+		r.ok(delayedEdit("busy", "busy", 2))
 		if r.nowMs += 1000; second%4 == 3 {
 			r.ok(withLease(fsm.OpAck, r.wantNext("calm")))
 		}
@@ -168,12 +167,31 @@ func TestADebouncedGroupThatNeverRunsIsReported(t *testing.T) {
 		}
 	}
 	r.throughSnapshot()
-	if got := r.stats("q").Starving; got.ID != latest || got.PostponedMs < 190_000 {
-		t.Errorf("the queue reports %+v, and the busy group has %v", got, latest)
+	if got := r.stats("q").Starving; got.Group != "busy" || got.PostponedMs < 190_000 {
+		t.Errorf("the queue reports %+v", got)
 	}
 	r.nowMs += 1000
 	if r.wantNext("busy"); r.stats("q").Starving != (fsm.Starvation{}) {
 		t.Error("the group still starves while it runs")
+	}
+}
+
+func TestAGroupDoesNotStarveBehindItsOwnJob(t *testing.T) {
+	r := newCoalescingRig(t, fsm.Debounce)
+	r.patch("q", fsm.FieldLeaseTimeout|fsm.FieldRetention, fsm.Settings{LeaseTimeoutSeconds: 300, RetentionSeconds: 3600})
+	r.ok(grouped("q", "doc", "slow"))
+	running := r.wantNext("slow")
+	postponeFor := func(seconds int) fsm.Starvation {
+		for range seconds {
+			r.nowMs += 1000
+			r.ok(delayedEdit("doc", "edit", 2))
+		}
+		return r.stats("q").Starving
+	}
+	during := postponeFor(100)
+	r.ok(withLease(fsm.OpAck, running))
+	if after := postponeFor(100); during != (fsm.Starvation{}) || after.PostponedMs != 100_000 {
+		t.Errorf("the queue reports %+v during the job, and %+v after it", during, after)
 	}
 }
 
@@ -212,12 +230,14 @@ func TestUngroupedMessagesAreLongAgoADayAfterTheirLastDelivery(t *testing.T) {
 	want(true, "a day after a delivery")
 }
 
-func TestUngroupedMessagesAreNotLongAgoBeforeTheUpgrade(t *testing.T) {
+func TestAnUpgradeDoesNotMakeUngroupedMessagesLongAgo(t *testing.T) {
 	r := newTrailRig(t, fsm.UngroupedTimes-1)
 	r.create("unique", func(s *fsm.Settings) { s.Coalesce, s.DeadLetterQueue = fsm.Throttle, "dead" })
 	r.ok(send("unique", "plain"))
 	r.ok(withLease(fsm.OpAck, r.ok(recv("unique"))))
-	if r.stats("unique").UngroupedLongAgo {
-		t.Error("the queue cannot know when it delivered the message, but says that it was long ago")
+	before := r.stats("unique").UngroupedLongAgo
+	r.ok(fsm.AdoptRules(fsm.LastVersion, false))
+	if after := r.stats("unique").UngroupedLongAgo; before || after {
+		t.Errorf("UngroupedLongAgo is %t before the upgrade, and %t after it", before, after)
 	}
 }

@@ -1,5 +1,7 @@
 package fsm
 
+import "strings"
+
 // This file finds a debounced group that never gets to run. A message does not record what it replaced, so a queue
 // watches one group at a time, until that group has run. A group that never runs therefore keeps the watch.
 
@@ -11,25 +13,31 @@ const (
 
 // Watch is the group whose replacements a debouncing queue follows. It is zero before log version [WatchedDebounces].
 type Watch struct {
+	Group      string
 	Message    uint64 // the group's waiting message
 	FirstDueMs int64  // when the first message that the watch saw replaced was due
 }
 
 // Starvation describes a debounced group that new sends keep from running.
 type Starvation struct {
-	ID          MessageID // its waiting message
-	PostponedMs int64     // by how much the sends have postponed it, at least
+	Group       string
+	PostponedMs int64 // by how much the sends have postponed it, at least
 }
 
-// watchReplacement notes that the message with the given number is about to replace old, whose number is last.
-func (q *queue) watchReplacement(last uint64, old *message, number uint64, nowMs int64) {
+// watchReplacement notes that the message with the given number is about to replace old, whose number is last. The name
+// of the group is empty for a moved message, which therefore begins no watch.
+func (q *queue) watchReplacement(group string, last uint64, old *message, number uint64, nowMs int64) {
 	if q.rules < WatchedDebounces || q.settings.Coalesce != Debounce {
 		return
 	}
 	if q.watch.Message == last {
 		q.watch.Message = number
-	} else if _, waits := q.watched(nowMs); !waits {
-		q.watch = Watch{number, old.dueMs}
+		return
+	}
+	_, watchesAnother := q.watched(nowMs)
+	waitsForItsOwnJob := q.groups.members.head(old.group) != last
+	if group != "" && !watchesAnother && !waitsForItsOwnJob {
+		q.watch = Watch{strings.Clone(group), number, old.dueMs}
 	}
 }
 
@@ -48,5 +56,5 @@ func (q *queue) starvation(nowMs int64) Starvation {
 	if !waits || postponedMs < max(starvationDelays*delayMs, leastStarvationMs) {
 		return Starvation{}
 	}
-	return Starvation{MessageID{q.number, q.watch.Message}, postponedMs}
+	return Starvation{q.watch.Group, postponedMs}
 }

@@ -346,6 +346,7 @@ func (m *Machine) adoptRules(c *Command) Result {
 	}
 	startsTrails := m.rules < Trails && c.Rules >= Trails
 	startsLostCopies := m.rules < WiderSearches && c.Rules >= WiderSearches
+	startsUngroupedTimes := m.rules < UngroupedTimes && c.Rules >= UngroupedTimes
 	m.rules = c.Rules
 	m.defaults = c.Patch.apply(m.defaults)
 	for _, q := range m.queues.Values() {
@@ -361,6 +362,9 @@ func (m *Machine) adoptRules(c *Command) Result {
 		}
 		if startsLostCopies && q.topic != nil {
 			q.topic.completeFrom = q.nextMessage
+		}
+		if startsUngroupedTimes && q.totals.Ungrouped > 0 {
+			q.ungroupedGrantMs = q.lastReceiveMs // The last delivery may have been of such a message.
 		}
 		m.done(m.ownSpool(sp), q)
 	}

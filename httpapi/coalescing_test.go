@@ -62,8 +62,8 @@ func TestEachRiskOfCoalescingHasItsWarning(t *testing.T) {
 			sqs.Attributes["ContentBasedDeduplication"] = "true"
 		},
 		"a group. SQS clients can set a group only if": func(q *fsm.QueueStats, _ *sqsQueueJSON) { q.Stats.Totals.Ungrouped = 1 },
-		"by at least 90 seconds, and its latest message is 2-7": func(q *fsm.QueueStats, _ *sqsQueueJSON) {
-			q.Stats.Starving = fsm.Starvation{ID: fsm.MessageID{Queue: 2, Message: 7}, PostponedMs: 90_000}
+		`"doc:7" does not get to run: new sends have postponed it by at least 90 seconds`: func(q *fsm.QueueStats, _ *sqsQueueJSON) {
+			q.Stats.Starving = fsm.Starvation{Group: "doc:7", PostponedMs: 90_000}
 		},
 	} {
 		var q fsm.QueueStats

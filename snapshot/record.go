@@ -164,7 +164,8 @@ func appendQueue(dst []byte, q fsm.QueueRecord, version uint32) []byte {
 		for _, j := range q.Jobs {
 			dst = appendBool(dst, j.IncludeLater)
 		}
-		dst = appendUvarints(appendTrailRows(dst, q.LostCopies), q.Watch.Message, uint64(q.Watch.FirstDueMs), uint64(q.UngroupedGrantMs))
+		dst = appendString(appendTrailRows(dst, q.LostCopies), q.Watch.Group)
+		dst = appendUvarints(dst, q.Watch.Message, uint64(q.Watch.FirstDueMs), uint64(q.UngroupedGrantMs))
 	}
 	return dst
 }
@@ -428,7 +429,7 @@ func (d *decoder) queue() fsm.QueueRecord {
 			q.Jobs[i].IncludeLater = d.Bool()
 		}
 		q.LostCopies = d.trailRows()
-		q.Watch = fsm.Watch{Message: d.Uvarint(), FirstDueMs: d.Int63()}
+		q.Watch = fsm.Watch{Group: d.String(fsm.MaxGroupBytes), Message: d.Uvarint(), FirstDueMs: d.Int63()}
 		q.UngroupedGrantMs = d.Int63()
 	}
 	return q

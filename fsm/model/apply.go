@@ -122,6 +122,11 @@ func (m *Model) adopt(c *fsm.Command) fsm.Result {
 		if m.rules < 31 && c.Rules >= 31 {
 			for _, s := range m.spools {
 				s.forgetCopyAcks()
+				for _, q := range s.queues {
+					if q.totals.Ungrouped > 0 && q.lastReceiveMs > 0 {
+						q.ungroupedRecentUntilMs = q.lastReceiveMs + 24*3_600_000
+					}
+				}
 			}
 		}
 		m.rules = c.Rules

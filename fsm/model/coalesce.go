@@ -39,7 +39,10 @@ func (m *Model) coalesce(q *queue, msg, last *message) {
 	if m.rules >= 31 && q.settings.Coalesce == fsm.Debounce && loser == last {
 		switch q.watchedMessage() {
 		case nil:
-			q.watched, q.watchedDueMs = msg.number, last.visibleAtMs
+			first := slices.IndexFunc(q.messages, func(other *message) bool { return other.group == msg.group })
+			if wasSentHere := ours.ID == q.id(msg); wasSentHere && q.messages[first] == last {
+				q.watched, q.watchedDueMs = msg.number, last.visibleAtMs
+			}
 		case last:
 			q.watched = msg.number
 		}
@@ -65,7 +68,7 @@ func (m *Model) addCoalescingStats(q *queue, s *fsm.Stats) {
 	}
 	if msg := q.watchedMessage(); msg != nil {
 		if postponedMs := msg.visibleAtMs - q.watchedDueMs; postponedMs >= 60_000 && postponedMs >= 10*(msg.visibleAtMs-msg.createdAtMs) {
-			s.Starving = fsm.Starvation{ID: q.id(msg), PostponedMs: postponedMs}
+			s.Starving = fsm.Starvation{Group: msg.group, PostponedMs: postponedMs}
 		}
 	}
 }

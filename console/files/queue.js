@@ -173,7 +173,8 @@ function factRow([term]) {
 }
 
 /** The notices that explain why a queue is not making progress. target is its dead-letter queue, if that exists. */
-function warningsOf({ state, warnings = [], stats: s, settings: { paused, deadLetterQueue } }, target, holdsDeadLetters, failedTab) {
+function warningsOf({ state, warnings = [], stats: s, settings }, target, holdsDeadLetters, failedTab) {
+  const { paused, deadLetterQueue } = settings;
   return [
     state === 'draining' && notice('warn', 'This queue is draining.', 'It rejects sends and will be deleted once it is empty.'),
     paused && notice('warn', 'This queue is paused.', 'It accepts sends but delivers no messages.'),
@@ -183,7 +184,7 @@ function warningsOf({ state, warnings = [], stats: s, settings: { paused, deadLe
       'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
     finishesNothing(s) && notice('warn', 'This queue finishes nothing.',
       `It has delivered messages for ${span(s.unackedSeconds)} without an ack. Read their reasons below, and the consumers’ logs.`),
-    isUnattended(s) && !paused && !holdsDeadLetters && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
+    isUnattended({ settings, stats: s }, holdsDeadLetters) && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
     ...warnings.map(text => notice('warn', 'Warning:', text)),
   ].filter(Boolean);
 }

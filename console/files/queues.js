@@ -34,9 +34,8 @@ function queueRow(queue) {
       dead.hidden = !holds && !(inTarget && stats.deadLetteredTotal);
       dead.href = pageOf(holds ? name : settings.deadLetterQueue);
       set(dead, dead.hidden ? '' : holds ? plural(holds, 'dead letter') : `${count(inTarget)} in ${settings.deadLetterQueue}`);
-      const needsConsumer = !settings.paused && !deadLetters.has(name);
       set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`,
-        finishesNothing(stats) && 'finishes nothing', stats.postponedSeconds && 'a group never runs', needsConsumer && isUnattended(stats) && 'no consumer'].filter(Boolean).join(', '));
+        finishesNothing(stats) && 'finishes nothing', stats.postponedSeconds && 'a group never runs', isUnattended({ settings, stats }, deadLetters.has(name)) && 'no consumer'].filter(Boolean).join(', '));
       badge.hidden = !badge.textContent;
       line.push(stats.total);
       [stats.visible, stats.delayed, stats.pending, stats.failed].forEach((n, i) => setNumber(cells[i + 2], n));
@@ -131,10 +130,18 @@ export function queuesPage({ signal, query, refused, trouble }) {
 }
 
 /** How long a queue may go without an ack, or without a receive, before the console says so. */
-export const patienceSeconds = 60;
+const patienceSeconds = 60;
 
 export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
 
-/** Whether messages are ready, although no consumer waits, holds a lease or has received lately. */
-export const isUnattended = ({ deliverableSince, waitingReceives, pending, lastReceiveAt }) =>
-  Boolean(deliverableSince) && !waitingReceives && !pending && !(secondsSince(lastReceiveAt) < patienceSeconds);
+export const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
+
+/** Whether a queue needs a consumer and its messages have waited for one, but none waits, holds a lease or has received lately. */
+export function isUnattended({ settings, stats }, holdsDeadLetters) {
+  const needsConsumer = !settings.paused && !holdsDeadLetters;
+  // After a delivery, a rate limit can turn every consumer away for its interval.
+  const limitSeconds = (settings.recvRateLimit?.intervalMicros ?? 0) / 1e6;
+  const receivedLately = secondsSince(stats.lastReceiveAt) < patienceSeconds + limitSeconds;
+  const hasConsumer = stats.waitingReceives > 0 || stats.pending > 0 || receivedLately;
+  return needsConsumer && hasWaited(stats) && !hasConsumer;
+}

@@ -1,18 +1,16 @@
 // The queues whose work does not get done, for the first page of an admin.
 
 import { allQueues, linkTo } from './api.js';
-import { finishesNothing, isUnattended, patienceSeconds } from './queues.js';
+import { finishesNothing, hasWaited, isUnattended } from './queues.js';
 import { h, linkList, notice, secondsSince, span } from './ui.js';
 
 const rescan = 30_000; // ms between looks at all queues of a spool
-
-const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
 
 /** Each kind has a title, and returns for how many seconds a queue has had it. */
 const kinds = [
   ['Messages are delivered, but none is acked.', ({ stats }) => finishesNothing(stats) && stats.unackedSeconds],
   ['Messages are ready, but no consumer is active.', ({ stats, settings, holdsDeadLetters }) =>
-    !settings.paused && !holdsDeadLetters && isUnattended(stats) && hasWaited(stats) && secondsSince(stats.deliverableSince)],
+    isUnattended({ settings, stats }, holdsDeadLetters) && secondsSince(stats.deliverableSince)],
   ['A debounced group does not get to run.', ({ stats }) => stats.postponedSeconds],
 ];
 

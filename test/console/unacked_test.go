@@ -4,6 +4,9 @@ package console
 
 import (
 	"context"
+	"encoding/json"
+	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -49,19 +52,15 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.see("This queue finishes nothing.")
 	b.shows("tbody", `(circling[^]*){3}`)
 	b.see("the service is busy")
-
-	fill(t, c, "forgotten", 1)
 	b.press("← Queues")
 	b.shows("tbody tr", `^jobs\s+finishes nothing`)
-	b.shows("tbody tr", `^forgotten\s+no consumer`)
 
 	fill(t, c, "digests", 2)
-	b.await("a group has starved, and a queue has waited", `(() => {
+	b.await("a group has starved", `(() => {
 		const parse = Response.prototype.json;
 		Response.prototype.json = async function () {
 			const body = await parse.call(this);
 			for (const queue of body.queues?.items ?? []) if (queue.name === 'digests') queue.stats.postponedSeconds = 60;
-			for (const queue of body.queues?.items ?? []) if (queue.name === 'forgotten') queue.stats.deliverableSince = '2020-01-01T00:00:00Z';
 			return body;
 		};
 		return true;
@@ -70,7 +69,72 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.screenshot("queues-in-trouble")
 	b.press("Cluster")
 	b.see("A debounced group does not get to run.")
-	b.see("Messages are ready, but no consumer is active.")
-	b.see("forgotten in spool payments")
 	b.screenshot("cluster-in-trouble")
+}
+
+// The first page, the list of queues and a queue's own page agree on which queues have no consumer.
+func TestQueuesWithoutAConsumer(t *testing.T) {
+	node, c, _ := startNode(t)
+	everyTenMinutes := &client.RateLimit{IntervalMicros: 600_000_000, Burst: 1}
+	queues := []struct {
+		Name          string
+		ReadyFor      int // seconds
+		ReceivedSince int // the seconds since the last receive, or 0 if there was none
+		limit         *client.RateLimit
+		unattended    bool
+	}{
+		{Name: "forgotten", ReadyFor: 70, unattended: true},
+		{Name: "polled", ReadyFor: 5, ReceivedSince: 3600},
+		{Name: "busy", ReadyFor: 3600, ReceivedSince: 5},
+		{Name: "limited", ReadyFor: 3600, ReceivedSince: 630, limit: everyTenMinutes},
+		{Name: "limited-deserted", ReadyFor: 3600, ReceivedSince: 670, limit: everyTenMinutes, unattended: true},
+		{Name: "limited-forgotten", ReadyFor: 70, limit: everyTenMinutes, unattended: true},
+	}
+	for _, q := range queues {
+		_, err := c.CreateQueue(t.Context(), q.Name, client.Settings{RecvRateLimit: q.limit})
+		must(t, err)
+		_, err = c.Send(t.Context(), q.Name, client.Message{})
+		must(t, err)
+	}
+	ages, err := json.Marshal(queues)
+	must(t, err)
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("", "Sign in to spoolraft")
+	// The test cannot wait for minutes, so the statistics are made to have these ages.
+	b.await("the statistics are older", `(() => {
+		const parse = Response.prototype.json, ages = `+string(ages)+`;
+		const ago = seconds => seconds ? new Date(Date.now() - 1000 * seconds).toISOString() : undefined;
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			if (body.stats?.deliverableSince) body.stats.deliverableSince = ago(3600);
+			for (const { name, stats } of body.queues?.items ?? []) {
+				const age = ages.find(one => one.Name === name);
+				Object.assign(stats, { deliverableSince: ago(age.ReadyFor), lastReceiveAt: ago(age.ReceivedSince) });
+			}
+			return body;
+		};
+		return true;
+	})()`)
+	b.write("", "dev"+kb.Enter)
+	b.see("Messages are ready, but no consumer is active.")
+	firstPage := b.text()
+	b.screenshot("cluster-without-consumers")
+	b.open("#/queues", "limited-forgotten no consumer")
+	list := b.text()
+	b.screenshot("queues-without-consumers")
+
+	for _, q := range queues {
+		b.open("#/queues/"+q.Name, "")
+		b.shows("h1", "^"+q.Name+"$")
+		b.count("Visible", "1")
+		for place, says := range map[string]bool{
+			"the first page": regexp.MustCompile(`\s` + q.Name + ` in spool`).MatchString(firstPage),
+			"the list":       strings.Contains(list, "\n"+q.Name+" no consumer"),
+			"its own page":   strings.Contains(b.text(), "No consumer is active."),
+		} {
+			if says != q.unattended {
+				t.Errorf("whether %s says that %s has no consumer is %t, want %t", place, q.Name, says, q.unattended)
+			}
+		}
+	}
 }

@@ -110,5 +110,5 @@ function makeForm(kind, refused) {
     payload, file,
     h('div', { class: 'row', role: 'status' }, button, another, copyButton('Copy as curl', () => curl(written()))));
   return h('div', { class: 'send' }, form, h('section', {}, h('h2', {}, 'Responses'), log,
-    h('p', { class: 'soft' }, 'To try deduplication, send twice with the same key. The first response is 201 and the second is 200.')));
+    h('p', { class: 'soft' }, `To try deduplication, send twice with the same key. If the ${kind} has a deduplication window, the first response is 201 and the second is 200. Without one, both are 400.`)));
 }

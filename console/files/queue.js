@@ -9,7 +9,7 @@ import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
-import { finishesNothing, isUnattended, lastReceive } from './queues.js';
+import { finishesNothing, lacksConsumer, lastReceive } from './queues.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
@@ -184,7 +184,7 @@ function warningsOf({ state, warnings = [], stats: s, settings }, target, holdsD
       'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
     finishesNothing(s) && notice('warn', 'This queue finishes nothing.',
       `It has delivered messages for ${span(s.unackedSeconds)} without an ack. Read their reasons below, and the consumers’ logs.`),
-    isUnattended({ settings, stats: s }, holdsDeadLetters) && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
+    lacksConsumer({ settings, stats: s }, holdsDeadLetters) && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
     ...warnings.map(text => notice('warn', 'Warning:', text)),
   ].filter(Boolean);
 }

@@ -136,12 +136,15 @@ export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds
 
 export const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
 
-/** Whether a queue needs a consumer and its messages have waited for one, but none waits, holds a lease or has received lately. */
-export function isUnattended({ settings, stats }, holdsDeadLetters) {
-  const needsConsumer = !settings.paused && !holdsDeadLetters;
+/** Whether a queue's messages are ready for a consumer, but none waits, holds a lease or has received lately. */
+export function lacksConsumer({ settings, stats }, holdsDeadLetters) {
+  const needsConsumer = Boolean(stats.deliverableSince) && !settings.paused && !holdsDeadLetters;
   // After a delivery, a rate limit can turn every consumer away for its interval.
   const limitSeconds = (settings.recvRateLimit?.intervalMicros ?? 0) / 1e6;
   const receivedLately = secondsSince(stats.lastReceiveAt) < patienceSeconds + limitSeconds;
   const hasConsumer = stats.waitingReceives > 0 || stats.pending > 0 || receivedLately;
-  return needsConsumer && hasWaited(stats) && !hasConsumer;
+  return needsConsumer && !hasConsumer;
 }
+
+/** Pages with many queues also wait for a minute, so that they do not mark a queue whose consumer is about to poll. */
+export const isUnattended = (queue, holdsDeadLetters) => hasWaited(queue.stats) && lacksConsumer(queue, holdsDeadLetters);

@@ -52,7 +52,7 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	_, err := c.Send(t.Context(), "orders", client.Message{Payload: []byte("a chair"), Group: "customer-7"})
 	must(t, err)
 
-	b.open("#/queues/orders", "Waiting consumers")
+	b.open("#/queues/orders", "No consumer is active.")
 	b.shows(".overview", `Waiting consumers\s+0\s+Last receive\s+never`)
 	d := failNext(t, c, "orders", "<img src=x> 100% declined\u202e")
 	if want := map[string]string{"tenant": "<b>Zoë</b>", "query": "a=b"}; d.Group != "customer-7" || !maps.Equal(d.Attributes, want) {

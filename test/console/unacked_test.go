@@ -72,7 +72,7 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.screenshot("cluster-in-trouble")
 }
 
-// The first page, the list of queues and a queue's own page agree on which queues have no consumer.
+// A queue's own page says at once that it has no consumer. The first page and the list of queues wait for a minute.
 func TestQueuesWithoutAConsumer(t *testing.T) {
 	node, c, _ := startNode(t)
 	everyTenMinutes := &client.RateLimit{IntervalMicros: 600_000_000, Burst: 1}
@@ -82,9 +82,10 @@ func TestQueuesWithoutAConsumer(t *testing.T) {
 		ReceivedSince int // the seconds since the last receive, or 0 if there was none
 		limit         *client.RateLimit
 		unattended    bool
+		justArrived   bool
 	}{
 		{Name: "forgotten", ReadyFor: 70, unattended: true},
-		{Name: "polled", ReadyFor: 5, ReceivedSince: 3600},
+		{Name: "polled", ReadyFor: 5, ReceivedSince: 3600, justArrived: true},
 		{Name: "busy", ReadyFor: 3600, ReceivedSince: 5},
 		{Name: "limited", ReadyFor: 3600, ReceivedSince: 630, limit: everyTenMinutes},
 		{Name: "limited-deserted", ReadyFor: 3600, ReceivedSince: 670, limit: everyTenMinutes, unattended: true},
@@ -132,8 +133,8 @@ func TestQueuesWithoutAConsumer(t *testing.T) {
 			"the list":       strings.Contains(list, "\n"+q.Name+" no consumer"),
 			"its own page":   strings.Contains(b.text(), "No consumer is active."),
 		} {
-			if says != q.unattended {
-				t.Errorf("whether %s says that %s has no consumer is %t, want %t", place, q.Name, says, q.unattended)
+			if want := q.unattended || q.justArrived && place == "its own page"; says != want {
+				t.Errorf("whether %s says that %s has no consumer is %t, want %t", place, q.Name, says, want)
 			}
 		}
 	}

@@ -170,6 +170,10 @@ func TestADebouncedGroupThatNeverRunsIsReported(t *testing.T) {
 	if got := r.stats("q").Starving; got.Group != "busy" || got.PostponedMs < 190_000 {
 		t.Errorf("the queue reports %+v", got)
 	}
+	if r.patch("q", fsm.FieldPaused, fsm.Settings{Paused: true}); r.stats("q").Starving != (fsm.Starvation{}) {
+		t.Error("the sends are blamed for a pause")
+	}
+	r.patch("q", fsm.FieldPaused, fsm.Settings{})
 	r.nowMs += 1000
 	if r.wantNext("busy"); r.stats("q").Starving != (fsm.Starvation{}) {
 		t.Error("the group still starves while it runs")

@@ -53,7 +53,7 @@ func (q *queue) watched(nowMs int64) (message, bool) {
 func (q *queue) starvation(nowMs int64) Starvation {
 	x, waits := q.watched(nowMs)
 	postponedMs, delayMs := x.dueMs-q.watch.FirstDueMs, x.dueMs-x.createdAtMs
-	if !waits || postponedMs < max(starvationDelays*delayMs, leastStarvationMs) {
+	if !waits || q.settings.Paused || postponedMs < max(starvationDelays*delayMs, leastStarvationMs) {
 		return Starvation{}
 	}
 	return Starvation{q.watch.Group, postponedMs}

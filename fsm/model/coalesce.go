@@ -66,7 +66,7 @@ func (m *Model) addCoalescingStats(q *queue, s *fsm.Stats) {
 	if m.rules >= 31 && q.totals.Ungrouped > 0 {
 		s.UngroupedLongAgo = !holdsUngrouped && m.nowMs >= q.ungroupedRecentUntilMs
 	}
-	if msg := q.watchedMessage(); msg != nil {
+	if msg := q.watchedMessage(); msg != nil && !q.settings.Paused {
 		if postponedMs := msg.visibleAtMs - q.watchedDueMs; postponedMs >= 60_000 && postponedMs >= 10*(msg.visibleAtMs-msg.createdAtMs) {
 			s.Starving = fsm.Starvation{Group: msg.group, PostponedMs: postponedMs}
 		}

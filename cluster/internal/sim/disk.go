@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,8 +22,9 @@ const sectorBytes = 512
 // an fsync takes virtual time. Until the fsync has ended, a power loss can undo a write.
 type disk struct {
 	types.VFS
-	process *process
-	syncing gate // held during an fsync
+	process  *process
+	busy     gate         // held during an fsync, and during the creation of a file
+	finished atomic.Int64 // how many of those operations have ended
 
 	mu       sync.Mutex
 	unsynced []*write
@@ -83,8 +85,7 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 func (f *file) Sync() error {
 	d := f.disk
 	covered := slices.DeleteFunc(d.pageCache(), func(w *write) bool { return w.file != f.name })
-	d.syncing.enter()
-	defer d.syncing.leave()
+	defer d.occupy()()
 	d.process.emit(eventWrite)
 	if d.process.awaitDisk(); !d.process.alive() {
 		return nil
@@ -99,12 +100,24 @@ func (f *file) Sync() error {
 	return nil
 }
 
-// awaitIdle returns when no fsync is in progress. That includes an fsync that a write has just started in
-// the background.
+// occupy begins an operation that takes virtual time, and returns the function that ends it.
+func (d *disk) occupy() (end func()) {
+	d.busy.enter()
+	return func() {
+		d.finished.Add(1)
+		d.busy.leave()
+	}
+}
+
+// awaitIdle returns when no operation is in progress. That includes those of a rotation, which a write may just
+// have started in the background, and which holds the log's mutex from its first operation to its last.
 func (d *disk) awaitIdle() {
-	time.Sleep(time.Nanosecond)
-	d.syncing.enter()
-	d.syncing.leave()
+	for seen := int64(-1); seen != d.finished.Load(); {
+		seen = d.finished.Load()
+		time.Sleep(time.Nanosecond)
+		d.busy.enter()
+		d.busy.leave()
+	}
 }
 
 // losePower undoes the unsynced writes in a log directory. It undoes either all of them, or a random

@@ -218,6 +218,7 @@ type observedFiles struct {
 }
 
 func (f observedFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	defer f.process.disk.occupy()()
 	defer f.process.emitAround(eventRotate)()
 	file, err := f.VFS.Create(dir, name, size)
 	return observedFile{file, f.process}, err

@@ -185,7 +185,7 @@ func (m *machine) start() {
 		m.last.host.Reboot()
 	}
 	p := &process{machine: m, dir: m.dir, host: m.run.net.Host(m.name), onSmallDisk: m.run.small == m, ended: make(chan struct{})}
-	p.disk = &disk{process: p, syncing: newGate(), unsynced: m.unsynced}
+	p.disk = &disk{process: p, busy: newGate(), unsynced: m.unsynced}
 	p.payloads = &payloadDisk{process: p, unsynced: m.payloads}
 	var err error
 	p.Node, err = cluster.Start(seam.With(context.Background(), p.hooks()), p.config())

@@ -20,6 +20,9 @@ var queues = [...]string{"sent", "moved"}
 const (
 	leaseSeconds = 5
 	retryPause   = 100 * time.Millisecond
+
+	// maxPostponement is the manual's limit for the delay of a message whose leases have expired.
+	maxPostponement = 15 * time.Minute
 )
 
 // ensureQueues creates the queues. Its commands add log entries even if the queues already exist, so
@@ -237,21 +240,48 @@ func settlements(op fsm.Op, leases []*lease) (commands []fsm.Command) {
 	return commands
 }
 
-// drain acks all visible messages, and returns an error unless the queues are empty afterwards.
+// drain acks all messages, and returns an error unless the queues are empty afterwards. It waits for those that a
+// queue has postponed because their leases expired repeatedly.
 func (c *client) drain() error {
+	c.ackVisible()
+	if err := c.drainMirrors(); err != nil {
+		return err
+	}
+	stats, err := c.read()
+	postponed := func() bool { return err == nil && stats.Delayed > 0 }
+	for end := time.Now().Add(maxPostponement); postponed() && time.Now().Before(end) && c.run.wait(time.Second); {
+		c.ackVisible()
+		stats, err = c.read()
+	}
+	if postponed() {
+		c.run.violate(ruleProgress, "%d messages are still delayed after %v%s", stats.Delayed, maxPostponement, c.describeLeftovers())
+	}
+	if err == nil && stats.Total > 0 {
+		return fmt.Errorf("%d messages cannot be received, of which %d have failed%s", stats.Total, stats.Failed, c.describeLeftovers())
+	}
+	return err
+}
+
+func (c *client) ackVisible() {
 	for _, queue := range queues {
 		for leases := c.receive(queue, fsm.MaxReceiveCount); len(leases) > 0; leases = c.receive(queue, fsm.MaxReceiveCount) {
 			c.ackOnce(leases)
 		}
 	}
-	if err := c.drainMirrors(); err != nil {
-		return err
+}
+
+// describeLeftovers describes the first message of each queue that is not empty, as each node sees it. A run cannot be
+// repeated exactly, so its violation must say what was stuck.
+func (c *client) describeLeftovers() (text string) {
+	for _, p := range c.run.processes() {
+		for _, queue := range queues {
+			a, _ := p.ReadStale(context.Background(), fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, Limit: 1})
+			for _, m := range a.Messages {
+				text += fmt.Sprintf("; at %d, %s has %+v in %s", time.Now().UnixMilli(), p.machine.name, m, queue)
+			}
+		}
 	}
-	stats, err := c.read()
-	if err == nil && stats.Total > 0 {
-		return fmt.Errorf("%d messages cannot be received, of which %d have failed", stats.Total, stats.Failed)
-	}
-	return err
+	return text
 }
 
 // repeatAllKeys sends every acknowledged keyed message again.

@@ -31,8 +31,12 @@ const (
 	segmentBytes  = 64 << 10
 )
 
-// shutdownTimeout is how long a node may take to stop.
-const shutdownTimeout = time.Minute
+// A node may take shutdownTimeout to stop, plus the time for shutdownFsyncs fsyncs. Raft finishes an election
+// before it stops, and storing the term and the vote takes six.
+const (
+	shutdownTimeout = time.Minute
+	shutdownFsyncs  = 6
+)
 
 // role is a machine's part in the cluster. A recovery check ([run.check]) heals all faults and waits for
 // the cluster to recover. After each such check, every machine is a voter or has no data directory.
@@ -277,7 +281,7 @@ func (m *machine) stop() {
 }
 
 func (p *process) shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout+shutdownFsyncs*p.machine.conditions().fsync)
 	defer cancel()
 	return p.Shutdown(ctx)
 }

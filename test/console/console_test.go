@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -63,7 +64,8 @@ func TestConsole(t *testing.T) {
 		{"Size", "exports"}, {"Longest wait", "orders"}, {"Last receive", "orders"}, {"Sent/s", "emails"}, {"Acked/s", "emails"}, {"Queue", "emails"},
 	} {
 		b.open("#/queues", "tenant-00000")
-		b.click("//th/a[. = '" + column.name + "']")
+		// The columns move when their first rates arrive, so a click could miss the link.
+		do(b, "sort by "+column.name, chromedp.SendKeys("//th/a[. = '"+column.name+"']", kb.Enter))
 		b.await(column.first+" first by "+column.name, `document.querySelector('tbody a')?.textContent === '`+column.first+`'`)
 	}
 

@@ -1,6 +1,7 @@
 """Stable ids, searches, coalescing and the cancellation of a group."""
 
 import asyncio
+import inspect
 import pickle
 from collections.abc import Callable
 from unittest import mock
@@ -46,19 +47,27 @@ def test_a_search_falls_back_at_an_older_node(scripted: Callable[..., Scripted])
 
 def test_a_missing_stable_id_is_an_error() -> None:
     with pytest.raises(RuntimeError, match="Upgrade"):
-        _ = Delivery("1-1", b"", "lease").stable_id
+        getattr(Delivery("1-1", b"", "lease"), "stable_id", None)
 
 
-def test_a_delivery_without_a_stable_id_or_json_can_be_mocked() -> None:
-    for build in mock.Mock, mock.create_autospec:
-        assert isinstance(build(spec=Delivery("1-1", b"plain text", "lease")), Delivery)
+@pytest.mark.parametrize("payload", [b"{}", b"plain text", b"\xff"])
+def test_a_delivery_whose_properties_raise_can_be_mocked(payload: bytes) -> None:
+    delivery = Delivery("1-1", payload, "lease")
+    for double in mock.Mock(spec=delivery), mock.Mock(spec_set=delivery), mock.create_autospec(delivery):
+        assert isinstance(double, Delivery)
+        assert all(hasattr(double, name) for name in ("data", "text", "stable_id"))
+        assert not hasattr(double, "misspelled")
+    members = dict(inspect.getmembers(delivery))
+    assert members["payload"] == payload
+    assert "stable_id" not in members
 
 
 def test_a_handler_cannot_mistake_a_payload_that_is_not_json_for_a_missing_attribute(spool: Spool) -> None:
     spool.client.send("q", "plain text")
     received = spool.receive()
     inspected = spool.client.inspect(spool.client.list_messages("q", handles=True)[0]["handle"])
-    for delivery in received, pickle.loads(pickle.dumps(received)), inspected:
+    built = Delivery("1-1", b"plain text", "lease")
+    for delivery in received, pickle.loads(pickle.dumps(received)), inspected, built:
         with pytest.raises(Permanent):
             getattr(delivery, "data", None)
 

@@ -58,15 +58,3 @@ class Permanent(Exception):
 
 class Cancelled(BaseException):
     """The worker wants the handler to stop. Like KeyboardInterrupt, it passes through `except Exception`."""
-
-
-# A Delivery that a test has built raises these, because Mock(spec=delivery) reads every property and skips only an
-# AttributeError. A received one must not: a handler that catches AttributeError would ack its message.
-
-
-class NotJson(Permanent, AttributeError):
-    """The payload is not JSON."""
-
-
-class NoStableId(RuntimeError, AttributeError):
-    """The delivery has no stable id."""

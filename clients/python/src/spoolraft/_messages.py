@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 from datetime import datetime, timezone
 from typing import Any, Literal
 
-from ._errors import Cancelled, NoStableId, NotJson, Permanent
+from ._errors import Cancelled, Permanent
 from ._sent import Sent as Sent  # Values that earlier releases pickled name this module.
 from ._state import CancelReason, LeaseState
+from ._walkable import Walkable
 
 Json = dict[str, Any]
 Payload = bytes | str | dict[str, Any] | list[Any]
@@ -83,7 +84,7 @@ class Cancellation:
 
 
 @dataclass(frozen=True, eq=False)
-class Delivery:
+class Delivery(Walkable):
     """A received message, which is leased until it is settled or the lease expires."""
 
     id: str
@@ -104,7 +105,6 @@ class Delivery:
     first_created_at: datetime | None = None
     raw_stable_id: str | None = field(default=None, repr=False)  # for tests that build their own deliveries
     priority: int = 0
-    _from_server: bool = field(default=False, repr=False)
 
     @property
     def stable_id(self) -> str:
@@ -113,8 +113,7 @@ class Delivery:
         It raises RuntimeError if the server sent none, because an empty id would make all messages look alike.
         """
         if not self.raw_stable_id:
-            error = RuntimeError if self._from_server else NoStableId
-            raise error("The message came without a stable id. Upgrade every node of the cluster.")
+            raise RuntimeError("The message came without a stable id. Upgrade every node of the cluster.")
         return self.raw_stable_id
 
     @property
@@ -128,8 +127,7 @@ class Delivery:
         try:
             return json.loads(self.payload)
         except ValueError as e:
-            error = Permanent if self._from_server else NotJson
-            raise error(f"the payload is not JSON: {e}") from e
+            raise Permanent(f"the payload is not JSON: {e}") from e
 
     @property
     def cancel_reason(self) -> CancelReason | None:
@@ -297,5 +295,4 @@ def decode_delivery(item: Json, state: LeaseState) -> Delivery:
         raw_stable_id=item.get("stableId"),
         priority=item.get("priority", 0),
         _state=state,
-        _from_server=True,
     )

@@ -312,7 +312,6 @@ def _read_inspected(response: Response) -> Inspected:
         id=headers["Spooler-Message-Id"],
         payload=response.body,
         lease="",
-        _from_server=True,
         retries=int(headers["Spooler-Message-Retries"]),
         created_at=parse_time(headers["Spooler-Message-Created-At"]),
         attributes=json.loads(headers.get("Spooler-Attributes", "{}")),

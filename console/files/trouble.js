@@ -6,12 +6,18 @@ import { h, linkList, notice, secondsSince, span } from './ui.js';
 
 const rescan = 30_000; // ms between looks at all queues of a spool
 
-/** Each kind has a title, and returns for how many seconds a queue has had it. */
+/** `secondsOf` returns for how long a queue has had the trouble, and `shown` replaces the usual number of links. */
 const kinds = [
-  ['Messages are delivered, but none is acked.', ({ stats }) => finishesNothing(stats) && stats.unackedSeconds],
-  ['Messages are ready, but no consumer is active.', ({ stats, settings, holdsDeadLetters }) =>
-    isUnattended({ settings, stats }, holdsDeadLetters) && secondsSince(stats.deliverableSince)],
-  ['A debounced group does not get to run.', ({ stats }) => stats.postponedSeconds],
+  {
+    title: 'Messages are delivered, but none is acked.',
+    secondsOf: ({ stats }) => finishesNothing(stats) && stats.unackedSeconds,
+    shown: Infinity,
+  },
+  {
+    title: 'Messages are ready, but no consumer is active.',
+    secondsOf: ({ stats, settings, holdsDeadLetters }) => isUnattended({ settings, stats }, holdsDeadLetters) && secondsSince(stats.deliverableSince),
+  },
+  { title: 'A debounced group does not get to run.', secondsOf: ({ stats }) => stats.postponedSeconds },
 ];
 
 /** Returns a function that lists the troubles of a spool's queues, if the spool's sums leave room for any. */
@@ -30,15 +36,15 @@ export function troubleLister(signal) {
 async function scan(spool, deadLetters, signal) {
   const queues = await allQueues(undefined, signal, spool);
   return queues.flatMap(queue => kinds
-    .map(([title, secondsOf]) => ({ title, spool, name: queue.name, seconds: secondsOf({ ...queue, holdsDeadLetters: deadLetters.has(queue.name) }) }))
+    .map(({ title, secondsOf }) => ({ title, spool, name: queue.name, seconds: secondsOf({ ...queue, holdsDeadLetters: deadLetters.has(queue.name) }) }))
     .filter(({ seconds }) => seconds));
 }
 
 const link = ({ name, spool, seconds }) => h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`);
 
 export function troubleNotices(troubles) {
-  return kinds.flatMap(([title]) => {
+  return kinds.flatMap(({ title, shown }) => {
     const longestFirst = troubles.filter(one => one.title === title).sort((a, b) => b.seconds - a.seconds);
-    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link))] : [];
+    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, shown))] : [];
   });
 }

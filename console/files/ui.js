@@ -150,8 +150,8 @@ export const notice = (kind, title, ...more) => h('div', { class: `notice ${kind
 const linksShown = 10;
 
 /** A list, within a line of text, of links to the first items. */
-export const linkList = (items, link) => h('ul', { class: 'links' },
-  items.slice(0, linksShown).map(item => h('li', {}, link(item))), items.length > linksShown && h('li', {}, `and ${count(items.length - linksShown)} more`));
+export const linkList = (items, link, shown = linksShown) => h('ul', { class: 'links' },
+  items.slice(0, shown).map(item => h('li', {}, link(item))), items.length > shown && h('li', {}, `and ${count(items.length - shown)} more`));
 
 /** Puts notices into an element. Those that say the same stay, so that they are read out once. */
 export function say(element, ...notices) {

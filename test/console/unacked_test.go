@@ -5,6 +5,7 @@ package console
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 	"sync"
@@ -70,6 +71,30 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.press("Cluster")
 	b.see("A debounced group does not get to run.")
 	b.screenshot("cluster-in-trouble")
+}
+
+func TestTheFirstPageNamesEveryQueueThatFinishesNothing(t *testing.T) {
+	const queues = 12 // more than other notices name
+	node, c, _ := startNode(t)
+	for i := range queues {
+		fill(t, c, fmt.Sprint("stuck", i), 1)
+	}
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("", "Sign in to spoolraft")
+	b.await("the statistics are older", `(() => {
+		const parse = Response.prototype.json;
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			for (const { stats } of [body, ...body.queues?.items ?? []]) if (stats) stats.unackedSeconds = 60;
+			return body;
+		};
+		return true;
+	})()`)
+	b.write("", "dev"+kb.Enter)
+	b.see("Messages are delivered, but none is acked.")
+	for i := range queues {
+		b.see(fmt.Sprintf("stuck%d in spool default", i))
+	}
 }
 
 // A queue's own page says at once that it has no consumer. The first page and the list of queues wait for a minute.

@@ -64,7 +64,7 @@ func TestConsole(t *testing.T) {
 		{"Size", "exports"}, {"Longest wait", "orders"}, {"Last receive", "orders"}, {"Sent/s", "emails"}, {"Acked/s", "emails"}, {"Queue", "emails"},
 	} {
 		b.open("#/queues", "tenant-00000")
-		// The columns move when their first rates arrive, so a click could miss the link.
+		// A click aims at a position, which a refresh of the table can change. A key reaches the link wherever it is.
 		do(b, "sort by "+column.name, chromedp.SendKeys("//th/a[. = '"+column.name+"']", kb.Enter))
 		b.await(column.first+" first by "+column.name, `document.querySelector('tbody a')?.textContent === '`+column.first+`'`)
 	}

@@ -30,7 +30,8 @@ func TestActionsOnDefaultQueues(t *testing.T) {
 	}{
 		{"pause", pauseAndResume}, {"settings", changeSettings}, {"send", sendAndCopyAsCurl}, {"subscribe", subscribeAndPublish},
 		{"recover", recoverFailed}, {"run", runDelayed}, {"discard", discardAndPurge}, {"cancel", cancelGroup},
-		{"move", moveAndRedrive}, {"stop", stopJob}, {"drain", drainQueue}, {"delete", deleteQueue},
+		{"move", moveAndRedrive}, {"inspect", actInTheInspector}, {"matches", actOnMatches},
+		{"stop", stopJob}, {"drain", drainQueue}, {"delete", deleteQueue},
 	} {
 		t.Run(action.name, func(t *testing.T) {
 			action.try(newDefaultQueue(&browser{t: t, ctx: b.ctx, console: b.console}, c, action.name))
@@ -308,6 +309,69 @@ func moveAndRedrive(q *defaultQueue) {
 	parked.agree()
 	parked.keeps()
 	q.holds("visible visible visible visible")
+}
+
+func actInTheInspector(q *defaultQueue) {
+	act := func(in *defaultQueue, id, verb string) {
+		in.visit("")
+		in.pressIn(id, "Inspect")
+		in.click("//dialog//button[. = '" + verb + "…']")
+		in.agree()
+	}
+	q.addFailed(2)
+	q.add(2, client.Message{Delay: time.Hour})
+	act(q, q.ids[0], "Recover")
+	q.holds("visible failed delayed delayed")
+	act(q, q.ids[2], "Run now")
+	q.holds("visible failed visible delayed")
+	act(q, q.ids[3], "Discard")
+	q.holds("visible failed visible")
+
+	aside := newDefaultQueue(q.browser, q.c, "aside")
+	q.visit("?state=failed")
+	q.press("Move all")
+	q.write("to", aside.name)
+	q.agree()
+	act(aside, aside.holds("visible")[0], "Redrive")
+	aside.keeps()
+	q.holds("visible visible visible")
+}
+
+// actOnMatches gives each action one tenant's message. The first message has no tenant, and must stay.
+func actOnMatches(q *defaultQueue) {
+	q.addFailed(1)
+	for _, tenant := range []string{"recovered", "discarded", "moved"} {
+		q.add(1, client.Message{Tenant: tenant})
+		must(q.t, q.c.Fail(q.t.Context(), q.receive().Lease))
+	}
+	q.add(1, client.Message{Tenant: "early", Delay: time.Hour})
+	q.add(1, client.Message{Delay: time.Hour})
+
+	q.visit("?state=failed&tenant=recovered")
+	q.press("Recover all matches")
+	q.agree()
+	q.holds("failed visible failed failed delayed delayed")
+	q.visit("?state=delayed&tenant=early")
+	q.press("Run all matches now")
+	q.click("[name=includeLater]")
+	q.agree()
+	q.holds("failed visible failed failed visible delayed")
+	q.visit("?state=failed&tenant=discarded")
+	q.press("Discard all matches")
+	q.agree()
+	q.holds("failed visible failed visible delayed")
+
+	sorted := newDefaultQueue(q.browser, q.c, "sorted")
+	q.visit("?state=failed&tenant=moved")
+	q.press("Move all matches")
+	q.write("to", sorted.name)
+	q.agree()
+	sorted.holds("visible")
+	sorted.visit("?tenant=moved")
+	sorted.press("Redrive all matches")
+	sorted.agree()
+	sorted.keeps()
+	q.holds("failed visible visible delayed visible")
 }
 
 func stopJob(q *defaultQueue) {

@@ -21,8 +21,9 @@ const (
 	leaseSeconds = 5
 	retryPause   = 100 * time.Millisecond
 
-	// maxPostponement is the manual's limit for the delay of a message whose leases have expired.
+	// The manual lets a queue postpone a message by maxPostponement once suspectRetries of its leases have expired.
 	maxPostponement = 15 * time.Minute
+	suspectRetries  = 2
 )
 
 // ensureQueues creates the queues. Its commands add log entries even if the queues already exist, so
@@ -248,7 +249,7 @@ func (c *client) drain() error {
 		return err
 	}
 	stats, err := c.read()
-	postponed := func() bool { return err == nil && stats.Delayed > 0 }
+	postponed := func() bool { return err == nil && stats.Delayed > 0 && c.hasDelayedSuspect() }
 	for end := time.Now().Add(maxPostponement); postponed() && time.Now().Before(end) && c.run.wait(time.Second); {
 		c.ackVisible()
 		stats, err = c.read()
@@ -260,6 +261,17 @@ func (c *client) drain() error {
 		return fmt.Errorf("%d messages cannot be received, of which %d have failed%s", stats.Total, stats.Failed, c.describeLeftovers())
 	}
 	return err
+}
+
+// hasDelayedSuspect reports whether a queue may have postponed a message. The clients never nack, so each retry
+// stands for an expired lease.
+func (c *client) hasDelayedSuspect() bool {
+	p := c.run.anyProcess()
+	isSuspect := func(m fsm.MessageInfo) bool { return m.Retries >= suspectRetries }
+	return p != nil && slices.ContainsFunc(queues[:], func(queue string) bool {
+		a, _ := p.Read(context.Background(), fsm.Query{Kind: fsm.QueryMessages, Spool: fsm.DefaultSpool, Queue: queue, State: fsm.StateDelayed, Limit: 1000})
+		return slices.ContainsFunc(a.Messages, isSuspect)
+	})
 }
 
 func (c *client) ackVisible() {

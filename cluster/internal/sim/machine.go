@@ -31,8 +31,8 @@ const (
 	segmentBytes  = 64 << 10
 )
 
-// A node may take shutdownTimeout to stop, plus the time for shutdownFsyncs fsyncs. Raft finishes an election
-// before it stops, and storing the term and the vote takes six.
+// A node may take shutdownTimeout to stop. If its disk is slower than [maxFsync], it also gets the time for
+// shutdownFsyncs fsyncs, because Raft finishes an election before it stops, and storing the term and the vote takes six.
 const (
 	shutdownTimeout = time.Minute
 	shutdownFsyncs  = 6
@@ -281,7 +281,11 @@ func (m *machine) stop() {
 }
 
 func (p *process) shutdown() error {
-	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout+shutdownFsyncs*p.machine.conditions().fsync)
+	timeout := shutdownTimeout
+	if fsync := p.machine.conditions().fsync; fsync > maxFsync {
+		timeout += shutdownFsyncs * fsync
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return p.Shutdown(ctx)
 }

@@ -455,3 +455,15 @@ func checkWritable(t *testing.T, m *fsm.Machine) {
 		t.Fatalf("hash %x, was %x", again.Hash(), m.Hash())
 	}
 }
+
+func TestATrailBeyondItsFormatsLimitIsRefused(t *testing.T) {
+	for version, limit := range map[uint32]int{7: 1000, 8: 1500} {
+		for _, rows := range []int{limit, limit + 1} {
+			d := decoder{Reader: decode.From(appendTrailRows(nil, make([]fsm.TrailRow, rows))), version: version}
+			d.trailRows()
+			if refused := d.Err != nil; refused != (rows > limit) {
+				t.Errorf("format %d with %d rows has the error %v", version, rows, d.Err)
+			}
+		}
+	}
+}

@@ -25,8 +25,11 @@ func (d *decoder) trail() fsm.TrailRecord {
 }
 
 func (d *decoder) trailRows() (rows []fsm.TrailRow) {
-	n := d.Uvarint()
-	if n > fsm.MaxTrailRows+fsm.MaxOlderTrailRows {
+	n, limit := d.Uvarint(), uint64(fsm.MaxTrailRows)
+	if d.version >= 8 {
+		limit += fsm.MaxOlderTrailRows
+	}
+	if n > limit {
 		d.Fail()
 	}
 	for ; n > 0 && d.Err == nil; n-- {

@@ -204,7 +204,7 @@ class Backend(BaseTaskBackend):
         else:
             status = Status.FAILED
             if not record.errors:
-                record.add_error(_unrecorded_failure(job or dead_letter))
+                record.add_error(_unrecorded_failure(job, dead_letter))
         return record.to_result(record.load_task(self.alias), status)
 
     def _read(self, queue: str, task_id: str) -> Inspected | None:
@@ -220,8 +220,9 @@ class Backend(BaseTaskBackend):
                     raise
 
 
-def _unrecorded_failure(message: Inspected | None) -> Permanent:
+def _unrecorded_failure(job: Inspected | None, dead_letter: Inspected | None) -> Permanent:
     """Stands for an error whose record was never stored or has been removed, with what the queue knows about it."""
-    facts = (message.moved_from or {"reason": message.reason}) if message else {}
+    origin = dead_letter.moved_from if dead_letter else None  # a redriven job's origin describes an earlier failure
+    facts = origin or {"reason": job.reason if job else None}
     known = ", ".join(f"{name}: {facts[name]}" for name in ("failedBy", "reason") if facts.get(name))
     return Permanent(f"The task failed, but no traceback is stored ({known or 'the queue knows no reason'}).")

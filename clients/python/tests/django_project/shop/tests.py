@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from datetime import datetime, timedelta, timezone
+from signal import SIGTERM
 from typing import Any
 from unittest import mock
 
@@ -18,7 +19,7 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import transaction
-from django.test import TransactionTestCase, override_settings
+from django.test import TestCase, TransactionTestCase, override_settings
 
 import spoolraft
 from spoolraft._transport import Request, Response
@@ -65,18 +66,26 @@ class BackendTest(TransactionTestCase):
     def waiting(self) -> list[Any]:
         return [message.data["args"][0] for message in self.spool.sent("default")]
 
+    def redrive(self) -> None:
+        until(lambda: self.spool.sent("tasks-dead"))
+        path = f"/v1/spools/{self.spool.name}/queues/tasks-dead/jobs/redrive"
+        self.spool.client._transport.call(
+            Request("PUT", path, Response.json, body=b'{"action":"move","toOrigin":true}')
+        )
+        until(lambda: self.spool.sent("default"))
+
     @contextlib.contextmanager
-    def worker(self, *arguments: str) -> Iterator[None]:
+    def worker(self, *arguments: str, exit_status: int = 0) -> Iterator[subprocess.Popen[bytes]]:
         command = [sys.executable, "-B", "-m", "django", "spoolraft_work", *arguments]
         with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
             try:
-                yield
+                yield process
             finally:
                 process.terminate()
                 with contextlib.suppress(subprocess.TimeoutExpired):
                     process.wait(120)
                 process.kill()
-        assert process.returncode == 0
+        assert process.returncode == exit_status
 
     def test_a_task_goes_through_its_states(self) -> None:
         result = echo.enqueue(value=("ü\ud800", 1))  # no worker has created the queues
@@ -152,12 +161,7 @@ class BackendTest(TransactionTestCase):
         assert letter.moved_from["reason"] == "OSError: down"
         assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", OSError)
 
-        path, body = (
-            f"/v1/spools/{self.spool.name}/queues/tasks-dead/jobs/redrive",
-            b'{"action":"move","toOrigin":true}',
-        )
-        self.spool.client._transport.call(Request("PUT", path, Response.json, body=body))
-        until(lambda: self.spool.sent("default"))
+        self.redrive()
         assert (refreshed(result).status, result.finished_at) == ("READY", None)
         self.drain()
         assert (refreshed(result).return_value, len(result.errors)) == (2, 1)
@@ -185,6 +189,14 @@ class BackendTest(TransactionTestCase):
         self.spool.client.fail(self.spool.client.receive("default"), reason="out of stock")
         assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", spoolraft.Permanent)
         assert "reason: out of stock" in result.errors[0].traceback
+
+    def test_a_redriven_task_reports_its_latest_failure(self) -> None:
+        client, result = self.spool.client, echo.enqueue()
+        client.fail(client.receive("default"), reason="out of stock")
+        self.redrive()
+        client.update_queue("default", deadLetterQueue=None)
+        client.fail(client.receive("default"), reason="card declined")
+        assert "reason: card declined" in refreshed(result).errors[0].traceback
 
     def test_an_attempt_that_lost_its_lease_does_not_replace_the_result(self) -> None:
         client, result = self.spool.client, tasks.fragile.enqueue()
@@ -259,6 +271,13 @@ class BackendTest(TransactionTestCase):
             until(lambda: self.spool.sent("mail"))
         assert (refreshed(result).status, result.errors) == ("READY", [])
 
+    def test_a_second_signal_ends_the_worker_and_returns_its_task(self) -> None:
+        result = tasks.hang.enqueue()
+        with self.worker("--queue", "default", "--drain-timeout", "3600", exit_status=-SIGTERM) as process:
+            until(lambda: self.spool.sent("mail"))
+            until(lambda: process.terminate() or process.poll())  # signals in quick succession count as one
+        assert (refreshed(result).status, result.errors) == ("READY", [])
+
     def test_a_coroutine_that_exits_fails_its_task(self) -> None:
         result = tasks.query_and_exit.enqueue()
         self.drain()
@@ -283,3 +302,18 @@ class BackendTest(TransactionTestCase):
             assert backend.check() == []
             with transaction.atomic(), self.assertRaisesRegex(ImproperlyConfigured, "SPOOLER_API"):
                 echo.enqueue()
+
+
+class UncommittedTest(TestCase):
+    databases = frozenset({"default", "other"})
+
+    def test_a_task_is_sent_once_the_callbacks_of_each_database_have_run(self) -> None:
+        with Spool() as spool:
+            with (
+                self.captureOnCommitCallbacks(using="default", execute=True),
+                self.captureOnCommitCallbacks(using="other", execute=True),
+            ):
+                result = echo.enqueue("captured")
+            echo.enqueue("never committed")
+            assert len(spool.drain("default", backend.handle)) == 1
+            assert refreshed(result).return_value == "captured"

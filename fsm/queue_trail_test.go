@@ -290,13 +290,15 @@ func TestQueuesShareTheRowsOfTheirTrails(t *testing.T) {
 		}
 		return n
 	}
-	if got := rows(); got < 1250 || got > 1500 {
+	// The 1,501st and the 1,752nd ending each cut the trail to 1,250 rows, and 248 more follow.
+	if got := rows(); got != 1498 {
 		t.Errorf("%d rows in one queue", got)
 	}
 	for i := range 9998 {
 		r.create(fmt.Sprint("idle", i), nil)
 	}
-	if got := rows(); got < 25 || got > 37 {
+	// The room has shrunk step by step to 25 newest and 12 older rows. Its last cut left 8 older ones.
+	if got := rows(); got != 33 {
 		t.Errorf("%d rows in one of 10,000 queues", got)
 	}
 	r.throughSnapshot()

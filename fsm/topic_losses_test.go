@@ -135,21 +135,30 @@ func TestAFullTrailOfCopiesForgetsButIsNeverWrong(t *testing.T) {
 	}
 }
 
+// publishToEach creates queues that each subscribe to their own topic, and publishes to each. It returns their names.
+func (r *rig) publishToEach(queues, publishes int) (names []string) {
+	for i := range queues {
+		name := fmt.Sprint("q", i)
+		subscription, event := subscribe(name), publish("")
+		subscription.Topic, event.Topic = name+"-events", name+"-events"
+		r.create(name, nil)
+		r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: event.Topic})
+		r.ok(subscription)
+		for range publishes {
+			r.ok(event)
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
 // A lost copy takes a row in each of its queue's trails, and both must fit into what the copy was charged.
-// Only a queue's first rows exceed that, by about 260 bytes, which the queue's own reserve covers.
 func TestLostCopiesNeedNoFurtherMemory(t *testing.T) {
 	for publishes, queues := range map[int]int{25: 1000, 2000: 50} { // Many queues outweigh the heap's noise.
 		r, random := newTrailRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 		var leases []fsm.Result
-		for i := range queues {
-			name := fmt.Sprint("q", i)
-			subscription, event := subscribe(name), publish("")
-			subscription.Topic, event.Topic = name+"-events", name+"-events"
-			r.create(name, nil)
-			r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: event.Topic})
-			r.ok(subscription)
+		for _, name := range r.publishToEach(queues, publishes) {
 			for range publishes {
-				r.ok(event)
 				leases = append(leases, r.ok(recv(name)))
 			}
 		}
@@ -162,5 +171,31 @@ func TestLostCopiesNeedNoFurtherMemory(t *testing.T) {
 			t.Errorf("with %d copies in each queue, the memory grows from %d to %d bytes", publishes, before, after)
 		}
 		runtime.KeepAlive(leases)
+	}
+}
+
+// A queue's first rows exceed the charge of their copy. They must fit into the queue's own reserve, even when its
+// other copies are delayed, failed and leased.
+func TestAQueuesReserveCoversItsFirstLostCopy(t *testing.T) {
+	const queues = 1000
+	for _, publishes := range []int{1, 2, 4, 16} {
+		r := newTrailRig(t, fsm.LastVersion)
+		names := r.publishToEach(queues, publishes)
+		before, reserved := liveBytes(), r.m.Reserve()
+		for _, name := range names {
+			for i := range publishes {
+				op := []fsm.Op{fsm.OpDiscard, fsm.OpRelease, fsm.OpFail, fsm.OpRenew}[i%4]
+				c := withLease(op, r.ok(recv(name)))
+				if op == fsm.OpRelease {
+					c.DelaySeconds = 60
+				}
+				r.ok(c)
+			}
+		}
+		if grown := liveBytes() - before; grown > reserved {
+			t.Errorf("a queue with %d copies has grown by %d bytes, but %d were reserved", publishes, grown/queues, reserved/queues)
+		}
+		runtime.KeepAlive(r)
+		runtime.KeepAlive(names)
 	}
 }

@@ -16,6 +16,7 @@ func TestAnOldMinorityGivesWayToAReplacement(t *testing.T) {
 	recovered, old, replacement := members[0], members[1], members[2]
 	recovered.put(queuePath, `{"dedupWindowSeconds": 3600}`)
 	id := recovered.sendUntilStored("k")
+	recovered.remembers("k", id)
 	await.UntilState(t, "n1 has the message, which the other two may have committed alone", func() (bool, response) {
 		a, err := recovered.call("GET", queuePath+"?consistency=stale", "")
 		return err == nil && strings.Contains(a.body, `"addedTotal":1,`), a

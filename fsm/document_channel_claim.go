@@ -179,7 +179,9 @@ func (s *channelClaims) admit(c *Command, nowMs int64) Result {
 func (s *channelClaims) has(c *Command, nowMs int64) bool {
 	x, known := s.byKey.Get(channelClaim{key: c.Key})
 	remembered := known && nowMs < x.endMs()
-	return remembered && (x.settled() || c.Op == OpClaim || nowMs < x.lapsesAtMs())
+	lapsed := !x.settled() && nowMs >= x.lapsesAtMs()
+	appendsMessage := lapsed && c.Op != OpClaim
+	return remembered && !appendsMessage
 }
 
 // take stores a claim that [channelClaims.admit] has accepted. The new claim replaces an earlier claim of

@@ -210,7 +210,18 @@ export class Admin<P extends object> {
 
   /** Reads a stored message without leasing it. After the error `stale_token`, look for the message again. */
   async inspect<T = unknown>(handle: string, options?: CallOptions): Promise<Inspected<T>> {
-    return this.call(this.requests.inspect<T>(handle), options);
+    return this.call(this.requests.inspection<T>(handle), options);
+  }
+
+  // The formatters of test frameworks call any method named `inspect`, unless an object has one of these two hooks.
+  // Each result selects the default format.
+
+  /** @internal */
+  [Symbol.for("chai/inspect")](): undefined {}
+
+  /** @internal */
+  [Symbol.for("nodejs.util.inspect.custom")](): this {
+    return this;
   }
 
   /**

@@ -121,7 +121,7 @@ export class Requests {
     return this.#withHandle("run-now", handle, expectStatus(204));
   }
 
-  inspect<T>(handle: string): Request<Inspected<T>> {
+  inspection<T>(handle: string): Request<Inspected<T>> {
     return { ...this.#withHandle("inspect", handle, readInspected<T>), readOnly: true };
   }
 

@@ -3,12 +3,25 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { Worker } from "spoolraft";
+import { inspect } from "node:util";
+import { util } from "chai";
+import objectInspect from "object-inspect";
+import { Client, Worker } from "spoolraft";
 import { proxy, withQueue } from "./rig.mjs";
 
 async function handleOf(client, id) {
   return (await client.find({ id }, { handles: true })).items.at(-1).handle;
 }
+
+test("the formatters of Vitest, chai and tape print a client without calling its inspect method", (t) => {
+  const client = new Client({ nodes: ["http://unused.invalid"], apiKey: "secret" });
+  const method = t.mock.method(Client.prototype, "inspect", () => "called");
+  for (const format of [inspect, util.inspect, objectInspect]) {
+    assert.match(format({ client }), /Client\b.*requests/s);
+    assert.doesNotMatch(format(client), /secret/);
+  }
+  assert.equal(method.mock.callCount(), 0);
+});
 
 test("a tenant's delayed job is read and cancelled", async (t) => {
   const { client } = await withQueue(t);

@@ -194,7 +194,7 @@ def any_spool(request: pytest.FixtureRequest) -> Spool:
     return Spool(request.getfixturevalue(request.param), f"spool-{next(_spools)}", request.param != "cluster")
 
 
-Reply = tuple[int, dict[str, str], bytes]
+Reply = tuple[int, dict[str, str], bytes | None]  # Without a body, the reply has no Content-Length either.
 
 
 class Scripted(ThreadingHTTPServer):
@@ -210,10 +210,11 @@ class Scripted(ThreadingHTTPServer):
                 status, headers, body = replies[min(len(paths), len(replies) - 1)]
                 paths.append(self.path)
                 self.send_response_only(status)
-                for name, value in {"Content-Length": str(len(body)), **headers}.items():
+                length = {} if body is None else {"Content-Length": str(len(body))}
+                for name, value in {**length, **headers}.items():
                     self.send_header(name, value)
                 self.end_headers()
-                self.wfile.write(body)
+                self.wfile.write(body or b"")
 
             do_GET = do_HEAD = do_POST
 

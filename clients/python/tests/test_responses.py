@@ -35,6 +35,9 @@ def items(*outcomes: dict[str, Any]) -> Reply:
         ([NO_LEADER, LOGIN, STORED], "key", 3, None),
         ([(307, {"Location": "/elsewhere"}, b""), STORED], "key", 1, OutcomeUnknown),
         ([(201, {"Content-Length": "9", **STORED[1]}, b"cut"), STORED], None, 1, OutcomeUnknown),
+        ([(201, {}, None), STORED], "key", 2, None),
+        ([(429, {}, None), STORED], None, 2, None),
+        ([(404, {}, None), STORED], "key", 1, OutcomeUnknown),
     ],
 )
 def test_what_is_retried(
@@ -138,3 +141,10 @@ def test_an_invalid_configuration_is_rejected(
     monkeypatch.delenv("SPOOLER_KEY", raising=False)
     with pytest.raises(ValueError, match="API"):
         spoolraft.Client(nodes, key)
+
+
+@pytest.mark.parametrize("status", [401, 404, 503])
+def test_an_error_without_a_body_or_a_length_keeps_its_status(scripted: Callable[..., Scripted], status: int) -> None:
+    with pytest.raises(OutcomeUnknown) as raised:
+        spoolraft.Client(scripted((status, {}, None)).url, "test").send("q", "x")
+    assert raised.value.status == status

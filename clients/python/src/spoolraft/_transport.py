@@ -50,8 +50,8 @@ class Response:
         return json.loads(self.body)
 
     @property
-    def ends_in_headers(self) -> bool:
-        """Whether the connection ended before the headers did, which `http.client` takes for a whole response."""
+    def may_be_cut(self) -> bool:
+        """Whether the connection may have ended in the headers, which `http.client` takes for a whole response."""
         framed = self.status == 204 or "Content-Length" in self.headers or "Transfer-Encoding" in self.headers
         return not framed and not self.body
 
@@ -417,14 +417,15 @@ class Transport:
     def _read(self, request: Request[T], response: Response) -> T:
         status, change = response.status, request.is_change
         retry_after = _retry_after(response.headers)
+        succeeded = 200 <= status <= 299
         try:
-            if 200 <= status <= 299:
+            if succeeded:
                 return request.read(response)
             if status >= 400 and (status != 503 or retry_after):  # gateways send 503 too, but without Retry-After
                 raise Failure(error_of(status, response.json(), retry_after, change=change))
         except (LookupError, TypeError, ValueError):
             pass
-        if response.ends_in_headers:
+        if succeeded and response.may_be_cut:  # an error needs only its status, but a result needs the missing part
             lost = OutcomeUnknown if change else Unavailable
             raise Failure(lost(f"The connection was lost in the middle of the response ({status})."))
         # A proxy's page says nothing about what a node did. Only its rate limit applies before it forwards.

@@ -1,5 +1,8 @@
 """Programs written against a released package keep working."""
 
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 import griffe
@@ -29,3 +32,26 @@ def test_public_names_and_signatures_are_kept(release: str, tmp_path: Path) -> N
         if change.kind is not griffe.BreakageKind.ATTRIBUTE_CHANGED_VALUE  # This kind compares source text.
     }
     assert breaks == ACCEPTED.get(release, set())
+
+
+DUMP = """
+import pickle, sys
+from spoolraft import BatchError, Delivery, Message, Refused, Sent
+error = BatchError("No.", [Sent("1-2", True), Refused("No.")])
+pickle.dump([Sent("1-1", False), error, Message("x"), Delivery("1-3", b"", "")], sys.stdout.buffer)
+"""
+LOAD = """
+import pickle, sys
+sent, error, message, delivery = pickle.load(sys.stdin.buffer)
+print(sent.id, error.results[0].id, message.payload, delivery.id)
+"""
+
+
+def test_pickles_pass_between_this_package_and_the_last_release(tmp_path: Path) -> None:
+    def run(checkout: Path, program: str, data: bytes = b"") -> bytes:
+        env = {**os.environ, "PYTHONPATH": str(checkout / "clients/python/src")}
+        return subprocess.check_output([sys.executable, "-B", "-c", program], env=env, input=data)
+
+    unpack_release(list(RELEASES)[-1], tmp_path)
+    for writer, reader in (ROOT, tmp_path), (tmp_path, ROOT):
+        assert run(reader, LOAD, run(writer, DUMP)).split() == [b"1-1", b"1-2", b"x", b"1-3"]

@@ -13,7 +13,7 @@ from datetime import datetime, timezone
 from typing import Any, Literal
 
 from ._errors import Cancelled, Permanent
-from ._sent import Sent as Sent  # Values that earlier releases pickled name this module.
+from ._sent import Sent as Sent  # Its pickles name this module.
 from ._state import CancelReason, LeaseState
 from ._walkable import Walkable
 

@@ -16,3 +16,6 @@ class Sent:
     id: str
     duplicate: bool
     copies: int | None = field(default=None, repr=False)
+
+
+Sent.__module__ = "spoolraft._messages"  # A pickle names this module, and earlier releases have no other.

@@ -17,7 +17,7 @@ test("the formatters of Vitest, chai and tape print a client without calling its
   const client = new Client({ nodes: ["http://unused.invalid"], apiKey: "secret" });
   const method = t.mock.method(Client.prototype, "inspect", () => "called");
   for (const format of [inspect, util.inspect, objectInspect]) {
-    assert.match(format({ client }), /Client\b.*requests/s);
+    assert.match(format(client), /^Client\b.*requests/s);
     assert.doesNotMatch(format(client), /secret/);
   }
   assert.equal(method.mock.callCount(), 0);

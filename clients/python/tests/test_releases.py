@@ -55,3 +55,18 @@ def test_pickles_pass_between_this_package_and_the_last_release(tmp_path: Path) 
     unpack_release(list(RELEASES)[-1], tmp_path)
     for writer, reader in (ROOT, tmp_path), (tmp_path, ROOT):
         assert run(reader, LOAD, run(writer, DUMP)).split() == [b"1-1", b"1-2", b"x", b"1-3"]
+
+
+TYPED_TEST = """
+from spoolraft import Delivery
+from spoolraft.testing import Spool
+
+def mails(spool: Spool) -> list[Delivery]:
+    return spool.sent("mails")
+"""
+
+
+def test_a_typed_test_of_a_release_still_passes_its_type_check(tmp_path: Path) -> None:
+    env = {**os.environ, "MYPYPATH": str(ROOT / "clients/python/src")}
+    command = [sys.executable, "-m", "mypy", "--follow-imports=silent", "-c", TYPED_TEST]
+    subprocess.run(command, cwd=tmp_path, env=env, check=True)

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import type { AnyPayloads, Name } from "./admin.js";
 import { checkOptions } from "./check.js";
 import { Client } from "./client.js";
-import { Delivery, type Inspected, type Received } from "./delivery.js";
+import { Delivery, type Received } from "./delivery.js";
 import { hasKind, requestError, SpoolraftError } from "./errors.js";
 import { expectStatus, resource } from "./requests.js";
 import type { MessageState, Queue } from "./resources.js";
@@ -56,8 +56,8 @@ class TestSpool<P extends object = AnyPayloads> {
   }
 
   /** Returns the messages that are now in a queue, in any state and oldest first, without leasing them. */
-  async sent<Q extends Name<P>>(queue: Q): Promise<Inspected<P[Q]>[]> {
-    const messages: Inspected<P[Q]>[] = [];
+  async sent<Q extends Name<P>>(queue: Q): Promise<Delivery<P[Q]>[]> {
+    const messages: Delivery<P[Q]>[] = [];
     for (const { handle } of await this.#listed(queue)) {
       const message = await this.client.inspect<P[Q]>(handle).catch(unlessChanged);
       if (message) messages.push(message);

@@ -25,6 +25,7 @@ void client.send("q", { id: 7 }).then(() => runWorkers(worker));
 export async function onlyCompiled(mail: Delivery<Queues["mails"]>) {
   await client.ackAndSend(mail, "q", { id: mail.data.to.length });
   await (await testSpool<Queues>()).drain("mails", ({ data }) => data.to);
+  (await (await testSpool<Queues>()).sent("mails")).push(mail);
   // @ts-expect-error The payload belongs to another queue.
   await client.send("q", mail.data);
   // @ts-expect-error So does this one.

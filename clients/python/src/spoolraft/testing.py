@@ -19,7 +19,7 @@ from . import _django
 from ._client import Client
 from ._errors import Error, Permanent
 from ._log import describe
-from ._messages import Delivery, Inspected, Json
+from ._messages import Delivery, Json
 from ._runner import NO_GENERATORS
 from ._test_server import server_url
 from ._transport import Request, Response
@@ -87,7 +87,7 @@ class Spool:
         path = self.client._requests.messages(queue, {}).path
         return [item["handle"] for item in self._list(path, handle="true", **query)]
 
-    def sent(self, queue: str) -> list[Inspected]:
+    def sent(self, queue: str) -> list[Delivery]:
         """Returns the messages that are in a queue, in any state and oldest first, without leasing them."""
         messages = []
         for handle in self._handles(queue):
@@ -95,7 +95,7 @@ class Spool:
                 messages.append(self.client.inspect(handle))
         if any(message.attributes_omitted for message in messages):
             warnings.warn("sent() omits attributes above 2 KiB. Use drain() to see them.", stacklevel=1)
-        return messages
+        return [*messages]  # to a type checker, a list of Inspected is not a list of Delivery
 
     def run_now(self, queue: str) -> None:
         """Makes the queue's delayed messages due, including those with a delivery time, so that `drain` gets them."""

@@ -315,6 +315,7 @@ func actInTheInspector(q *defaultQueue) {
 	act := func(in *defaultQueue, id, verb string) {
 		in.visit("")
 		in.pressIn(id, "Inspect")
+		in.shows("dialog", "Download") // The buttons move when the payload arrives.
 		in.click("//dialog//button[. = '" + verb + "…']")
 		in.agree()
 	}

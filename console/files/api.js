@@ -205,12 +205,14 @@ async function keyHeader(text) {
   return { 'Spooler-Dedup-Hash': (await sha256(text)).slice(0, 32) };
 }
 
+export const looksLikeId = what => /^([0-9]+-[0-9]+|[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12})$/i.test(what);
+
 /** Searches by id and by deduplication key. The items are the places where each message has been, in order. */
 export async function find(what, signal) {
   const search = (route, query, headers) => read(inSpool(route), { query: { handle: 'true', ...query }, headers, signal });
   const look = (query, headers) => search('/trail', query, headers)
     .catch(error => error.status === 404 && !error.kind ? search('/messages', query, headers) : Promise.reject(error)); // An older node has no trails.
-  const found = await Promise.all([look({}, await keyHeader(what)), ...(/^([0-9]+-[0-9]+|[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12})$/i.test(what) ? [look({ id: what })] : [])]);
+  const found = await Promise.all([look({}, await keyHeader(what)), ...(looksLikeId(what) ? [look({ id: what })] : [])]);
   const all = field => found.flatMap(result => result[field] ?? []);
   return { items: all('items'), publishes: all('publishes'), lostCopies: all('lostCopies'), otherCopiesAcked: found.some(result => result.otherCopiesAcked) };
 }

@@ -1,12 +1,16 @@
 // Where is order-1042?
 
-import { find, linkTo, pageOf, pageOfTopic, queueNames, spool, topicNames } from './api.js';
+import { find, linkTo, looksLikeId, pageOf, pageOfTopic, queueNames, spool, topicNames } from './api.js';
 import { h, plural, poll, problems, rows, say, set, table } from './ui.js';
 import { columns, messageRow, onlyLooks } from './message.js';
 import { copiesNotice, isGone, publishNotice, timeline } from './timeline.js';
 
 const where = ['Queue', 'name'];
 const isName = /^[A-Za-z0-9_:-]+$/;
+
+const unknownId = 'Nothing with this ID is stored, and the cluster has no record of how it ended.';
+const limitsOfKeys = 'A key is found only within its deduplication window, and only while its queue, topic or channel exists. '
+  + 'A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store. One from before the upgrade to 0.7.0 is not found either.';
 
 /** A message that has moved has several items, and counts once. */
 function countOf(items, publishes) {
@@ -38,7 +42,7 @@ export function findPage({ signal, query, refused, trouble }) {
     const found = items.length > 0 || isPublish;
     if (!found && exact.length === 1) return location.replace(exact[0]);
     set(summary, found ? `Found ${countOf(items, publishes)} for ${what} in spool ${spool.get()}.`
-      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. A key is found only within its deduplication window, and only while its queue or topic exists. A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store. One from before the upgrade to 0.7.0 is not found either.`);
+      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. ${looksLikeId(what) ? unknownId : limitsOfKeys}`);
     const places = [...items, ...lostCopies];
     say(history, ...publishes.map(publish => publishNotice(publish, items)), ...isPublish ? [copiesNotice(trail)] : [], ...places.some(isGone) ? [timeline(places)] : []);
     const stored = items.filter(item => !isGone(item));

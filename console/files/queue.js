@@ -9,7 +9,8 @@ import { hasReason, reasonSummary, searchMessages } from './reasons.js';
 import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
-import { finishesNothing, lacksConsumer, lastReceive } from './queues.js';
+import { lastReceive } from './queues.js';
+import { finishesNothing, lacksConsumer } from './trouble.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];

@@ -3,6 +3,7 @@ import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, ro
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
 import { deadLetterCounter, deadLetterNotice } from './deadletters.js';
 import { askForQueue } from './settings.js';
+import { finishesNothing, isUnattended, troubleLister, troubleNotices } from './trouble.js';
 import { undeliveredNotices, undeliveredScanner } from './undelivered.js';
 
 const pageSize = 25;
@@ -71,8 +72,8 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
-  const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal);
+  const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), troubles = h('div', { role: 'status' });
+  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister(signal);
   const charts = trafficCharts({ dedupHits: true });
   const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
   queues.element.hidden = true;
@@ -115,12 +116,19 @@ export function queuesPage({ signal, query, refused, trouble }) {
     next.hidden = page * pageSize >= listed;
     return now;
   });
+  const troublesOfAllPages = async () => {
+    const name = spool.get(), { queueCount, stats: sums } = await stats({ limit: 1 }, signal);
+    if (queueCount <= pageSize) return []; // The badges of one page show everything.
+    const [{ deadLetterQueues }] = await scanUndelivered([name]);
+    return listTroubles(name, sums, await countDeadLetters(name, sums, deadLetterQueues));
+  };
   poll(signal, 2000, refresh);
+  poll(signal, 5000, async () => say(troubles, ...troubleNotices(await troublesOfAllPages().catch(() => []))));
   poll(signal, 5000, async () => charts.pushDedupHits(await dedupHits(signal).catch(() => NaN)));
 
   return [
     heading('Queues', chartsToggle('Charts'), mayInSpools('admin') && button('New queue…', askForQueue)),
-    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, warnings,
+    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, troubles, warnings,
     h('div', { class: 'foldable' }, charts.element),
     h('form', { class: 'row', role: 'search', onsubmit: search },
       h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', { class: 'narrow' }, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),
@@ -128,23 +136,3 @@ export function queuesPage({ signal, query, refused, trouble }) {
     h('p', { class: 'row pages' }, previous, next, at),
   ];
 }
-
-/** How long a queue may go without an ack, or without a receive, before the console says so. */
-const patienceSeconds = 60;
-
-export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
-
-export const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
-
-/** Whether a queue's messages are ready for a consumer, but none waits, holds a lease or has received lately. */
-export function lacksConsumer({ settings, stats }, holdsDeadLetters) {
-  const needsConsumer = Boolean(stats.deliverableSince) && !settings.paused && !holdsDeadLetters;
-  // After a delivery, a rate limit can turn every consumer away for its interval.
-  const limitSeconds = (settings.recvRateLimit?.intervalMicros ?? 0) / 1e6;
-  const receivedLately = secondsSince(stats.lastReceiveAt) < patienceSeconds + limitSeconds;
-  const hasConsumer = stats.waitingReceives > 0 || stats.pending > 0 || receivedLately;
-  return needsConsumer && !hasConsumer;
-}
-
-/** Pages with many queues also wait for a minute, so that they do not mark a queue whose consumer is about to poll. */
-export const isUnattended = (queue, holdsDeadLetters) => hasWaited(queue.stats) && lacksConsumer(queue, holdsDeadLetters);

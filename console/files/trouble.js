@@ -1,17 +1,36 @@
-// The queues whose work does not get done, for the first page of an admin.
+// The queues whose work does not get done.
 
 import { allQueues, linkTo } from './api.js';
-import { finishesNothing, hasWaited, isUnattended } from './queues.js';
 import { h, linkList, notice, secondsSince, span } from './ui.js';
 
 const rescan = 30_000; // ms between looks at all queues of a spool
 
-/** `secondsOf` returns for how long a queue has had the trouble, and `shown` replaces the usual number of links. */
+/** How long a queue may go without an ack, or without a receive, before the console says so. */
+const patienceSeconds = 60;
+
+export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
+
+const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
+
+/** Whether a queue's messages are ready for a consumer, but none waits, holds a lease or has received lately. */
+export function lacksConsumer({ settings, stats }, holdsDeadLetters) {
+  const needsConsumer = Boolean(stats.deliverableSince) && !settings.paused && !holdsDeadLetters;
+  // After a delivery, a rate limit can turn every consumer away for its interval.
+  const limitSeconds = (settings.recvRateLimit?.intervalMicros ?? 0) / 1e6;
+  const receivedLately = secondsSince(stats.lastReceiveAt) < patienceSeconds + limitSeconds;
+  const hasConsumer = stats.waitingReceives > 0 || stats.pending > 0 || receivedLately;
+  return needsConsumer && !hasConsumer;
+}
+
+/** Pages with many queues also wait for a minute, so that they do not mark a queue whose consumer is about to poll. */
+export const isUnattended = (queue, holdsDeadLetters) => hasWaited(queue.stats) && lacksConsumer(queue, holdsDeadLetters);
+
+/** `secondsOf` returns for how long a queue has had the trouble, and a `grave` one can get more than the usual number of links. */
 const kinds = [
   {
     title: 'Messages are delivered, but none is acked.',
     secondsOf: ({ stats }) => finishesNothing(stats) && stats.unackedSeconds,
-    shown: Infinity,
+    grave: true,
   },
   {
     title: 'Messages are ready, but no consumer is active.',
@@ -24,11 +43,13 @@ const kinds = [
 export function troubleLister(signal) {
   const latest = new Map(); // by spool
   return async (spool, sums, deadLetters) => {
-    const urgent = finishesNothing(sums);
-    if (!urgent && !hasWaited(sums) && !sums.replacedTotal) return [];
-    const isFresh = performance.now() - latest.get(spool)?.at < rescan;
-    if (urgent || !isFresh) latest.set(spool, { at: performance.now(), troubles: await scan(spool, deadLetters, signal) });
-    return latest.get(spool).troubles;
+    const grave = finishesNothing(sums);
+    if (!grave && !hasWaited(sums) && !sums.replacedTotal) return [];
+    if (!grave && performance.now() < latest.get(spool)?.validUntil) return latest.get(spool).troubles;
+    const troubles = await scan(spool, deadLetters, signal);
+    // A scan during grave trouble is not reused, so that the notice ends as soon as the trouble does.
+    latest.set(spool, { troubles, validUntil: grave ? 0 : performance.now() + rescan });
+    return troubles;
   };
 }
 
@@ -42,9 +63,9 @@ async function scan(spool, deadLetters, signal) {
 
 const link = ({ name, spool, seconds }) => h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`);
 
-export function troubleNotices(troubles) {
-  return kinds.flatMap(({ title, shown }) => {
+export function troubleNotices(troubles, graveShown) {
+  return kinds.flatMap(({ title, grave }) => {
     const longestFirst = troubles.filter(one => one.title === title).sort((a, b) => b.seconds - a.seconds);
-    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, shown))] : [];
+    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, grave ? graveShown : undefined))] : [];
   });
 }

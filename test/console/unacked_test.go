@@ -73,28 +73,40 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.screenshot("cluster-in-trouble")
 }
 
-func TestTheFirstPageNamesEveryQueueThatFinishesNothing(t *testing.T) {
-	const queues = 12 // more than other notices name
+func TestTheFirstPagesNameTheQueuesThatFinishNothing(t *testing.T) {
+	const stuck = 12 // more than other notices name
 	node, c, _ := startNode(t)
-	for i := range queues {
+	for i := range 25 { // These fill the first page of the list.
+		fill(t, c, fmt.Sprint("idle", i), 0)
+	}
+	for i := range stuck {
 		fill(t, c, fmt.Sprint("stuck", i), 1)
 	}
 	b := openBrowser(t, node.URL+"/console/")
 	b.open("", "Sign in to spoolraft")
+	// The queues are made to finish nothing, and then to have waited. The page's clock stands still, so no scan gets old.
 	b.await("the statistics are older", `(() => {
-		const parse = Response.prototype.json;
+		const parse = Response.prototype.json, now = performance.now();
+		performance.now = () => now;
+		window.changes = { unackedSeconds: 60 };
 		Response.prototype.json = async function () {
 			const body = await parse.call(this);
-			for (const { stats } of [body, ...body.queues?.items ?? []]) if (stats) stats.unackedSeconds = 60;
+			for (const { stats } of [body, ...body.queues?.items ?? []]) if (stats?.total) Object.assign(stats, changes);
 			return body;
 		};
 		return true;
 	})()`)
 	b.write("", "dev"+kb.Enter)
-	b.see("Messages are delivered, but none is acked.")
-	for i := range queues {
+	b.see("Elections")
+	for i := range stuck {
 		b.see(fmt.Sprintf("stuck%d in spool default", i))
 	}
+	b.open("#/queues", "1 to 25 of 37")
+	b.shows(".notice", `^Messages are delivered, but none is acked\.[^]*stuck0 in spool default[^]*and 2 more`)
+	b.screenshot("trouble-on-later-pages")
+
+	b.await("the consumers have stopped", `Boolean(changes = { deliverableSince: new Date(Date.now() - 3600_000).toISOString() })`)
+	b.await("only the new trouble is shown", `/no consumer is active/.test(document.body.innerText) && !/none is acked/.test(document.body.innerText)`)
 }
 
 // A queue's own page says at once that it has no consumer. The first page and the list of queues wait for a minute.

@@ -248,15 +248,13 @@ func (c *client) drain() error {
 	if err := c.drainMirrors(); err != nil {
 		return err
 	}
+	for end := time.Now().Add(maxPostponement); c.hasDelayedSuspect() && c.run.wait(time.Second); c.ackVisible() {
+		if time.Now().After(end) {
+			c.run.violate(ruleProgress, "a message is still postponed after %v%s", maxPostponement, c.describeLeftovers())
+		}
+	}
+	c.ackVisible() // The last one may have become due just now.
 	stats, err := c.read()
-	postponed := func() bool { return err == nil && stats.Delayed > 0 && c.hasDelayedSuspect() }
-	for end := time.Now().Add(maxPostponement); postponed() && time.Now().Before(end) && c.run.wait(time.Second); {
-		c.ackVisible()
-		stats, err = c.read()
-	}
-	if postponed() {
-		c.run.violate(ruleProgress, "%d messages are still delayed after %v%s", stats.Delayed, maxPostponement, c.describeLeftovers())
-	}
 	if err == nil && stats.Total > 0 {
 		return fmt.Errorf("%d messages cannot be received, of which %d have failed%s", stats.Total, stats.Failed, c.describeLeftovers())
 	}

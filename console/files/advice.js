@@ -74,7 +74,7 @@ export async function aboutContents(countDeadLetters, scanUndelivered, listTroub
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
     ...undeliveredNotices(scans, true),
     full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
-    ...troubleNotices(troubles.flat(), Infinity),
+    ...troubleNotices(troubles.flat()),
     failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
     deadLetterNotice(dead, true),
   ].filter(Boolean);

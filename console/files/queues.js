@@ -1,9 +1,9 @@
 import { allQueues, dedupHits, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
-import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
+import { ago, bytes, button, count, h, heading, notice, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
 import { deadLetterCounter, deadLetterNotice } from './deadletters.js';
 import { askForQueue } from './settings.js';
-import { finishesNothing, isUnattended, troubleLister, troubleNotices } from './trouble.js';
+import { finishesNothing, isUnattended } from './trouble.js';
 import { undeliveredNotices, undeliveredScanner } from './undelivered.js';
 
 const pageSize = 25;
@@ -13,6 +13,7 @@ const rescan = 30_000; // ms between looks at all queues, where that is what it 
 const columns = [['Queue', 'name two', ''], ['Messages', 'n', 'total'], ['Visible', 'n rare', 'visible'], ['Delayed', 'n rare', 'delayed'], ['In flight', 'n rare', 'pending'],
   ['Failed', 'n rare', 'failed'], ['Size', 'n rare', 'dataBytes'], ['Longest wait', 'n rare', 'deliverableSince'], ['Waiting consumers', 'n rare', 'waitingReceives'],
   ['Last receive', 'n', 'lastReceiveAt'], ['Sent/s', 'n rare', 'addedTotal'], ['Acked/s', 'n rare', 'ackedTotal']];
+const orders = [...columns, ['Time without an ack', '', 'unackedSeconds']];
 
 /** When a queue last delivered a message. Deliveries before an upgrade from an older release have no recorded time. */
 export function lastReceive({ lastReceiveAt, pending, ackedTotal, nackedTotal, releasedTotal, failedTotal }) {
@@ -72,13 +73,13 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
-  const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), troubles = h('div', { role: 'status' });
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister(signal);
+  const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
+  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal);
   const charts = trafficCharts({ dedupHits: true });
   const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
   queues.element.hidden = true;
   const filter = h('input', { name: 'match', value: match, type: 'search', maxlength: 1000, autocomplete: 'off', spellcheck: 'false', placeholder: '^order-' });
-  const order = h('select', { name: 'most', onchange: () => search() }, columns.map(([name, , by]) => h('option', { value: by, selected: by === most }, by ? name : 'Name')));
+  const order = h('select', { name: 'most', onchange: () => search() }, orders.map(([name, , by]) => h('option', { value: by, selected: by === most }, by ? name : 'Name')));
   const search = event => { event?.preventDefault(); location.hash = address({ match: filter.value, most: order.value }); };
   const at = h('span', { class: 'soft' });
   const [previous, next] = [[page - 1, 'Previous page'], [page + 1, 'Next page']].map(([page, name]) => h('a', { hidden: true, class: 'button', href: address({ match, most, page }) }, name));
@@ -104,9 +105,12 @@ export function queuesPage({ signal, query, refused, trouble }) {
     const [now, scans] = await Promise.all([list(), scanUndelivered([spool.get()])]);
     charts.push(now.stats);
     const deadLetters = await countDeadLetters(spool.get(), now.stats, scans[0].deadLetterQueues);
-    say(warnings, ...undeliveredNotices(scans), ...[deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
     const items = now.queues.items.map(queue => ({ ...queue, deadLetters }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
+    // The spool's sums show this trouble on any page. Finding its queues takes a scan, so that waits for a click.
+    const mayHideStuckQueues = !names && listed > pageSize && finishesNothing(now.stats);
+    const stuck = mayHideStuckQueues && notice('warn', 'At least one queue finishes nothing.', h('a', { href: address({ most: 'unackedSeconds' }) }, 'Sort by time without an ack'));
+    say(warnings, ...undeliveredNotices(scans), ...[stuck, deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
     queues.element.hidden = !items.length;
     rows(queues.body, items, queue => queue.uid, queueRow);
@@ -116,19 +120,12 @@ export function queuesPage({ signal, query, refused, trouble }) {
     next.hidden = page * pageSize >= listed;
     return now;
   });
-  const troublesOfAllPages = async () => {
-    const name = spool.get(), { queueCount, stats: sums } = await stats({ limit: 1 }, signal);
-    if (queueCount <= pageSize) return []; // The badges of one page show everything.
-    const [{ deadLetterQueues }] = await scanUndelivered([name]);
-    return listTroubles(name, sums, await countDeadLetters(name, sums, deadLetterQueues));
-  };
   poll(signal, 2000, refresh);
-  poll(signal, 5000, async () => say(troubles, ...troubleNotices(await troublesOfAllPages().catch(() => []))));
   poll(signal, 5000, async () => charts.pushDedupHits(await dedupHits(signal).catch(() => NaN)));
 
   return [
     heading('Queues', chartsToggle('Charts'), mayInSpools('admin') && button('New queue…', askForQueue)),
-    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, troubles, warnings,
+    h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, warnings,
     h('div', { class: 'foldable' }, charts.element),
     h('form', { class: 'row', role: 'search', onsubmit: search },
       h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', { class: 'narrow' }, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),

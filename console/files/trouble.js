@@ -25,12 +25,12 @@ export function lacksConsumer({ settings, stats }, holdsDeadLetters) {
 /** Pages with many queues also wait for a minute, so that they do not mark a queue whose consumer is about to poll. */
 export const isUnattended = (queue, holdsDeadLetters) => hasWaited(queue.stats) && lacksConsumer(queue, holdsDeadLetters);
 
-/** `secondsOf` returns for how long a queue has had the trouble, and a `grave` one can get more than the usual number of links. */
+/** `secondsOf` returns for how long a queue has had the trouble, and `shown` replaces the usual number of links. */
 const kinds = [
   {
     title: 'Messages are delivered, but none is acked.',
     secondsOf: ({ stats }) => finishesNothing(stats) && stats.unackedSeconds,
-    grave: true,
+    shown: Infinity,
   },
   {
     title: 'Messages are ready, but no consumer is active.',
@@ -63,9 +63,9 @@ async function scan(spool, deadLetters, signal) {
 
 const link = ({ name, spool, seconds }) => h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`);
 
-export function troubleNotices(troubles, graveShown) {
-  return kinds.flatMap(({ title, grave }) => {
+export function troubleNotices(troubles) {
+  return kinds.flatMap(({ title, shown }) => {
     const longestFirst = troubles.filter(one => one.title === title).sort((a, b) => b.seconds - a.seconds);
-    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, grave ? graveShown : undefined))] : [];
+    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, shown))] : [];
   });
 }

@@ -101,12 +101,16 @@ func TestTheFirstPagesNameTheQueuesThatFinishNothing(t *testing.T) {
 	for i := range stuck {
 		b.see(fmt.Sprintf("stuck%d in spool default", i))
 	}
-	b.open("#/queues", "1 to 25 of 37")
-	b.shows(".notice", `^Messages are delivered, but none is acked\.[^]*stuck0 in spool default[^]*and 2 more`)
-	b.screenshot("trouble-on-later-pages")
-
 	b.await("the consumers have stopped", `Boolean(changes = { deliverableSince: new Date(Date.now() - 3600_000).toISOString() })`)
 	b.await("only the new trouble is shown", `/no consumer is active/.test(document.body.innerText) && !/none is acked/.test(document.body.innerText)`)
+
+	b.await("the consumers are back", `Boolean(changes = { unackedSeconds: 60 })`)
+	b.open("#/queues", "1 to 25 of 37")
+	b.see("At least one queue finishes nothing.")
+	b.screenshot("trouble-on-later-pages")
+	b.press("Sort by time without an ack")
+	b.see("12 of them listed")
+	b.shows("tbody tr", `^stuck0\s+finishes nothing`)
 }
 
 // A queue's own page says at once that it has no consumer. The first page and the list of queues wait for a minute.

@@ -1,6 +1,6 @@
 // What is wrong, and what to do about it.
 
-import { documents, linkTo, may, spoolSums, spools } from './api.js';
+import { allQueues, documents, linkTo, may, spoolSums, spools } from './api.js';
 import { count, h, notice, plural, span } from './ui.js';
 import { deadLetterNotice } from './deadletters.js';
 import { caps } from './spools.js';
@@ -63,9 +63,11 @@ export async function aboutContents(countDeadLetters, scanUndelivered, listTroub
   for (const { name, usage } of teams) {
     const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
     if (!stats) continue;
-    const deadLetters = await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues).catch(() => new Map());
+    let queues;
+    const readQueuesOnce = () => queues ??= allQueues('', signal, name);
+    const deadLetters = await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues, readQueuesOnce).catch(() => new Map());
     for (const entry of deadLetters) dead.push([name, ...entry]);
-    troubles.push(await listTroubles(name, stats, deadLetters).catch(() => []));
+    troubles.push(await listTroubles(name, stats, deadLetters, readQueuesOnce).catch(() => []));
     if (stats.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
   }
   const shut = all.filter(channel => channel.state === 'quarantined');

@@ -82,7 +82,7 @@ export function clusterPage({ signal }) {
   };
   signal.addEventListener('abort', () => { update = () => {}; });
   update();
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister(signal);
+  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister();
   // What cannot be read is left out: the nodes are what is wrong then, or the key.
   poll(signal, 5000, async () => say(advice, ...await aboutContents(countDeadLetters, scanUndelivered, listTroubles, signal).catch(() => [])));
   return [h('h1', {}, 'Cluster'), summary, nodeAdvice, advice, rest];

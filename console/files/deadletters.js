@@ -8,13 +8,14 @@ const msPerRequest = 3000, maxAgeMs = 30_000; // A larger spool is scanned less 
 /**
  * Returns a function that takes a spool's name, its statistics and the dead-letter queues of its subscriptions. It resolves to a map
  * from the name of each dead-letter queue to its number of messages, and scans only spools in which a message has been dead-lettered.
+ * A caller that needs the spool's queues too can pass its own function to read them.
  */
 export function deadLetterCounter(signal) {
   const scans = new Map(); // by spool
-  return async (spool, { total, deadLetteredTotal }, ofSubscriptions = []) => {
+  return async (spool, { total, deadLetteredTotal }, ofSubscriptions = [], readQueues = () => allQueues('', signal, spool)) => {
     if (!total || !deadLetteredTotal && !ofSubscriptions.length) return new Map();
     if (!(performance.now() < scans.get(spool)?.validUntil)) {
-      const queues = await allQueues('', signal, spool);
+      const queues = await readQueues();
       const targets = new Set([...ofSubscriptions, ...queues.map(({ settings }) => settings.deadLetterQueue)]);
       scans.set(spool, {
         counts: new Map(queues.filter(({ name }) => targets.has(name)).map(({ name, stats }) => [name, stats.total])),

@@ -1,6 +1,6 @@
 // The queues whose work does not get done.
 
-import { allQueues, linkTo } from './api.js';
+import { linkTo } from './api.js';
 import { h, linkList, notice, secondsSince, span } from './ui.js';
 
 const rescan = 30_000; // ms between looks at all queues of a spool
@@ -40,22 +40,21 @@ const kinds = [
 ];
 
 /** Returns a function that lists the troubles of a spool's queues, if the spool's sums leave room for any. */
-export function troubleLister(signal) {
+export function troubleLister() {
   const latest = new Map(); // by spool
-  return async (spool, sums, deadLetters) => {
+  return async (spool, sums, deadLetters, readQueues) => {
     const grave = finishesNothing(sums);
     if (!grave && !hasWaited(sums) && !sums.replacedTotal) return [];
     if (!grave && performance.now() < latest.get(spool)?.validUntil) return latest.get(spool).troubles;
-    const troubles = await scan(spool, deadLetters, signal);
+    const troubles = judge(spool, await readQueues(), deadLetters);
     // A scan during grave trouble is not reused, so that the notice ends as soon as the trouble does.
     latest.set(spool, { troubles, validUntil: grave ? 0 : performance.now() + rescan });
     return troubles;
   };
 }
 
-/** Judges the queues as soon as they are read, because older statistics would make a busy consumer look idle. */
-async function scan(spool, deadLetters, signal) {
-  const queues = await allQueues(undefined, signal, spool);
+/** The queues must have been read just now, because older statistics would make a busy consumer look idle. */
+function judge(spool, queues, deadLetters) {
   return queues.flatMap(queue => kinds
     .map(({ title, secondsOf }) => ({ title, spool, name: queue.name, seconds: secondsOf({ ...queue, holdsDeadLetters: deadLetters.has(queue.name) }) }))
     .filter(({ seconds }) => seconds));

@@ -8,7 +8,7 @@ import { copiesNotice, isGone, publishNotice, timeline } from './timeline.js';
 const where = ['Queue', 'name'];
 const isName = /^[A-Za-z0-9_:-]+$/;
 
-const unknownId = 'Nothing with this ID is stored, and the cluster has no record of how it ended. If you meant a key, its deduplication window may have ended.';
+const unknownId = 'This spool has no record of how such a message ended, but another spool may hold it. If you meant a key, its deduplication window may have ended.';
 const limitsOfKeys = 'A key is found only within its deduplication window, and only while its queue, topic or channel exists. '
   + 'A channel’s key is found only if the channel has a single step, which enqueues or publishes, and uses the replicated store. One from before the upgrade to 0.7.0 is not found either.';
 

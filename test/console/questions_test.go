@@ -65,7 +65,7 @@ func TestCommonOperatorTasks(t *testing.T) {
 
 	b.open("/console/#/spools/default/messages?find=ORD", "Matching queues")
 	b.open("/console/#/spools/default/messages?find="+sent.ID, "1 message for "+sent.ID)
-	b.open("/console/#/spools/default/messages?find=999-1", "key 999-1. Nothing with this ID is stored, and the cluster has no record")
+	b.open("/console/#/spools/default/messages?find=999-1", "key 999-1. This spool has no record of how such a message ended, but another spool may hold it.")
 	b.open("/console/#/spools/default/messages?find=order-7", "No message in spool default has")
 	b.see("A key is found only within its deduplication window")
 }

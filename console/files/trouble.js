@@ -43,12 +43,12 @@ const kinds = [
 export function troubleLister() {
   const latest = new Map(); // by spool
   return async (spool, sums, deadLetters, readQueues) => {
-    const grave = finishesNothing(sums);
-    if (!grave && !hasWaited(sums) && !sums.replacedTotal) return [];
-    if (!grave && performance.now() < latest.get(spool)?.validUntil) return latest.get(spool).troubles;
+    const hasStuckQueue = finishesNothing(sums);
+    if (!hasStuckQueue && !hasWaited(sums) && !sums.replacedTotal) return [];
+    if (!hasStuckQueue && performance.now() < latest.get(spool)?.validUntil) return latest.get(spool).troubles;
     const troubles = judge(spool, await readQueues(), deadLetters);
-    // A scan during grave trouble is not reused, so that the notice ends as soon as the trouble does.
-    latest.set(spool, { troubles, validUntil: grave ? 0 : performance.now() + rescan });
+    // While a queue finishes nothing, each call scans again, so that the notice ends as soon as the queue acks.
+    latest.set(spool, { troubles, validUntil: hasStuckQueue ? 0 : performance.now() + rescan });
     return troubles;
   };
 }

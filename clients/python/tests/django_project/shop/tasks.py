@@ -24,8 +24,11 @@ async def double(number: int) -> int:
 
 @api.task
 async def hang() -> None:
-    await asyncio.to_thread(spoolraft.Client().send, "mail", "the task has begun")
-    await asyncio.Event().wait()
+    try:
+        await asyncio.to_thread(spoolraft.Client().send, "mail", "the task has begun")
+        await asyncio.Event().wait()
+    finally:
+        spoolraft.Client().send("mail", "the task was cancelled")
 
 
 @api.task

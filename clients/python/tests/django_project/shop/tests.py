@@ -271,6 +271,11 @@ class BackendTest(TransactionTestCase):
             until(lambda: self.spool.sent("mail"))
         assert (refreshed(result).status, result.errors) == ("READY", [])
 
+    def test_a_timeout_cancels_a_coroutine(self) -> None:
+        tasks.hang.enqueue()
+        with self.worker("--queue", "default", "--timeout", "1", "--drain-timeout", "0"):
+            until(lambda: any(mail.text == "the task was cancelled" for mail in self.spool.sent("mail")))
+
     def test_a_second_signal_ends_the_worker_and_returns_its_task(self) -> None:
         result = tasks.hang.enqueue()
         with self.worker("--queue", "default", "--drain-timeout", "3600", exit_status=-SIGTERM) as process:

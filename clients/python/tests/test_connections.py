@@ -135,3 +135,12 @@ def test_one_timeout_leaves_all_idle_connections(node: Node) -> None:
     with pytest.raises(spoolraft.OutcomeUnknown):
         client.send("q", "a")
     client.send("q", "a")
+
+
+@pytest.mark.parametrize("kind", [{"autospec": True}, {"new_callable": mock.Mock}, {}])
+def test_a_mocked_pool_manager_gets_the_requests(node: Node, kind: dict[str, Any]) -> None:
+    with mock.patch("urllib3.PoolManager", **kind) as manager:
+        manager.return_value.headers = {}
+        manager.return_value.request.return_value = urllib3.HTTPResponse(b"", {"Spooler-Message-Id": "7-7"}, 201)
+        assert node.connect().send("q", "a").id == "7-7"
+    assert not node.connections

@@ -248,7 +248,8 @@ class Transport:
         self._api_key = api_key
         self._pool_count = max(10, len(nodes))
         self._pool = pool or urllib3.PoolManager(self._pool_count, maxsize=0)  # 0 keeps every connection for reuse
-        shares_context = pool is None and any(node.startswith("https:") for node in self.nodes)
+        is_mock = not isinstance(getattr(self._pool, "connection_pool_kw", None), dict)
+        shares_context = pool is None and not is_mock and any(node.startswith("https:") for node in self.nodes)
         self._trust_check = -math.inf if shares_context else math.inf  # when the next one is due
         self._inherited: list[object] = []
         self._warnings: set[str] = set()  # those that have been logged

@@ -126,7 +126,7 @@ func TestInjectedFaultsLookLikeRealOnes(t *testing.T) {
 	compare("in a suspended spool", suspended, sends)
 	call(http.MethodPatch, "/v1/spools/default", `{"suspended":false,"maxMessages":0}`)
 
-	// A frozen leader takes the sends and never responds, like one that is killed while it has them. The node
+	// The leader is frozen until the sends are in flight, so that it cannot respond before it is killed. The node
 	// may notice first, and then has not passed them on, so the test tries again.
 	await.UntilState(t, "sends that are lost with the leader", func() (bool, string) {
 		if r := runCLI(t, nil, "cluster", "transfer", leader.id, "--api", api, "--key", "k"); r.code != 0 {
@@ -134,8 +134,16 @@ func TestInjectedFaultsLookLikeRealOnes(t *testing.T) {
 		}
 		record(t, map[string]probe{"send": sends["send"]})
 		_ = leader.proc.cmd.Process.Signal(syscall.SIGSTOP)
-		defer leader.proc.cmd.Process.Signal(syscall.SIGCONT)
-		actual := record(t, sends)
+		responses := make(chan map[string]string, 1)
+		go func() { responses <- record(t, sends) }()
+		await.UntilState(t, "sends in flight", func() (bool, string) {
+			state, _ := node.call(http.MethodGet, "/faults", "")
+			return len(responses) > 0 || strings.Contains(state.body, fmt.Sprintf(`"pendingSends":%d`, len(sends))), state.body
+		})
+		leader.proc.signal(syscall.SIGKILL)
+		actual := <-responses
+		leader.start()
+		leader.awaitReady()
 		maps.DeleteFunc(unconfirmed, func(name, injected string) bool { return actual[name] == injected })
 		return len(unconfirmed) == 0, fmt.Sprintf("injected, but never seen: %q\nreal %q", unconfirmed, actual)
 	})

@@ -142,6 +142,7 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"4xx-is-final", "--case 429", "lost", "A 429 is skipped"},
 		{"4xx-is-final", "--case suspended", "lost", "skipped silently"},
 		{"gives-up-silently", "--case full", "lost", "skipped silently"},
+		{"-echo gives-up-silently", "--case unavailable", "lost", "goes on silently"},
 		{"-wrap no-key", "--case drop --topic", "repeated", "no deduplication key"},
 		{"one-key", "", "lost", "a key of its own"},
 		{"changes-payload", "", "changed", "differs from its line"},
@@ -157,6 +158,23 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 			}
 			tr.wantNoTraces(api)
 		})
+	}
+}
+
+func TestFaultsTestPassesALoggedRefusal(t *testing.T) {
+	tr := newTrial(t)
+	api := tr.dev()
+	if got := tr.run("--case full --api "+api, "-echo logs-refusals", true)[0]; got.Stored != 0 || !strings.Contains(got.Reason, "only its output") {
+		t.Errorf("got %+v", got)
+	}
+	tr.wantNoTraces(api)
+}
+
+func TestFaultsTestClosesAPortAfterTheFirstSend(t *testing.T) {
+	tr := newTrial(t)
+	tr.writeOrders(60)
+	if got := tr.run("--case all --seed 1 --api "+tr.dev(), "awaits-port-only-at-start", false)[0]; got.Outcome != "lost" {
+		t.Errorf("got %+v", got)
 	}
 }
 

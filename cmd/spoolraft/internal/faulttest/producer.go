@@ -47,6 +47,7 @@ type Producer struct {
 	Hurry          context.Context // once it ends, a stopped producer gets no time to clean up
 
 	cluster *tempCluster // nil if the user's cluster is used
+	routine *printed     // see routineOutput
 }
 
 // NewReport returns the test's empty report.
@@ -78,6 +79,9 @@ func (t *Producer) runAll(ctx context.Context) error {
 			c.repeats = mistakeNoKey
 		}
 		result, err := t.runCase(ctx, c)
+		if err == nil && c.mayGiveUp && result.Outcome == outcomeLost {
+			result, err = t.excuseIfLogged(ctx, c, result)
+		}
 		if err != nil {
 			return fmt.Errorf("the case %s could not be run: %w", c.name, err)
 		}
@@ -87,6 +91,43 @@ func (t *Producer) runAll(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// excuseIfLogged judges a loss again if the producer's output reports it.
+func (t *Producer) excuseIfLogged(ctx context.Context, c producerCase, lost Result) (Result, error) {
+	if lost.printed == (printed{}) {
+		return lost, nil
+	}
+	routine, err := t.routineOutput(ctx)
+	if routine == nil {
+		return lost, err
+	}
+	return c.judge(lost.Verdict, nil, lost.printed.unusualLine(*routine, t.Lines), t.AttemptTimeout), nil
+}
+
+// routineOutput returns what the producer prints while it sends and retries with success, or nil if it fails
+// even without faults. It makes its own runs, so that a case has the same verdict alone as in the whole test.
+func (t *Producer) routineOutput(ctx context.Context) (*printed, error) {
+	if t.routine != nil {
+		return t.routine, nil
+	}
+	quiet, routine := *t, new(printed)
+	quiet.Output = nil
+	for _, c := range producerCases(t.AttemptTimeout, t.Seed) {
+		if c.name != caseNone && c.name != caseNoLeader {
+			continue
+		}
+		result, err := quiet.runCase(ctx, c)
+		if err != nil || c.name == caseNone && result.failed() {
+			return nil, err
+		}
+		if result.Passed {
+			routine.stdout += result.printed.stdout + "\n"
+			routine.stderr += result.printed.stderr + "\n"
+		}
+	}
+	t.routine = routine
+	return routine, nil
 }
 
 // producerRun is a case in progress.
@@ -144,8 +185,14 @@ func (r *producerRun) createDestination(ctx context.Context) error {
 // produce runs the producer, and judges it.
 func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	env := r.Target.environment(r.Target.Nodes[0].Address, r.queue, r.topic)
-	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: r.Output, stderr: r.Output}.start()
+	stdout, stderr := &transcript{forward: r.Output}, &transcript{forward: r.Output}
+	pipe, closePipe, err := stdout.pipe()
 	if err != nil {
+		return Result{}, err
+	}
+	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: pipe, stderr: stderr}.start()
+	if err != nil {
+		closePipe()
 		return Result{}, fmt.Errorf("the producer could not be started: %w", err)
 	}
 	running, stop := context.WithCancelCause(ctx)
@@ -157,11 +204,13 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	err = r.watch(ctx)
 	stop(err)
 	<-r.done
+	closePipe()
 	if err != nil && err != errHung {
 		return Result{}, err
 	}
 	v, err := r.compare(ctx)
-	result := r.judge(v, exit, r.AttemptTimeout)
+	result := r.judge(v, exit, "", r.AttemptTimeout)
+	result.printed = printed{stdout.String(), stderr.String()}
 	if exit != nil {
 		result.Stderr = p.complaint()
 	}

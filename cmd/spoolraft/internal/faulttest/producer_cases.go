@@ -18,7 +18,7 @@ type producerCase struct {
 	outages int // for how many times --outage a lasting fault strikes
 	// onlyFor is set if the fault cannot happen to every correct producer, and says which sends get it.
 	onlyFor string
-	// mayGiveUp means that the case looks only for silent mistakes, so an exit with an error passes.
+	// mayGiveUp means that the case looks only for silent mistakes, so an exit with an error or a logged loss passes.
 	mayGiveUp bool
 
 	// These are the mistakes that the case shows if the producer loses a message silently, exits with an
@@ -38,7 +38,8 @@ const (
 )
 
 const (
-	caseDrop = "drop"
+	caseDrop     = "drop"
+	caseNoLeader = "503"
 
 	before, after = "before", "after"
 
@@ -106,7 +107,7 @@ func producerCases(attemptTimeout time.Duration, seed uint32) []producerCase {
 			loses: "A 500 is ignored, although its outcome is unknown.", givesUp: "A 500 is not retried, or not often enough." + hintKey, repeats: mistakeNotStored},
 		proxy("502"),
 		proxy("504"),
-		{name: "503", steps: slices.Insert(strikes(once("503", before)), 0, once("503", before)),
+		{name: caseNoLeader, steps: slices.Insert(strikes(once("503", before)), 0, once("503", before)),
 			loses: "The status is ignored, or the producer gives up too soon.", givesUp: "A 503 is not retried, or the producer gives up too soon."},
 		delayed("delay", before),
 		delayed("delay-after", after),
@@ -147,7 +148,7 @@ func strikes(faults ...step) []step {
 }
 
 // mixture returns three random pairs of brief faults. More would exhaust a producer whose attempts count for
-// its whole run. It closes no port, because the next step could not be given to that node.
+// its whole run. A closed port comes last, because a further step could not be given to that node.
 func mixture(seed uint32) (steps []step) {
 	const short = 500 * time.Millisecond
 	faults := []step{once("drop", after), once("reset", before), once("cut", after), once("409", before), once("502", before),
@@ -156,14 +157,16 @@ func mixture(seed uint32) (steps []step) {
 	for pair := range slices.Chunk(slices.Insert(faults[:5], 0, once("500", after)), 2) {
 		steps = append(steps, pair[0], pair[1], step{chance: 0.15})
 	}
-	return steps
+	return append(steps, refuse(time.Second))
 }
 
-// judge decides a case's outcome, and which mistake it shows. exit is how the producer ended.
-func (c producerCase) judge(v Verdict, exit error, attemptTimeout time.Duration) Result {
+// judge decides a case's outcome, and which mistake it shows. exit is how the producer ended, and logged is
+// the line of its output that reports a loss, if there is one.
+func (c producerCase) judge(v Verdict, exit error, logged string, attemptTimeout time.Duration) Result {
 	r := Result{Case: c.name, Verdict: v}
 	missed := v.Injected == 0 && c.name != caseNone
 	excused := c.mayGiveUp && !missed
+	lossIsLogged := excused && logged != ""
 	waited := time.Duration(v.LongestWaitMs) * time.Millisecond
 	switch {
 	case exit == errHung && excused:
@@ -176,10 +179,12 @@ func (c producerCase) judge(v Verdict, exit error, attemptTimeout time.Duration)
 		r.Outcome, r.Mistake = outcomeError, c.givesUp
 	case len(v.Unexpected) > 0:
 		r.Outcome, r.Mistake = outcomeChanged, mistakeChanged
-	case len(v.Lost) > 0:
+	case len(v.Lost) > 0 && !lossIsLogged:
 		r.Outcome, r.Mistake = outcomeLost, c.loses
 	case len(v.Repeated) > 0:
 		r.Outcome, r.Mistake = outcomeRepeated, cmp.Or(c.repeats, mistakeNoKey)
+	case lossIsLogged:
+		r.Outcome, r.Passed, r.Reason = outcomePassed, true, fmt.Sprintf("The producer exited with 0, and only its output shows the failure: %q. An exit with an error is safer.", logged)
 	case c.kind == slow && waited > attemptTimeout:
 		r.Outcome, r.Mistake = outcomeNoTimeout, mistakeNoTimeout
 	case missed && c.onlyFor != "":
@@ -197,7 +202,10 @@ func (c producerCase) judge(v Verdict, exit error, attemptTimeout time.Duration)
 
 	lost := "silently lost"
 	if exit != nil {
-		r.Exit, lost = exit.Error(), "not stored"
+		r.Exit = exit.Error()
+	}
+	if exit != nil || lossIsLogged {
+		lost = "not stored"
 	}
 	r.facts = fmt.Sprintf("%d sent, %d stored, %s", v.Sent, v.Stored, howMany(int(v.Injected), "fault"))
 	if r.failed() {

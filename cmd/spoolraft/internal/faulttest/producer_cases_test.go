@@ -10,7 +10,7 @@ import (
 // The manual's number of attempts rests on these limits. Higher ones would also fail producers that passed in
 // 0.7.0, if their attempts count for the whole run.
 func TestCasesFailFewAttempts(t *testing.T) {
-	limits := map[string]int{"500": 6, "502": 6, "504": 6, "503": 4, "all": 6, "items": 6}
+	limits := map[string]int{"500": 6, "502": 6, "504": 6, "503": 4, "all": 7, "items": 6}
 	for seed := range uint32(100) {
 		for _, c := range producerCases(time.Second, seed) {
 			total, inARow := 0, 0
@@ -28,6 +28,13 @@ func TestCasesFailFewAttempts(t *testing.T) {
 	}
 }
 
+func TestALoggedLossExcusesNoRepeat(t *testing.T) {
+	v := Verdict{Injected: 1, Lost: []string{"a"}, Repeated: []string{"b"}}
+	if got := (producerCase{mayGiveUp: true}).judge(v, nil, "refused a", time.Second); got.Outcome != outcomeRepeated {
+		t.Errorf("got %s", got.Outcome)
+	}
+}
+
 func TestOnlyAReportedLossIsExcused(t *testing.T) {
 	exit := errors.New("exit status 1")
 	for _, tt := range []struct {
@@ -42,7 +49,7 @@ func TestOnlyAReportedLossIsExcused(t *testing.T) {
 		{true, 0, exit, outcomeError},
 		{false, 1, exit, outcomeError},
 	} {
-		got := producerCase{mayGiveUp: tt.mayGiveUp}.judge(Verdict{Injected: tt.injected, Lost: []string{"a"}}, tt.exit, time.Second)
+		got := producerCase{mayGiveUp: tt.mayGiveUp}.judge(Verdict{Injected: tt.injected, Lost: []string{"a"}}, tt.exit, "", time.Second)
 		if got.Outcome != tt.want {
 			t.Errorf("%+v: got %s", tt, got.Outcome)
 		}

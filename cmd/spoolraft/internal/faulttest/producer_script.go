@@ -54,6 +54,9 @@ func (s *script) rules() (rules []client.FaultRule) {
 	if current.holdsResponse {
 		hold.When = after
 	}
+	if current.fault.Fault == "refuse" {
+		hold.Count = 0 // All sends wait, so that none closes the port while the rules are being added.
+	}
 	for _, operation := range []string{single, single + "_batch"} {
 		for _, r := range []client.FaultRule{hold, current.fault} {
 			isBatch := operation != single

@@ -37,7 +37,8 @@ type Result struct {
 	Reason   string `json:"reason,omitempty"` // why the case was left out, or how it passed
 	Repeat   string `json:"repeat"`           // the command that runs this case again
 
-	facts string // the counts, in words
+	facts   string  // the counts, in words
+	printed printed // by a producer
 }
 
 func (r Result) failed() bool { return !r.Passed && r.Outcome != outcomeLeftOut }

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -22,6 +23,8 @@ var (
 	timeout = flag.Duration("timeout", 20*time.Second, "the limit of one attempt")
 	batch   = flag.Bool("batch", false, "send each line as a batch, whose response has a body")
 	wrap    = flag.Bool("wrap", false, "put each line into JSON")
+	echo    = flag.Bool("echo", false, "log each attempt")
+	sentOne bool
 	nodes   = strings.Split(os.Getenv("SPOOLER_API"), ",")
 	node    int
 )
@@ -36,6 +39,7 @@ func main() {
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		send(lines.Text())
+		sentOne = true
 	}
 }
 
@@ -54,6 +58,9 @@ func send(line string) {
 	}
 	for attempt := 1; ; attempt++ {
 		status, body, err := try(key, line)
+		if *echo {
+			log.Printf("attempt %d of %s: %d", attempt, line, status)
+		}
 		network, _ := errors.AsType[net.Error](err)
 		timedOut := network != nil && network.Timeout()
 		switch {
@@ -66,6 +73,11 @@ func send(line string) {
 			return
 		case makes("gives-up") && attempt == 3:
 			log.Fatal("giving up")
+		case makes("logs-refusals") && status == http.StatusInsufficientStorage:
+			fmt.Println("refused:", line)
+			return
+		case makes("awaits-port-only-at-start") && sentOne && errors.Is(err, syscall.ECONNREFUSED):
+			return
 		case makes("hangs"):
 			time.Sleep(time.Hour)
 		case makes("parses-every-error") && err == nil && !json.Valid(body):
@@ -73,7 +85,7 @@ func send(line string) {
 		case makes("key-per-attempt"), makes("error-means-not-stored") && status == 500, makes("cancelled-means-not-stored") && timedOut:
 			key = rand.Text()
 		}
-		if !makes("gives-up") {
+		if !makes("gives-up") && !makes("awaits-port-only-at-start") {
 			node = (node + 1) % len(nodes)
 		}
 		time.Sleep(20 * time.Millisecond)

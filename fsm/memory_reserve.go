@@ -29,7 +29,7 @@ func (q *queue) reserve() int64 {
 	all := &q.messages
 	n := all.len()
 	charged := n*chargedBytes + q.groups.members.count*groupedBytes + queueBytes + min(n, startMessages)*startBytes
-	used := (n-all.others.Len())*untouchedBytes + all.others.Bytes() + all.ready.Bytes() + all.queued.Bytes() + all.failed.Bytes() +
+	used := (n-all.others.Len())*untouchedBytes + all.others.Bytes() + all.ready.bytes() + all.queued.bytes() + all.failed.Bytes() +
 		q.leases.Bytes() + q.late.Bytes() + q.pending.Bytes() + q.sheltered.Bytes() + q.exhausted.Bytes() + q.failures.Bytes() + q.failedKept.Bytes()
 	if q.prioritized > 0 {
 		charged += q.prioritized * rankedBytes
@@ -37,7 +37,7 @@ func (q *queue) reserve() int64 {
 	}
 	if s := &q.tenants; s.len() > 0 {
 		charged += s.messages*namedBytes + s.len()*tenantRowBytes
-		used += all.namedReady.Bytes() + s.bytes()
+		used += all.namedReady.bytes() + s.bytes()
 	}
 	return int64(max(0, charged-used))
 }

@@ -145,7 +145,10 @@ func (q *queue) firstToExpire() (number uint64, x message, ok bool) {
 
 // keptIndexes returns the indexes that order messages by the time at which their retention period starts.
 // Together they cover every message that is neither untouched nor under a sheltered lease.
-func (q *queue) keptIndexes() [3]*timeline { return [...]*timeline{&q.late, &q.pending, &q.failedKept} }
+func (q *queue) keptIndexes() [6]*timeline {
+	all := &q.messages
+	return [...]*timeline{&all.ready.keptFromDue, &all.queued.keptFromDue, &all.namedReady.keptFromDue, &q.late, &q.pending, &q.failedKept}
+}
 
 // drained reports whether a draining queue has no message left at nowMs.
 func (q *queue) drained(nowMs int64) bool { return q.drainsAtMs(nowMs) <= nowMs }

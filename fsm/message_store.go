@@ -11,17 +11,17 @@ type messageStore struct {
 	grouped    untouched // the untouched messages that have a group
 	named      untouched // the untouched messages that have a tenant
 	others     touched
-	ready      timeline // the waiting messages in the others field that have no group or tenant
-	queued     timeline // the waiting messages in the others field that have a group
-	namedReady timeline // the waiting messages in the others field that have a tenant
-	failed     timeline // the failed messages, all at time 0 and thus ordered by number
+	ready      waitingIndex // the waiting messages in the others field that have no group or tenant
+	queued     waitingIndex // the waiting messages in the others field that have a group
+	namedReady waitingIndex // the waiting messages in the others field that have a tenant
+	failed     timeline     // the failed messages, all at time 0 and thus ordered by number
 }
 
 func newMessageStore(epoch uint64) messageStore {
 	return messageStore{
 		untouched: newUntouched(epoch), grouped: newUntouched(epoch), named: newUntouched(epoch),
 		others: touched{table.New[messageRow, *Fingerprint](epoch)},
-		ready:  newTimeline(epoch), queued: newTimeline(epoch), namedReady: newTimeline(epoch), failed: newTimeline(epoch),
+		ready:  newWaitingIndex(epoch), queued: newWaitingIndex(epoch), namedReady: newWaitingIndex(epoch), failed: newTimeline(epoch),
 	}
 }
 
@@ -54,11 +54,11 @@ func (m *messageStore) columnsOf(x *message) *untouched {
 func (m *messageStore) waitingOf(x *message) *timeline {
 	switch {
 	case x.group != nil:
-		return &m.queued
+		return m.queued.partFor(x)
 	case x.tenant != 0:
-		return &m.namedReady
+		return m.namedReady.partFor(x)
 	}
-	return &m.ready
+	return m.ready.partFor(x)
 }
 
 // add adds a message whose number is higher than all earlier ones.
@@ -218,7 +218,7 @@ func (m *messageStore) ascendLikely(state MessageState, from uint64, yield func(
 
 // waiting returns the number of visible and delayed messages.
 func (m *messageStore) waiting() int {
-	return m.untouched.count + m.ready.Len() + m.grouped.count + m.queued.Len() + m.named.count + m.namedReady.Len()
+	return m.untouched.count + m.ready.len() + m.grouped.count + m.queued.len() + m.named.count + m.namedReady.len()
 }
 
 // visible returns the number of messages that are visible at nowMs, which must not be before the machine's
@@ -245,10 +245,10 @@ func (m *messageStore) firstQueued() (timed, bool) { return firstOf(&m.grouped, 
 // firstNamed returns the message that becomes visible first among those that have a tenant.
 func (m *messageStore) firstNamed() (timed, bool) { return firstOf(&m.named, &m.namedReady) }
 
-func firstOf(u *untouched, others *timeline) (timed, bool) {
+func firstOf(u *untouched, others *waitingIndex) (timed, bool) {
 	number, x, ok := u.min()
 	first := timed{x.dueMs, number}
-	if other, some := others.Min(); some && (!ok || lessTimed(other, first)) {
+	if other, some := others.first(); some && (!ok || lessTimed(other, first)) {
 		return other, true
 	}
 	return first, ok

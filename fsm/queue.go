@@ -28,7 +28,7 @@ type queue struct {
 	messages  messageStore
 	payloads  payloadStore
 	leases    timeline // pending messages whose lease can expire, ordered by that expiry
-	late      timeline // waiting messages that are not untouched, ordered by the start of retention
+	late      timeline // waiting messages whose retention does not start when they are due, ordered by that start
 	lateCount int      // the number of messages in any state that may expire late
 	restart   Restart
 	raise     Raise
@@ -342,7 +342,7 @@ func (q *queue) index(number uint64, x message) {
 	}
 	switch x.state {
 	case StateVisible:
-		if !x.isUntouched() {
+		if !x.isKeptFromDue() {
 			q.late.Set(timed{x.firstVisible(), number})
 		}
 	case StateFailed:
@@ -371,7 +371,7 @@ func (q *queue) unindex(number uint64, x message) {
 	}
 	switch x.state {
 	case StateVisible:
-		if !x.isUntouched() {
+		if !x.isKeptFromDue() {
 			q.late.Delete(timed{x.firstVisible(), number})
 		}
 	case StateFailed:

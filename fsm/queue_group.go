@@ -6,9 +6,8 @@ import "github.com/spoolraft/spoolraft/fsm/internal/tree"
 // head can start a delivery, so receives never examine the blocked messages behind it.
 type groups struct {
 	members members
-	ready   timeline // the first message of each group, if visible or delayed, ordered by when it is ready for delivery
-	ranked  ranking  // those of them that have a priority
-	failed  int      // number of failed heads
+	ready   readyHeads
+	failed  int // number of failed heads
 
 	// unblocked maps a message's number to the latest time at which an earlier message of its group was
 	// removed. The head of a group counts as ready no earlier than that time.
@@ -21,18 +20,17 @@ type groups struct {
 }
 
 func newGroups(epoch uint64) groups {
-	return groups{members: members{segments: tree.NewSet(lessSegment)}, ready: newTimeline(epoch), ranked: newRanking(epoch), unblocked: tree.NewMap[uint64, int64]()}
+	return groups{members: newMembers(), ready: readyHeads{newTimeline(epoch), newRanking(epoch)}, unblocked: tree.NewMap[uint64, int64]()}
 }
 
 // fork returns a copy that can change while g stays as it is.
 func (g *groups) fork(epoch uint64) groups {
 	c := *g
-	c.members.segments, c.ready, c.unblocked = g.members.segments.Copy(), g.ready.fork(epoch), g.unblocked.Copy()
-	c.ranked = g.ranked.fork(epoch)
+	c.members, c.ready, c.unblocked = g.members.fork(), g.ready.fork(epoch), g.unblocked.Copy()
 	return c
 }
 
-func (g *groups) len() int { return g.members.groups }
+func (g *groups) len() int { return g.members.ends.Len() }
 
 // add appends a message to its group. The messages of a group share one pointer to the group's
 // [Fingerprint], and add sets x.group to that pointer.
@@ -86,9 +84,7 @@ func (g *groups) remove(number uint64, x *message, atMs int64, all *messageStore
 func (g *groups) indexHead(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
-		ready := g.readyAt(number, x)
-		g.ready.Set(ready)
-		g.ranked.add(x, ready)
+		g.ready.add(x, g.readyAt(number, x))
 	case StateFailed:
 		g.failed++
 	}
@@ -97,9 +93,7 @@ func (g *groups) indexHead(number uint64, x *message) {
 func (g *groups) unindexHead(number uint64, x *message) {
 	switch x.state {
 	case StateVisible:
-		ready := g.readyAt(number, x)
-		g.ready.Delete(ready)
-		g.ranked.drop(x, ready)
+		g.ready.drop(x, g.readyAt(number, x))
 	case StateFailed:
 		g.failed--
 	}
@@ -144,7 +138,7 @@ func (q *queue) firstReady() (timed, bool) {
 // tenants.
 func (q *queue) firstUnnamed() (timed, bool) {
 	first, ok := q.messages.firstWaiting()
-	if head, some := q.groups.ready.Min(); some && (!ok || lessTimed(head, first)) {
+	if head, some := q.groups.ready.first(); some && (!ok || lessTimed(head, first)) {
 		return head, true
 	}
 	return first, ok
@@ -155,7 +149,7 @@ func (q *queue) firstUnnamed() (timed, bool) {
 // removal subtracts one from *work, and visibleSuccessor reports false if *work runs out.
 func (q *queue) visibleSuccessor(group *Fingerprint, number uint64, nowMs int64, work *int) (uint64, message, bool) {
 	for ; *work > 0; *work-- {
-		_, _, next := q.groups.members.locate(group, number)
+		next := q.groups.members.after(group, number)
 		if next == 0 {
 			break
 		}

@@ -5,9 +5,8 @@ import "github.com/spoolraft/spoolraft/fsm/internal/table"
 // MaxPriority is the highest priority of a message. The default is 0.
 const MaxPriority = 9
 
-// ranking is a second index of the waiting messages whose priority is above 0. They also stay in the ordinary
-// indexes, which alone decide counts, wake-ups, expiry and the tenants' turns. A ranking only changes which
-// message a turn delivers.
+// ranking is an index of the waiting messages whose priority is above 0. Their priorities have no effect on
+// counts, wake-ups, expiry or the tenants' turns. They only change which message a turn delivers.
 type ranking struct {
 	table.Table[[3]uint64, struct{}] // by [lane], ready time and message number
 }
@@ -47,7 +46,7 @@ func (r *ranking) first(id tenantID, nowMs int64) (table.Key, bool) {
 // ready for longest. The caller must have applied all overdue expiries.
 func (q *queue) mostUrgent(number uint64, x message, nowMs int64) (uint64, message) {
 	best, found := q.ranked.first(x.tenant, nowMs)
-	if head, ok := q.groups.ranked.first(x.tenant, nowMs); ok && (!found || head.Less(best)) {
+	if head, ok := q.groups.ready.ranked.first(x.tenant, nowMs); ok && (!found || head.Less(best)) {
 		best, found = head, true
 	}
 	if found && best.Third != number {

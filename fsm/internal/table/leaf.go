@@ -36,6 +36,21 @@ func (k Key) below(o Key) int {
 	return int(borrow)
 }
 
+// estimate returns the position that k would have, from 0 to n, if keys were spread evenly from first to last.
+// Those two must differ and enclose k. A search that starts there reads less memory than a binary search.
+func (k Key) estimate(first, last Key, n int) int {
+	part, whole := k.First-first.First, last.First-first.First
+	if whole == 0 {
+		part, whole = k.Second-first.Second, last.Second-first.Second
+	}
+	if whole == 0 {
+		part, whole = k.Third-first.Third, last.Third-first.Third
+	}
+	high, low := bits.Mul64(part, uint64(n))
+	at, _ := bits.Div64(high, low, whole)
+	return int(at)
+}
+
 func keyOf[R Row](r *R) Key {
 	switch last := len(*r) - 1; last {
 	case 1:
@@ -110,16 +125,32 @@ func (l *leaf[R, V]) read(i int, r *R) V {
 // search returns the index of the first row whose key is not below k, and reports whether that row's key
 // equals k.
 func (l *leaf[R, V]) search(k Key) (i int, found bool) {
-	if l.rows == 0 || l.key(l.len()-1).Less(k) {
+	if l.rows == 0 {
+		return 0, false
+	}
+	low, high := 0, l.len()-1
+	first, last := l.key(low), l.key(high)
+	if last.Less(k) {
 		return l.len(), false
 	}
-	if first := l.key(0); !first.Less(k) {
+	if !first.Less(k) {
 		return 0, first == k
 	}
-	for span := l.len() - 1; span > 1; span -= span / 2 { // Row i is below k, and row i+span is not.
-		i += span / 2 * l.key(i+span/2).below(k)
+	// Row low is below k, and row high is not. The steps from the estimate double until they pass k.
+	for at, step := max(k.estimate(first, last, high), 1), 1; low < at && at < high; step *= 2 {
+		switch there := l.key(at); {
+		case there == k:
+			return at, true
+		case there.Less(k):
+			low, at = at, at+step
+		default:
+			high, at = at, at-step
+		}
 	}
-	return i + 1, l.key(i+1) == k
+	for span := high - low; span > 1; span -= span / 2 {
+		low += span / 2 * l.key(low+span/2).below(k)
+	}
+	return low + 1, l.key(low+1) == k
 }
 
 func (l *leaf[R, V]) fits(r *R) bool {

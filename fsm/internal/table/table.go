@@ -8,6 +8,8 @@ const (
 	// Two neighboring leaves are merged if they have at most mergeAt rows together. Two neighboring pages are
 	// merged if they have at most mergeAt leaves together.
 	mergeAt = 96
+	// nearbyParts is how many parts around its estimate a search tries, before it falls back to a binary search.
+	nearbyParts = 6
 )
 
 // Table is a sorted set of rows. A row consists of numbers and one value of type V, called its reference.
@@ -44,6 +46,25 @@ func New[R Row, V comparable](epoch uint64) Table[R, V] { return Table[R, V]{epo
 
 // partFor returns the index of the part that a key belongs in.
 func partFor[T any](parts []part[T], k Key) (i int) {
+	last := len(parts) - 1
+	if last == 0 || k.Less(parts[1].from) {
+		return 0
+	}
+	if !k.Less(parts[last].from) {
+		return last
+	}
+	i = min(1+k.estimate(parts[1].from, parts[last].from, last-1), last-1)
+	for range nearbyParts {
+		switch {
+		case k.Less(parts[i].from):
+			i--
+		case k.Less(parts[i+1].from):
+			return i
+		default:
+			i++
+		}
+	}
+	i = 0
 	for span := len(parts); span > 1; span -= span / 2 {
 		i += span / 2 * (1 - k.below(parts[i+span/2].from))
 	}

@@ -1,6 +1,9 @@
 package tree
 
-import "slices"
+import (
+	"bytes"
+	"slices"
+)
 
 const (
 	digitBits = 2
@@ -134,7 +137,7 @@ func (n *trieNode[V]) isLeaf() bool { return len(n.entries) > 0 }
 // find returns the index of a key's entry, or -1.
 func (n *trieNode[V]) find(key *Hash) int {
 	for at := 0; ; at++ {
-		skipped := slices.Index(n.tags[at:len(n.entries)], tagOf(key))
+		skipped := bytes.IndexByte(n.tags[at:len(n.entries)], tagOf(key))
 		if skipped < 0 {
 			return -1
 		}

@@ -26,6 +26,7 @@ type situation struct {
 	groups    bool
 	slots     int
 	retention time.Duration
+	urgent    int // how many messages with a priority arrive when the fault begins
 }
 
 func situations() (all []situation) {
@@ -37,7 +38,7 @@ func situations() (all []situation) {
 			}
 			for _, load := range []string{"idle", "quiet", "busy", "backlog"} {
 				for variant := range 8 {
-					s := situation{status, fault, load, variant&1 != 0, []int{1, 8}[variant>>1&1], []time.Duration{shortRetention, longRetention}[variant>>2]}
+					s := situation{status, fault, load, variant&1 != 0, []int{1, 8}[variant>>1&1], []time.Duration{shortRetention, longRetention}[variant>>2], 0}
 					if !s.groups || fault != "tenant" {
 						all = append(all, s)
 					}
@@ -91,6 +92,10 @@ func (s situation) jobs() (all []*job) {
 	}
 	for i := 0; s.fault == "burst" && i < burstSize; i++ {
 		add(faultBegins, true)
+	}
+	for range s.urgent {
+		add(faultBegins, s.fault == "urgent")
+		all[len(all)-1].priority = uint8(1 + dice.IntN(fsm.MaxPriority))
 	}
 	slices.SortStableFunc(all, func(a, b *job) int { return cmp.Compare(a.sent, b.sent) })
 	return all

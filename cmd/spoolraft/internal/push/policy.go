@@ -26,12 +26,16 @@ const (
 	// A message that uses no retry waits for its age divided by ageShare, within these limits.
 	ageShare           = 10
 	minDelay, maxDelay = time.Second, time.Minute
+	// Postponed messages with a priority come to return at this interval, which leaves most requests to the others.
+	urgentStep = 5 * restStep
 )
 
 // policy decides what a result means for its message. DESIGN.md gives the reasons.
 type policy struct {
 	mu           sync.Mutex
 	everAnswered bool
+	ages         ages
+	urgentEnd    time.Time // when the postponed messages with a priority would all be back, at one per urgentStep
 	// The following fields describe the run of failures since the latest answer.
 	failingSince time.Time
 	messages     []string // the ids of up to longRun+1 different ones
@@ -44,6 +48,7 @@ func (p *policy) decide(d *client.Delivery, status int, retryAfter time.Duration
 	defer p.mu.Unlock()
 	if isAnswer(status) {
 		p.everAnswered, p.messages = true, nil
+		p.ages.forget(d)
 		if status == http.StatusUnprocessableEntity {
 			return client.OpFail, 0
 		}
@@ -53,14 +58,29 @@ func (p *policy) decide(d *client.Delivery, status int, retryAfter time.Duration
 	joinsShortRun := len(p.messages) < longRun && !slices.Contains(p.messages, d.ID)
 	singledOut := p.everAnswered && (len(p.messages) == 0 || joinsShortRun && d.Retries > 0)
 	p.noteFailure(d.ID)
-	age := max(time.Since(d.CreatedAt), 0)
+	age := p.ages.of(d, p.failingSince)
 	free := isBusy(status) || deniesAccess(status) && age < freeDenialsFor
 	// A run that began before the message was sent may have had another cause.
 	lasted := min(time.Since(p.failingSince), age)
 	if !free && (singledOut || lasted.Seconds() >= p.patienceSeconds(d.Retries, status)) {
 		return client.OpNack, retryAfter
 	}
-	return client.OpRelease, cmp.Or(retryAfter, min(max(age/ageShare, minDelay), maxDelay))
+	delay = cmp.Or(retryAfter, min(max(age/ageShare, minDelay), maxDelay))
+	if d.Priority > 0 {
+		delay = max(delay, p.urgentTurn(min(time.Since(d.CreatedAt)/ageShare, longestDelay)))
+	}
+	return client.OpRelease, delay
+}
+
+// urgentTurn returns how long a message with a priority waits behind the others that were postponed, up to limit.
+// Such messages return to the front of the queue, so enough of them would otherwise take every request.
+func (p *policy) urgentTurn(limit time.Duration) time.Duration {
+	wait := max(time.Until(p.urgentEnd), 0) + urgentStep
+	if wait > limit {
+		return limit
+	}
+	p.urgentEnd = time.Now().Add(wait)
+	return wait
 }
 
 func (p *policy) noteFailure(id string) {

@@ -134,7 +134,10 @@ func TestARestEndsWithAnAnswerOrAShutdown(t *testing.T) {
 func TestARefusedMessageWaitsLongerAsItAges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for age, want := range map[time.Duration]time.Duration{-time.Hour: time.Second, time.Minute: 6 * time.Second, time.Hour: time.Minute} {
-			if _, delay := new(policy).decide(&client.Delivery{CreatedAt: time.Now().Add(-age)}, 503, 0); delay != want {
+			p, d := new(policy), &client.Delivery{CreatedAt: time.Now().Add(max(-age, 0))}
+			p.decide(d, 503, 0)
+			time.Sleep(age)
+			if _, delay := p.decide(d, 503, 0); delay != want {
 				t.Errorf("at the age of %v, the delay is %v", age, delay)
 			}
 		}

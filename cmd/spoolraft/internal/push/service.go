@@ -53,7 +53,7 @@ func New(config Config) (*Service, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 0, config.Concurrency, idleTimeout
-	return &Service{config: config, header: template.Header, client: &http.Client{
+	return &Service{config: config, header: template.Header, policy: policy{ages: ages{started: time.Now()}}, client: &http.Client{
 		Transport:     deadconn.ForServices(transport),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil

@@ -3,6 +3,7 @@ package push
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -25,10 +26,13 @@ type rule interface {
 }
 
 // currentRule puts a simulated request in the place of the real one.
-type currentRule struct{ Service }
+type currentRule struct {
+	Service
+	retryAfter time.Duration
+}
 
 func (r *currentRule) handle(ctx context.Context, d *client.Delivery, post func() int) (client.Op, time.Duration) {
-	return r.conclude(ctx, d, post(), 0)
+	return r.conclude(ctx, d, post(), r.retryAfter)
 }
 
 // job is a message and what became of it. Its times count from the start of the trial.
@@ -36,6 +40,7 @@ type job struct {
 	sent          time.Duration
 	group, tenant string
 	badNumber     int // counts the messages that always fail, from 1; 0 in a good one
+	priority      uint8
 	dice          *rand.Rand
 
 	posts, retries int
@@ -136,7 +141,7 @@ func (x *trial) send(i int) {
 	if err != nil {
 		x.t.Fatal(err)
 	}
-	x.must(fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strconv.Itoa(i), Envelope: envelope})
+	x.must(fsm.Command{Op: fsm.OpSend, Queue: "q", Payload: strconv.Itoa(i), Envelope: envelope, Priority: x.jobs[i].priority})
 }
 
 func (x *trial) receive(queue string, count int) []fsm.Delivery {
@@ -170,6 +175,7 @@ func leaseOf(d fsm.Delivery) fsm.Token {
 func (x *trial) handle(ctx context.Context, r rule, d fsm.Delivery) settlement {
 	j := x.jobOf(d)
 	delivery := &client.Delivery{ID: d.Payload, Retries: int(d.Retries), CreatedAt: time.UnixMilli(d.CreatedAtMs), Metadata: client.Metadata{Tenant: j.tenant}}
+	delivery.Priority = int(d.Priority)
 	op, delay := r.handle(ctx, delivery, func() int {
 		x.mu.Lock()
 		if j.posts++; x.now() >= faultBegins && x.now() < faultBegins+30*time.Second {
@@ -217,6 +223,10 @@ func (x *trial) settle(s settlement) {
 }
 
 // ignores saves time in the idle hours, by leaving only enough bad messages to look like an outage.
+// Urgent ones all stay until the good messages are done.
 func (x *trial) ignores(j *job) bool {
+	if x.urgent > 0 {
+		return j.badNumber > 0 && !slices.ContainsFunc(x.jobs, func(j *job) bool { return j.badNumber == 0 && j.fate == "" })
+	}
 	return j.badNumber > longRun+2 && x.now() > x.faultEnds()+15*time.Minute
 }

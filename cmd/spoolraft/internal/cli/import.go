@@ -14,16 +14,17 @@ import (
 
 // importFlags holds the flags that make the send and publish commands read many messages from one input.
 type importFlags struct {
-	lines, batch, raw bool
-	sharedKeys        bool
-	keepTimes         bool
-	keyBy             string
+	lines, batch, raw    bool
+	sharedKeys           bool
+	keepTimes, dropTimes bool
+	keyBy                string
 }
 
 func (m *importFlags) add(f *pflag.FlagSet) {
 	f.BoolVar(&m.lines, "lines", false, "send each non-blank line of the input as a message")
 	f.BoolVar(&m.batch, "batch", false, "send the messages in a JSON batch, or in the output of recv --json or peek --json")
-	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep exported messages that were delayed hidden until the same time")
+	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep the backoffs of exported messages too, and not only the times of those that were sent for later")
+	f.BoolVar(&m.dropTimes, "drop-times", false, "with --batch, make exported messages visible at once, even those that were sent for later")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
 	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import that began with such keys")
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
@@ -43,6 +44,10 @@ func (m importFlags) check(args []string, template client.Message, asJSON bool) 
 		return usagef("--shared-keys requires --lines and --dedup-key")
 	case m.keepTimes && !m.batch:
 		return usagef("--keep-times requires --batch")
+	case m.dropTimes && !m.batch:
+		return usagef("--drop-times requires --batch")
+	case m.dropTimes && m.keepTimes:
+		return usagef("use --keep-times or --drop-times, not both")
 	case !m.lines && !m.batch:
 		return nil
 	case m.lines && m.batch:

@@ -11,12 +11,14 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/duetime"
 )
 
 var errNotSent = errors.New("not sent, because the import stopped at an earlier message")
@@ -30,10 +32,12 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	early := 0 // exported messages whose copies are due before their originals
 	err = parseBatch(text, func(item batchItem, line int) {
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
-		if due, waits := item.waitsUntil(); waits && im.keepTimes {
-			e.DeliverAt = due
-		} else if waits {
-			early++
+		if item.stillWaits() && !im.dropTimes {
+			if im.keepTimes || !item.hasFailed() {
+				e.DeliverAt = item.VisibleAt.Time
+			} else {
+				early++
+			}
 		}
 		e.Handle = im.template.Handle
 		if e.Key == "" && e.KeyHash == "" && im.template.Key != "" {
@@ -49,7 +53,7 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		return inputError(err)
 	}
 	if early > 0 {
-		notef(im.report.stderr, "warning: the export has delayed messages (%d), whose copies are visible at once. With --keep-times, they wait until their times", early)
+		notef(im.report.stderr, "warning: the export has delayed messages (%d) in a backoff, whose copies are visible at once. With --keep-times, they wait until their times", early)
 	}
 	im.report.total = len(entries)
 	ctx, stop := untilSignal(ctx)
@@ -66,13 +70,15 @@ const batchExample = `{"items": [{"payload": "hello", "dedupString": "order-1"}]
 // batchItem is an item of a send-batch request, or an exported message.
 type batchItem struct {
 	ID            string            `json:"id"`        // only in exports
-	VisibleAt     string            `json:"visibleAt"` // only in exports
+	VisibleAt     itemTime          `json:"visibleAt"` // only in exports
+	Retries       any               `json:"retries"`   // only in exports
+	Reason        string            `json:"reason"`    // only in exports
 	Payload       string            `json:"payload"`
 	PayloadBase64 []byte            `json:"payloadBase64"`
 	DedupString   string            `json:"dedupString"`
 	DedupHash     string            `json:"dedupHash"`
 	DelaySeconds  int               `json:"delaySeconds"`
-	DeliverAt     time.Time         `json:"deliverAt"`
+	DeliverAt     itemTime          `json:"deliverAt"`
 	Priority      int               `json:"priority"`
 	Traceparent   string            `json:"traceparent"`
 	Group         string            `json:"group"`
@@ -86,17 +92,37 @@ func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
 		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Tenant: item.Tenant, Attributes: item.Attributes,
-		DeliverAt: item.DeliverAt, Priority: item.Priority,
+		DeliverAt: item.DeliverAt.Time, Priority: item.Priority,
 		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
 	}
 }
 
-// waitsUntil returns the time at which an exported message becomes visible, and whether that is still ahead. It
-// reports false if the item has a delay or a time of its own.
-func (item batchItem) waitsUntil() (time.Time, bool) {
-	due, _ := time.Parse(time.RFC3339, item.VisibleAt) // A message that was not delayed has no such time.
+// stillWaits reports whether an exported message has yet to become visible, and has no delay or time of its own.
+func (item batchItem) stillWaits() bool {
 	hasOwnTime := item.DelaySeconds > 0 || !item.DeliverAt.IsZero()
-	return due, due.After(time.Now()) && !hasOwnTime
+	return item.VisibleAt.After(time.Now()) && !hasOwnTime
+}
+
+// hasFailed tells a message in a backoff from one that was sent for later. A message that was released with a
+// delay and no reason looks like the latter, and keeps its time, because run-now can undo that.
+func (item batchItem) hasFailed() bool {
+	retries, _ := strconv.ParseFloat(fmt.Sprint(item.Retries), 64) // A spreadsheet may have turned the number into text.
+	return retries > 0 || item.Reason != ""
+}
+
+// itemTime is a time in any spelling that the API accepts.
+type itemTime struct {
+	time.Time
+	err error
+}
+
+// UnmarshalJSON keeps its error for [checkItem], which knows the field's name.
+func (t *itemTime) UnmarshalJSON(value []byte) error {
+	var text string
+	if err := json.Unmarshal(value, &text); err != nil || text != "" {
+		t.Time, t.err = duetime.Parse(text)
+	}
+	return nil
 }
 
 // identity returns the bytes from which the item's deduplication key is derived if --dedup-key is given.
@@ -183,6 +209,8 @@ func checkItem(raw []byte, item batchItem) error {
 		name, _ := d.Token()
 		_ = d.Decode(&value)
 		switch {
+		case name == "visibleAt" && item.VisibleAt.err != nil:
+			return fmt.Errorf("the field visibleAt %w", item.VisibleAt.err)
 		case messageIDPattern.MatchString(item.ID) && slices.Contains(deliveryFields, name.(string)):
 			continue
 		case name == "attributesOmitted":

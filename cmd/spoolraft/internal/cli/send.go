@@ -18,6 +18,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/duetime"
 )
 
 func sendCommand() *cobra.Command {
@@ -161,12 +162,10 @@ func setDeliverAt(m *client.Message, text string) (err error) {
 	if m.Delay > 0 {
 		return usagef("nothing was sent: use --delay or --deliver-at, not both")
 	}
-	item, _ := json.Marshal(map[string]string{"payload": "", "deliverAt": text}) // Strings always encode.
-	if err := httpapi.CheckSendItem(item); err != nil {
-		return usagef("nothing was sent: %s", strings.Replace(err.Error(), "The field deliverAt of the item", "--deliver-at", 1))
+	if m.DeliverAt, err = duetime.Parse(text); err != nil {
+		return usagef("nothing was sent: --deliver-at %v", err)
 	}
-	m.DeliverAt, err = time.Parse(time.RFC3339, text)
-	return err
+	return nil
 }
 
 // setMetadata parses the values of --attribute into m. It then validates the attributes, the group, the

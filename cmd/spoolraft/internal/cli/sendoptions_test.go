@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -21,6 +22,8 @@ func TestMistakenTimesAndPrioritiesSendNothing(t *testing.T) {
 		"--deliver-at " + inMonths(1) + " --delay 10s": "not both",
 		"--priority 10":                                "0 to 9",
 		"--priority -1":                                "0 to 9",
+		"--drop-times":                                 "requires --batch",
+		"--deliver-at 2027-02-30T09:00+01":             "its day is out of range",
 		"--keep-times":                                 "requires --batch",
 	} {
 		s.exits(ExitUsage, says, "", "send q x "+flags)
@@ -34,9 +37,11 @@ func TestMistakenTimesAndPrioritiesSendNothing(t *testing.T) {
 func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	for _, queue := range []string{"q", "kept", "early"} {
+	for _, queue := range []string{"q", "kept", "usual", "early"} {
 		s.ok("queue create " + queue)
 	}
+	s.ok("send q failed")
+	s.ok("nack --delay 1h " + s.messages("recv q")[0].Lease)
 	due := inMonths(13)
 	s.ok("send q reminder --priority 2 --deliver-at " + due)
 	s.exits(ExitDone, "", "reset\n", "send q --lines --priority 5")
@@ -49,14 +54,18 @@ func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
 		}
 		return text
 	}
-	s.exits(ExitDone, "", export, "send kept --batch --keep-times")
-	if got, want := describe("kept"), "reminder 2 delayed true; reset 5 visible false; "; got != want {
-		t.Errorf("with --keep-times, the copies are %q, want %q", got, want)
+	respelled := strings.Replace(export, due, strings.NewReplacer("T", " ", "Z", "+00").Replace(due), 1)
+	for _, test := range []struct{ queue, flag, warning, want string }{
+		{"kept", "--keep-times", "", "failed 0 delayed false; reminder 2 delayed true; "},
+		{"usual", "", "delayed messages (1)", "failed 0 visible false; reminder 2 delayed true; "},
+		{"early", "--drop-times", "", "failed 0 visible false; reminder 2 visible false; "},
+	} {
+		s.exits(ExitDone, test.warning, respelled, "send "+test.queue+" --batch "+test.flag)
+		if got, want := describe(test.queue), test.want+"reset 5 visible false; "; got != want {
+			t.Errorf("with %q, the copies are %q, want %q", test.flag, got, want)
+		}
 	}
-	s.exits(ExitDone, "delayed messages (1)", export, "send early --batch")
-	if got, want := describe("early"), "reminder 2 visible false; reset 5 visible false; "; got != want {
-		t.Errorf("without --keep-times, the copies are %q, want %q", got, want)
-	}
+	s.exits(ExitUsage, "no offset", strings.Replace(export, due, strings.TrimSuffix(due, "Z"), 1), "send usual --batch")
 	s.prints("recv q", "Priority 5")
 	s.prints("schedule put s --every 1h --queue q --priority 3", "Priority 3")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/apikey"
 	"github.com/spoolraft/spoolraft/httpapi/plain"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
@@ -300,6 +301,8 @@ func TestActiveRequestKeepsItsConnection(t *testing.T) {
 		h.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/long" {
 				c := &request{s: s, r: r, op: &operation{}, start: time.Now()}
+				c.digest = apikey.DigestOf("k")
+				s.clients.Claim(r, ownerOf(c.digest))
 				for range 2 {
 					_ = c.authorizeAgain()
 					step <- struct{}{}

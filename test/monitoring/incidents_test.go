@@ -96,6 +96,7 @@ func TestEveryAlertFires(t *testing.T) {
 				"SpoolraftGroupStalled", "SpoolraftMessagesExpired"}},
 		{"spoolraft-delivery", parts.StartClusterOf(t, binary, 1), failDeliveries,
 			[]string{"SpoolraftMessagesDeadLettered", "SpoolraftDeadLetterQueueUnavailable", "SpoolraftGroupBlocked"}},
+		{"spoolraft-urgent", parts.StartClusterOf(t, binary, 1), loopOnAnUrgentMessage, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-unacked", parts.StartClusterOf(t, binary, 1), refuseMessages, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
@@ -163,6 +164,22 @@ func stopBackingUp(t *testing.T, nodes []*parts.Node, _ server) {
 }
 
 // refuseMessages delivers a message twice, a second apart, and acks neither delivery.
+// loopOnAnUrgentMessage fails an urgent message without a delay, which keeps the other message waiting.
+func loopOnAnUrgentMessage(t *testing.T, nodes []*parts.Node, _ server) {
+	c := clientOf(t, nodes...)
+	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{MaxRetries: new(100)})
+	must(t, err)
+	_, err = c.SendBatch(t.Context(), "orders", []client.Message{{}, {Priority: 5}})
+	must(t, err)
+	for range 50 {
+		d, err := c.Receive(t.Context(), "orders", 20*time.Second)
+		if err != nil || d == nil || d.Priority == 0 {
+			t.Fatalf("received %v, %v", d, err)
+		}
+		must(t, c.Nack(t.Context(), d.Lease))
+	}
+}
+
 func refuseMessages(t *testing.T, nodes []*parts.Node, _ server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})

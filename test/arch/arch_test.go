@@ -209,7 +209,7 @@ func matches(path, rule string) bool {
 // Add a package only if it uses none of these either. Package time is allowed only for its
 // durations, which TestMachineSource enforces.
 var pure = []string{
-	"cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
+	"bytes", "cmp", "crypto/hmac", "crypto/sha256", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash/crc32", "iter",
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
 	module + "/fsm/internal/ascending", module + "/fsm/internal/table", module + "/fsm/internal/tree",

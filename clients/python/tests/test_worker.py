@@ -350,3 +350,18 @@ def test_shared_renewals_take_one_round_trip(spool: Spool) -> None:
 def test_a_worker_that_cannot_continue_ends_those_that_run_with_it(spool: Spool) -> None:
     with pytest.raises(spoolraft.Refused, match="queue_not_found"):
         spoolraft.run_workers(Worker(spool.client, "q", broken), Worker(spool.client, "missing", broken))
+
+
+def test_quick_handlers_of_one_receive_share_a_settlement(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
+    for limit in "spoolraft._jobs.LINGER", "spoolraft._settler.MAX_LINGER":
+        monkeypatch.setattr(limit, 60)  # every handler counts as quick, however busy the machine is
+    requests: list[str] = []
+    spool.client.send_batch("q", [spoolraft.Message("order")] * 9)
+    spool.client = spool.connect(pool=Observed(requests.append))
+
+    def handle(delivery: spoolraft.Delivery) -> None:
+        spool.stats()  # the handlers return at different times
+
+    with working(spool, handle, concurrency=9):
+        until(lambda: spool.stats()["ackedTotal"] == 9)
+    assert requests.count("ack") + requests.count("settle-batch") <= 3  # the first receive asks for one message

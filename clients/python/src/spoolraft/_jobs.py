@@ -7,7 +7,6 @@ when it is woken, and all of them once per TICK. That thread makes no request an
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import functools
 import random
 import time
@@ -29,6 +28,7 @@ from ._transport import TICK
 CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is abandoned
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
 MAX_HELD = 250  # failed messages that wait out their backoff without occupying a slot
+LINGER = 0.001  # how long a settlement waits for the next handler of its batch to return
 LONGEST_BACKOFF = 300
 LONGEST_DELAY = 7 * 24 * 3600  # that the server accepts
 
@@ -67,11 +67,13 @@ class Jobs:
         self._woken: SimpleQueue[tuple[Delivery, Steps | None]] = SimpleQueue()
         self._steps: dict[Delivery, Steps] = {}
         self._held: set[Delivery] = set()
+        self._newest: set[Delivery] = set()  # those of the latest receive whose handlers have not returned
 
     def start(self, deliveries: Sequence[Delivery]) -> None:
         """Starts the handlers. That can take long on a busy machine, so all leases are kept first."""
         for delivery in deliveries:
             self._renewer.add(delivery)
+        self._newest = set(deliveries)
         for delivery in deliveries:
             handling = None
             delivery._state.check()
@@ -90,19 +92,31 @@ class Jobs:
             start_thread("receive", receive)
             next_tick = 0.0
             while self.receiving or self._steps or not self._woken.empty():
-                with contextlib.suppress(Empty):
-                    self._resume(*self._woken.get(timeout=MAX_WAIT if self._settler.waiting else TICK))
+                patience = LINGER if self._lingers() else MAX_WAIT if self._settler.waiting else TICK
+                try:
+                    self._resume(*self._woken.get(timeout=patience))
+                except Empty:
+                    self._newest = set()  # these handlers are too slow to wait for
                 for _ in range(self._woken.qsize()):
                     self._resume(*self._woken.get())
                 if time.monotonic() >= next_tick:
                     self._resume_all()
                     next_tick = time.monotonic() + TICK
-                self._settler.flush()
+                if not self._lingers():
+                    self._settler.flush()
         finally:
             self._renewer.closed.set()
             self._settler.close()
             self._log.close()
             self._runner.close(CANCEL_GRACE)
+
+    def _lingers(self) -> bool:
+        """Whether settlements should wait for handlers that are about to return.
+
+        A request costs more than a quick handler. Messages that are settled together also free their slots together,
+        so the next receive is a full one too.
+        """
+        return bool(self._newest) and self._settler.can_wait()
 
     def _resume_all(self) -> None:
         for delivery in list(self._steps):
@@ -120,6 +134,7 @@ class Jobs:
     def _process(self, delivery: Delivery, handling: Call | None) -> Steps:
         if handling:
             error, reason = yield from self._await_handler(delivery, handling)
+            self._newest.discard(delivery)
             yield from self._conclude(delivery, error, reason)
             if error is not None:  # afterwards, so that a log that blocks cannot hold the message
                 yield from self._warn(delivery, f"processing failed: {reason}", error)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ from ._transport import Failure, History, Pace, is_retryable
 
 MAX_REQUESTS = 2  # how many shared requests may be in flight before settlements wait for one to end
 MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later settlements
+MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
 MAX_THREADS = 8  # limits the requests in flight even then
 SETTLE_GRACE = 5.0  # how long a settlement is still tried after the drain deadline or the end of its lease
 
@@ -35,7 +37,7 @@ class _Attempt:
 
 
 class Settler:
-    """Never waits for a batch to fill: settlements accumulate only while earlier requests are in flight.
+    """Settlements accumulate until `flush` is called, and while earlier requests are in flight.
 
     A retry shares a request only with retries of the same operation, so it cannot delay the others. Only one thread may
     call the methods, and none of them blocks.
@@ -77,6 +79,11 @@ class Settler:
             if resume > deadline():
                 raise error
             pace.attempts += 1
+
+    def can_wait(self) -> bool:
+        """Reports whether there are settlements to send, and all of them are recent."""
+        oldest = min((attempts[0].queued_at for attempts in self.waiting.values()), default=-math.inf)
+        return time.monotonic() < oldest + MAX_LINGER
 
     def flush(self) -> None:
         """Starts the requests that are due."""

@@ -16,8 +16,30 @@ const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left'
 /** A message's latest failure reason, here or in the queue that it came from, made safe to display. */
 export const reasonOf = ({ reason, movedFrom }) => reveal(reason ?? movedFrom?.reason ?? '');
 
+/** Splits a reason into its text and the suffix with a file and line, such as " (at shop/tasks.py:12)", which may be empty. */
+export const splitPlace = reason => reason.match(/^(.*?)( \(at [^\s()]+:\d+\)|)$/s).slice(1);
+
+/** A reason whose text is cut off after a few lines, and whose file and line stay visible. */
+function clampedReason(reason) {
+  const [text, place] = splitPlace(reason);
+  return [text && h('span', { class: 'clamped', title: text }, text), place && h('small', {}, place)].filter(Boolean);
+}
+
+/** Whether a message failed in another queue and lies here untouched. A redriven message keeps its origin. */
+const isDead = ({ state, retries, movedFrom }, queue) => state === 'visible' && !retries && Boolean(movedFrom) && movedFrom.queue !== queue;
+
+const retriesOf = (message, queue) => isDead(message, queue) ? message.movedFrom.retries : message.retries;
+
+/** How a dead letter ended. One that expired, or that a topic could not deliver, may have had no attempt. */
+function endOf({ failedBy, retries }) {
+  if (failedBy === 'expiry') return 'expired';
+  return failedBy ? `${plural(retries + 1, 'attempt')} failed` : 'failed';
+}
+
 /** A message's state, and a phrase that explains it. */
-function stateOf({ state, retries, visibleAt, leaseExpiresAt, failedAt, failedBy, movedFrom }) {
+function stateOf(message, queue) {
+  const { state, retries, visibleAt, leaseExpiresAt, failedAt, failedBy, movedFrom } = message;
+  if (isDead(message, queue)) return ['Dead letter', `${endOf(movedFrom)} in ${movedFrom.queue}`];
   if (failedAt) return [`Failed ${moment(failedAt)}`, causes[failedBy] ?? ''];
   if (state === 'delayed') return [stateNames.delayed, `${retries ? 'next attempt' : 'visible'} ${until(visibleAt)}`];
   if (leaseExpiresAt) return [stateNames.pending, `lease ends ${until(leaseExpiresAt)}`];
@@ -28,8 +50,8 @@ const originOf = ({ queue, id, retries = 0, failedAt, failedBy }) => [
   `Queue ${queue}`, id && `message ${id}`, failedAt && `failed ${moment(failedAt)}`, plural(retries, 'retry', 'retries'), causes[failedBy],
 ].filter(Boolean).join(' · ');
 
-const detailsOf = message => [
-  ['State', stateOf(message).filter(Boolean).join(': ')], ['Failure reason', reveal(message.reason ?? '')], ['Retries', count(message.retries)], ['Priority', message.priority],
+const detailsOf = (message, queue) => [
+  ['State', stateOf(message, queue).filter(Boolean).join(': ')], ['Failure reason', reveal(message.reason ?? '')], ['Retries', count(retriesOf(message, queue))], ['Priority', message.priority],
   ['Origin', message.movedFrom && originOf(message.movedFrom)], ['Original reason', reveal(message.movedFrom?.reason ?? '')],
   ['Sent', moment(message.createdAt)], ['Expires', until(message.expiresAt)],
   ['First ID', message.firstId && h('a', { href: linkTo(`/messages?find=${message.firstId}`) }, message.firstId)],
@@ -57,7 +79,7 @@ export function messageRow(first, queue, refresh) {
   const { element, cells: [own, name, state, reason, payload, retries, sent, expires, buttons] } = tableRow([first, ...columns]);
   const row = { element, own, latest: null };
   const act = verb => () => actOn(verb, [row.latest], queue).then(refresh);
-  const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest),
+  const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest, queue),
     verbs.filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
   const runNow = button('Run now', act('run-now')), recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
   const actions = h('span', {}, button('Inspect', inspect), runNow, recover, redrive, button('Discard', act('discard'), true));
@@ -71,13 +93,13 @@ export function messageRow(first, queue, refresh) {
     runNow.hidden = !permits('run-now', now, queue);
     recover.hidden = !permits('recover', now, queue);
     redrive.hidden = !permits('redrive', now, queue);
-    const [word, detail] = stateOf(now);
+    const [word, detail] = stateOf(now, queue);
     set(id, now.id);
     set(stateName, word);
-    set(stateDetail, [detail, now.priority && `priority ${now.priority}`].filter(Boolean).join(', '));
-    stateName.className = `state ${colours[now.state] ?? 'soft'}`;
-    set(reason, reasonOf(now));
-    setNumber(retries, now.retries);
+    set(stateDetail, [detail, !isDead(now, queue) && now.priority && `priority ${now.priority}`].filter(Boolean).join(', '));
+    stateName.className = `state ${isDead(now, queue) ? 'bad' : colours[now.state] ?? 'soft'}`;
+    if (reason.textContent !== reasonOf(now)) reason.replaceChildren(...clampedReason(reasonOf(now)));
+    setNumber(retries, retriesOf(now, queue));
     set(sent, moment(now.createdAt));
     set(expires, until(now.expiresAt));
     expires.title = moment(now.expiresAt);

@@ -146,6 +146,8 @@ function formatJSON(text) {
   });
 }
 
+const djangoTask = /^\{(?:"id":"[0-9a-f]{32}",)?"task":"([\w.]+)",(?="args":)/; // Release 0.7.0 put the id first.
+
 let looks = Promise.resolve(); // one at a time, so that a list does not take all of the browser's connections
 
 /** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to the message's group and tenant. */
@@ -154,7 +156,9 @@ export function preview(cell, handle) {
     if (!cell.isConnected) return;
     const { start, size, group, tenant } = await glance(handle);
     const text = textOf(start.subarray(0, 200), true);
-    cell.replaceChildren(h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', text === null ? Array.from(start.subarray(0, 32), hex).join(' ') : reveal(text.replace(/\s+/g, ' '))));
+    const [head, task] = text?.match(djangoTask) ?? [];
+    const name = task ? h('b', {}, task.split(/(?<=\.)/).flatMap(part => [part, h('wbr')])) : '', rest = task ? `…${text.slice(head.length)}` : text;
+    cell.replaceChildren(name, h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', rest === null ? Array.from(start.subarray(0, 32), hex).join(' ') : reveal(rest.replace(/\s+/g, ' '))));
     return { group, tenant };
   });
   looks = look.catch(() => {});

@@ -1,7 +1,7 @@
 // Failure reasons: grouping them by their constant part, and finding the messages that have one.
 
 import { messages } from './api.js';
-import { reasonOf } from './message.js';
+import { reasonOf, splitPlace } from './message.js';
 import { count, filterForm, h, plural, say, set, stateNames } from './ui.js';
 
 const gap = '…'; // stands for the part of a reason that varies
@@ -13,12 +13,34 @@ const variable = /(\b(?:http(?:\/[\d.]+)?|status|code|error)[ :=]+\d{1,3}\b|⟨U
 
 const wordsOf = reason => reason.replace(variable, (word, kept) => kept ?? (/^["']|[\d@]/.test(word) ? gap : word)).trim().split(/\s+/);
 
+const cutFromBytes = 253; // A reason is cut at 256 bytes, between two characters.
+const unfinishedWord = /[\p{L}\d_.@+/-]{1,40}$/u, unfinishedQuote = /("|(?<!\w)').*/;
+
+/**
+ * Returns a function from a reason to its constant part. Long reasons with one cause are cut at different points, because
+ * their variables differ in length. They all get the shortest of their beginnings.
+ */
+function shapeAmong(reasons) {
+  const parts = new Map([...new Set(reasons)].map(reason => {
+    const [text, place] = splitPlace(reason), isCut = new TextEncoder().encode(reason).length >= cutFromBytes;
+    const shape = isCut ? wordsOf(text.replace(unfinishedWord, '')).join(' ').replace(unfinishedQuote, gap) : wordsOf(text).join(' ');
+    return [reason, { shape, place, isCut }];
+  }));
+  const stems = [...parts.values()].filter(({ isCut }) => isCut).sort((a, b) => a.shape.length - b.shape.length);
+  return reason => {
+    const { shape, place } = parts.get(reason);
+    const stem = stems.find(cut => cut.place === place && shape.startsWith(cut.shape))?.shape;
+    if (stem === undefined) return shape + place;
+    return (stem.endsWith(gap) ? stem : stem + gap) + place;
+  };
+}
+
 /** Groups reasons by their constant part. It returns [pattern, count] pairs, the most common first. */
 export function groupReasons(reasons) {
-  const shapes = [...Map.groupBy(reasons, reason => wordsOf(reason).join(' '))];
+  const shapes = [...Map.groupBy(reasons, shapeAmong(reasons))];
   const withOneGap = shape => {
-    const words = shape.split(' ');
-    return words.length < 3 ? [] : words.map((_, i) => words.with(i, gap).join(' '));
+    const [text, place] = splitPlace(shape), words = text.split(' ');
+    return words.length < 3 ? [] : words.map((_, i) => words.with(i, gap).join(' ') + place);
   };
   const variants = Map.groupBy(shapes.flatMap(([shape]) => withOneGap(shape)), pattern => pattern);
   const patternOf = ([shape]) => withOneGap(shape).find(pattern => variants.get(pattern).length >= minVariants) ?? shape;

@@ -4,6 +4,7 @@ package console
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,4 +71,42 @@ func selectedDeadLetters(t *testing.T, b *browser, c *client.Client) {
 	b.open("#/messages?find=mail-2", "failed in mail:fifo")
 	b.shows("tbody tr", `^mail-dead`)
 	b.open("#/messages?find=mail.fifo", "Dead-letter queue")
+}
+
+// deadTasks lists dead letters whose long reasons were cut at every point of their last words.
+func deadTasks(t *testing.T, b *browser, c *client.Client) {
+	fill(t, c, "tasks-dead", 0)
+	_, err := c.CreateQueue(t.Context(), "tasks", client.Settings{DeadLetterQueue: new("tasks-dead")})
+	must(t, err)
+	const place = " (at shop/tasks.py:12)"
+	long := func(cause string, digits int) string {
+		return fmt.Sprintf("ConnectionError: HTTPSConnectionPool(host='pay.example.com', port=443): Max retries exceeded with url: /v1/charges/%s "+
+			"(Caused by %s(<urllib3.connection.HTTPSConnection object at 0x7f01>, 'Connection to pay.example.com timed out. (connect timeout=5)'))",
+			strings.Repeat("7", digits), cause)
+	}
+	reasons := []string{"ValueError: <b>declined</b>" + place}
+	for digits := 1; digits <= 40; digits++ {
+		reasons = append(reasons, long("ConnectTimeoutError", digits)[:256])
+		if digits <= 5 {
+			reasons = append(reasons, long("NameResolutionError", digits)[:256-len(place)]+place)
+		}
+	}
+	for i, reason := range reasons {
+		_, err = c.Send(t.Context(), "tasks", client.Message{Payload: fmt.Appendf(nil, `{"task":"shop.tasks.charge","args":[%d]}`, i)})
+		must(t, err)
+		if i == 0 {
+			d, err := c.Receive(t.Context(), "tasks", time.Minute)
+			must(t, err)
+			must(t, c.Nack(t.Context(), d.Lease))
+		}
+		failNext(t, c, "tasks", reason)
+	}
+
+	b.open("#/queues/tasks-dead", "shop.tasks.charge")
+	b.shows(".reasons ol", `^40\s+.*ConnectTimeoutError.*…\s+5\s+.*NameResolutionError.*tasks.py:12\)\s+1\s+ValueError.*$`)
+	b.shows("tbody tr", `Dead letter\s+2 attempts failed in tasks\s+ValueError: <b>declined</b>\s+\(at shop/tasks.py:12\)\s+shop.tasks.charge\s`)
+	b.await("reasons of three lines at most", `[...document.querySelectorAll('.clamped')].every(e => e.clientHeight < 4 * parseFloat(getComputedStyle(e).lineHeight))`)
+	b.screenshot("dead-tasks")
+	b.click(".reasons a")
+	b.await("all messages with the cause", `document.querySelectorAll('tbody tr').length === 40`)
 }

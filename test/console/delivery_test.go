@@ -31,7 +31,7 @@ func TestDelivery(t *testing.T) {
 	b.see("0 queues")
 	for name, steps := range map[string]func(*testing.T, *browser, *client.Client){
 		"a failure blocks a group": blockedGroup, "dead letters are redriven": deadLetters, "recovery restarts retention": expiringRecovery,
-		"selected dead letters are redriven": selectedDeadLetters,
+		"selected dead letters are redriven": selectedDeadLetters, "dead tasks are readable": deadTasks,
 	} {
 		t.Run(name, func(t *testing.T) { steps(t, &browser{t: t, ctx: b.ctx, console: b.console}, c) })
 	}

@@ -27,7 +27,7 @@ def is_async(function: Callable[..., object]) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
 
 
-def _shared_loop() -> asyncio.AbstractEventLoop:
+def shared_loop() -> asyncio.AbstractEventLoop:
     """Returns an event loop that lasts as long as the process, so that all workers can share asynchronous clients."""
 
     def run() -> None:
@@ -90,7 +90,7 @@ class Call(Task):
         super().finish()
 
     def run_on_loop(self, function: Callable[[], object]) -> None:
-        loop = self._runner.loop or _shared_loop()
+        loop = self._runner.loop or shared_loop()
         loop.call_soon_threadsafe(lambda: loop.create_task(self._await(function)), context=self._context)
 
     async def _await(self, function: Callable[[], object]) -> None:

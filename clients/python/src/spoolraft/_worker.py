@@ -75,6 +75,7 @@ class Worker:
         self._options = Options(handler, float(timeout or math.inf), lease and min(lease, LONGEST_LEASE), backoff)
         self._shutdown = Shutdown(float(drain_timeout))
         self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
+        self._out_of_work = False  # the latest poll found nothing, and no message was held during it
 
     def stop(self) -> None:
         """Begins a graceful shutdown. Any thread, handler or signal handler may call it."""
@@ -148,7 +149,7 @@ class Worker:
                 while not idle or not jobs.freed.empty():
                     jobs.freed.get()
                     idle += 1
-                deliveries = self._next(min(idle, self._batch.size))
+                deliveries = self._next(idle, jobs)
                 idle -= len(deliveries)
                 jobs.start(deliveries)
                 if self._options.lease and deliveries and deliveries[0]._state.legacy and not lease_warned:
@@ -160,21 +161,25 @@ class Worker:
         finally:
             jobs.receiving = False
 
-    def _next(self, count: int) -> list[Delivery]:
+    def _next(self, idle: int, jobs: Jobs) -> list[Delivery]:
         """Polls with one receive key until it gets messages, the key is spent or the shutdown begins."""
         client, shutdown, key, history = self._client, self._shutdown, secrets.token_hex(16), History()
         # An older cluster rejects the lease length along with the key, so the fallback has neither.
-        request = client._requests.receive(self._queue, key, count, POLL_WAIT)
+        request = client._requests.receive(self._queue, key, min(idle, self._batch.size), POLL_WAIT)
         request = replace(request, query={**request.query, "leaseSeconds": whole_seconds(self._options.lease)})
         failed: Pace | None = None
         while not shutdown.begun:
             receive, pace = Receive(client._transport, client._requests, request), self._receive_pace(failed)
+            holds_nothing = idle + jobs.freed.qsize() == self._concurrency
             try:
-                if deliveries := receive.call(pace, history):
+                deliveries = receive.call(pace, history)
+                self._out_of_work = holds_nothing and not deliveries
+                if deliveries:
                     self._batch.fit(len(deliveries), receive.took)
                     return deliveries
                 failed = None
             except BaseException as cause:
+                self._out_of_work = False
                 history.unknown |= not isinstance(cause, Error)
                 e, failed = as_error(cause), pace
                 if e.kind == "receive_key_spent":

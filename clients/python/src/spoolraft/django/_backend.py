@@ -3,36 +3,46 @@
 from __future__ import annotations
 
 import bisect
+import contextlib
+import inspect
+import logging
 import os
 import re
 import socket
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, timezone
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 
 from .._client import Client
 from .._errors import Error, Permanent, Refused
 from .._log import describe, warn
-from .._messages import Delivery, Inspected, Message
+from .._messages import Delivery, Inspected, Message, parse_optional_time
 from .._transport import is_retryable
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals
 from ._call import call
-from ._commit import after_commit
 from ._record import Record, now
+from ._unsent import send_after_commit
+
+if TYPE_CHECKING:
+    from ._outbox.store import Outbox
 
 DEAD_LETTERS = "tasks-dead"
 RESULTS = "tasks-results"
 
-OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS")
+OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD")
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_:-]{1,128}")
 TASK_ID = re.compile(r"[0-9a-f]{32}")
 CRASH_RETRIES = 10  # for the attempts that end without an exception
 DEDUP_WINDOW = 600  # outlasts the client's retries
+OUTBOX_DEDUP_WINDOW = 3600  # outlasts most outages, after which a row whose send was unconfirmed is sent again
 LEASE = 60
+GROUP_BYTES = 48  # a task's id with its framing, rounded up
+MAX_PAYLOAD = 1 << 20  # the server's default
 
 # The lowest Django priority of each level from 1 to 9. Tasks without a priority get level 3, so that a negative
 # priority can put bulk work behind them.
@@ -53,6 +63,8 @@ class Backend(BaseTaskBackend):
         self._misplaced = [name for name in OPTIONS if name in params]
         self._retries: int = self.options.get("RETRIES", 0)
         self._keep_results: timedelta = self.options.get("KEEP_RESULTS") or timedelta(0)
+        self._uses_outbox: bool = self.options.get("OUTBOX", False)
+        self._max_payload: int = self.options.get("MAX_PAYLOAD", MAX_PAYLOAD)
         self.supports_get_result = bool(self._keep_results)
 
     def check(self, **kwargs: Any) -> list[Any]:
@@ -74,6 +86,20 @@ class Backend(BaseTaskBackend):
             yield f"RETRIES must be an int of at least 0, but is {self._retries!r}."
         if not isinstance(self._keep_results, timedelta) or self._keep_results < timedelta(0):
             yield f"KEEP_RESULTS must be a positive timedelta, but is {self._keep_results!r}."
+        if type(self._uses_outbox) is not bool:
+            yield f"OUTBOX must be True or False, but is {self._uses_outbox!r}."
+        if self._uses_outbox and not apps.is_installed("spoolraft.django"):
+            yield "OUTBOX needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
+        if type(self._max_payload) is not int or self._max_payload < 1:
+            yield f"MAX_PAYLOAD must be a positive number of bytes, but is {self._max_payload!r}."
+
+    @property
+    def _outbox(self) -> Outbox | None:
+        if not self._uses_outbox:
+            return None
+        from ._outbox.store import Outbox  # importing it registers its model, which other projects must not see
+
+        return Outbox(self.alias, self.client, self._message, self._create_queues)
 
     @property
     def client(self) -> Client:
@@ -88,20 +114,35 @@ class Backend(BaseTaskBackend):
 
     def create_queues(self) -> None:
         """Creates the queues that are missing. The others keep their settings, which an operator may have changed."""
-        shared = {"dedupWindowSeconds": DEDUP_WINDOW, "deadLetterQueue": DEAD_LETTERS, "leaseTimeoutSeconds": LEASE}
-        self._create_queue(DEAD_LETTERS, retentionSeconds=30 * 24 * 3600)
-        if self.supports_get_result:
-            self._create_queue(RESULTS, **shared, coalesce="debounce")
-        for queue in sorted(self.queues):
-            self._create_queue(queue, **shared, deadLetterExpired=True, maxRetries=self._retries + CRASH_RETRIES)
+        self._create_queues(None)
 
-    def _create_queue(self, queue: str, **settings: Any) -> None:
+    def _create_queues(self, timeout: float | None) -> None:
+        shared = {"deadLetterQueue": DEAD_LETTERS, "leaseTimeoutSeconds": LEASE}
+        self._create_queue(DEAD_LETTERS, timeout, retentionSeconds=30 * 24 * 3600)
+        if self.supports_get_result:
+            self._create_queue(RESULTS, timeout, **shared, dedupWindowSeconds=DEDUP_WINDOW, coalesce="debounce")
+        for queue in sorted(self.queues):
+            self._create_queue(
+                queue,
+                timeout,
+                **shared,
+                dedupWindowSeconds=OUTBOX_DEDUP_WINDOW if self._uses_outbox else DEDUP_WINDOW,
+                deadLetterExpired=True,
+                maxRetries=self._retries + CRASH_RETRIES,
+            )
+
+    def _create_queue(self, queue: str, timeout: float | None, **settings: Any) -> None:
         try:
-            self.client.get_queue(queue)  # unlike a creation, this needs no admin key
-        except Error as e:
-            if e.kind != "queue_not_found":
-                raise
-            self.client.create_queue(queue, exist_ok=True, **settings)
+            try:
+                self.client.get_queue(queue, timeout=timeout)  # unlike a creation, this needs no admin key
+            except Error as e:
+                if e.kind != "queue_not_found":
+                    raise
+                self.client.create_queue(queue, exist_ok=True, timeout=timeout, **settings)
+        except Refused as e:
+            if e.status == 403:
+                e.message += f" Looking up the queue {queue} needs the scope read, and creating it needs admin."
+            raise
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
         """Sends a task once the open transactions have committed. Its arguments are checked and copied now."""
@@ -116,55 +157,105 @@ class Backend(BaseTaskBackend):
             run_after=task.run_after and task.run_after.isoformat(),
             enqueued_at=now(),
         )
-        client, payload, result = self.client, record.encode(), record.to_result(task, Status.READY)
-        options: dict[str, Any] = {
-            "dedup_key": record.id,
-            "group": record.id if self.supports_get_result else None,  # unlike a key, it lasts as long as the message
-            "deliver_at": task.run_after and task.run_after.astimezone(),  # without USE_TZ, it is in local time
-            "priority": bisect.bisect_right(LEVEL_STARTS, task.priority),
-        }
+        client, message, result = self.client, self._message(record), record.to_result(task, Status.READY)
 
-        def send() -> None:
-            try:
-                client.send(task.queue_name, payload, **options)
-            except Error as e:
-                if e.kind != "queue_not_found":
-                    raise
-                self.create_queues()  # no worker has started yet
-                client.send(task.queue_name, payload, **options)
+        def announce() -> None:
             signals.task_enqueued.send(type(self), task_result=result)
 
-        after_commit(send)
+        if outbox := self._outbox:
+            self._check_size(record, message)
+            outbox.add(record, message, announce)
+        else:
+            send_after_commit(record, lambda: self._send(client, record.queue, message), announce)
         return result
+
+    def enqueue_again(self, logged: str) -> None:
+        """Sends a task from the JSON in a log line. It keeps its id, so a recent copy is not stored twice."""
+        record = Record.parse(logged)
+        self._send(self.client, record.queue, self._message(record))
+
+    def _message(self, record: Record) -> Message:
+        run_after = parse_optional_time(record.run_after)
+        return Message(
+            record.encode(),
+            dedup_key=record.id,
+            group=record.id if self.supports_get_result else None,  # unlike a key, it lasts as long as the message
+            deliver_at=run_after and run_after.astimezone(),  # without USE_TZ, it is in local time
+            priority=bisect.bisect_right(LEVEL_STARTS, record.priority),
+        )
+
+    def _check_size(self, record: Record, message: Message) -> None:
+        if (size := _size(message)) > self._max_payload:
+            raise Refused(
+                f"The task {record.task} was not enqueued, because it has {size} bytes with its arguments, and "
+                f"MAX_PAYLOAD is {self._max_payload}. Pass an id instead of the data.",
+                413,
+                "payload_too_large",
+            )
+
+    def _send(self, client: Client, queue: str, message: Message) -> None:
+        options = {name: getattr(message, name) for name in ("dedup_key", "group", "deliver_at", "priority")}
+        try:
+            client.send(queue, message.payload, **options)
+        except Error as e:
+            if e.kind != "queue_not_found":
+                raise
+            self.create_queues()  # no worker has started yet
+            client.send(queue, message.payload, **options)
 
     def handle(self, delivery: Delivery) -> None:
         """Runs the task of a message. This is the handler for a Worker, or for `drain` in a test."""
-        record = Record.decode(delivery)
+        subject = f"message {delivery.id}"
+        try:
+            record = Record.decode(delivery)
+            subject = f"task {record.id} ({record.task})"
+            self._run(delivery, record)
+        except Permanent as e:
+            warn("%s: it failed and becomes a dead letter: %s", subject, e, error=e.__cause__, level=logging.ERROR)
+            raise
+
+    def _run(self, delivery: Delivery, record: Record) -> None:
         task = record.load_task(self.alias)  # an ImportError is retried, because this worker may have older code
         was_attempted = delivery.retries or delivery.first_id or delivery.reason
         if was_attempted and self.supports_get_result and (earlier := self._read(RESULTS, record.id)):
             record = Record.decode(earlier)
         record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
         try:
-            record.value = self._call(record.to_result(task, Status.RUNNING), delivery)
+            value = self._call(record.to_result(task, Status.RUNNING), delivery)
         except BaseException as e:
             self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
             raise
         record.succeeded, record.finished_at = True, now()
-        try:
-            if self.supports_get_result:
-                self.client.ack_and_send(delivery, RESULTS, self._status_message(record))
-        except Refused as e:
-            if not is_retryable(e):  # running the task again would not make its result fit
-                record.succeeded, record.value = False, None
-                self._fail(delivery, record, task, e, retry=False)
-            raise
+        if self.supports_get_result:
+            self._store_value(delivery, record, task, value)
+        else:
+            with contextlib.suppress(Exception):  # only the signal's receivers could see the value
+                record.value = normalize_json(value)
         signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.SUCCESSFUL))
 
     def _call(self, result: Any, delivery: Delivery) -> Any:
         signals.task_started.send(type(self), task_result=result)
         context = [base.TaskContext(task_result=result)] if result.task.takes_context else []
-        return normalize_json(call(result.task, [*context, *result.args], result.kwargs, delivery))
+        value = call(result.task, [*context, *result.args], result.kwargs, delivery)
+        if inspect.iscoroutine(value) or inspect.isgenerator(value) or inspect.isasyncgen(value):
+            raise Permanent(f"the task returned an object of type {type(value).__name__}, whose work was never done")
+        return value
+
+    def _store_value(self, delivery: Delivery, record: Record, task: Any, value: Any) -> None:
+        """Acks a finished task. A value that cannot be stored fails it for good, because another run would not help."""
+        message = None
+        try:
+            record.value = normalize_json(value)
+            message = self._status_message(record)
+            self.client.ack_and_send(delivery, RESULTS, message)
+        except Exception as e:
+            refused = isinstance(e, Error) and (e.status == 413 or (isinstance(e, Refused) and not is_retryable(e)))
+            unfit = message is None or _size(message) > self._max_payload  # its upload may be cut off unanswered
+            if delivery._state.lost or not (refused or unfit):
+                raise
+            record.succeeded, record.value = False, None
+            self._fail(delivery, record, task, e, retry=False)
+            raise Permanent(describe(e)) from e  # it was cancelled, but has finished nevertheless
 
     def _fail(self, delivery: Delivery, record: Record, task: Any, error: BaseException, *, retry: bool) -> None:
         """Records an attempt's error, and raises Permanent unless the task gets another attempt."""
@@ -191,6 +282,8 @@ class Backend(BaseTaskBackend):
             raise NotImplementedError(f"To keep results, set TASKS[{self.alias!r}]['OPTIONS']['KEEP_RESULTS'].")
         if not TASK_ID.fullmatch(result_id := str(result_id)):
             raise exceptions.TaskResultDoesNotExist(result_id)
+        if (outbox := self._outbox) and (unsent := outbox.find(result_id)):
+            return unsent.to_result(unsent.load_task(self.alias), Status.READY)
         # A task moves from its queue to the dead letters or the results, so reading in that order cannot miss it.
         job = next(filter(None, (self._read(queue, result_id) for queue in sorted(self.queues))), None)
         dead_letter = None if job else self._read(DEAD_LETTERS, result_id)
@@ -218,6 +311,11 @@ class Backend(BaseTaskBackend):
                     return None
                 if e.kind != "stale_token":
                     raise
+
+
+def _size(message: Message) -> int:
+    """Returns the bytes that count toward the server's limit."""
+    return len(message.body) + (GROUP_BYTES if message.group else 0)
 
 
 def _unrecorded_failure(job: Inspected | None, dead_letter: Inspected | None) -> Permanent:

@@ -1,12 +1,15 @@
-"""Calls a task's function in the handler's thread."""
+"""Calls a task's function: a plain one in the handler's thread, and a coroutine on the process's event loop."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+import contextlib
+import os
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from asgiref.sync import async_to_sync, iscoroutinefunction
+from asgiref.sync import SyncToAsync, async_to_sync, iscoroutinefunction
 
 from .._messages import Delivery
+from .._runner import shared_loop
 from .._transport import TICK
 
 
@@ -23,4 +26,27 @@ def call(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], delivery: De
         running.cancel()
         return await running
 
-    return async_to_sync(until_cancelled)() if iscoroutinefunction(task.func) else task.call(*args, **kwargs)
+    if not iscoroutinefunction(task.func):
+        return task.call(*args, **kwargs)
+    with _under_a_lasting_loop():
+        return async_to_sync(until_cancelled)()
+
+
+@contextlib.contextmanager
+def _under_a_lasting_loop() -> Iterator[None]:
+    """Marks this thread as `sync_to_async` does under an ASGI server, unless it is such a thread already.
+
+    `async_to_sync` then uses that loop instead of a new one, and still runs the coroutine's queries in this thread.
+    """
+    thread = SyncToAsync.threadlocal
+    outer = getattr(thread, "main_event_loop", None)
+    if outer and outer.is_running():
+        yield
+        return
+    if not (loop := shared_loop()).is_running():
+        asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result()
+    thread.main_event_loop, thread.main_event_loop_pid = loop, os.getpid()
+    try:
+        yield
+    finally:
+        thread.main_event_loop = None

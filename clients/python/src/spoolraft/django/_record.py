@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import traceback
-from dataclasses import asdict, dataclass, field, fields
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from typing import Any
 
@@ -24,10 +24,10 @@ def now() -> str:
 
 @dataclass
 class Record:
-    id: str
-    task: str  # its dotted path
+    task: str  # its dotted path; with the arguments, it comes first because lists show only the start of a payload
     args: list[Any]
     kwargs: dict[str, Any]
+    id: str
     queue: str
     priority: int = 0  # Django's
     run_after: str | None = None
@@ -42,15 +42,22 @@ class Record:
 
     @classmethod
     def decode(cls, message: Delivery) -> Record:
+        return cls._of(message.data)
+
+    @classmethod
+    def parse(cls, text: str) -> Record:
+        return cls._of(json.loads(text))
+
+    @classmethod
+    def _of(cls, data: Any) -> Record:
         """Ignores unknown fields, which a later release may add while this one still runs."""
-        data = message.data
         try:
             return cls(**{f.name: data[f.name] for f in fields(cls) if f.name in data})
         except TypeError:
             raise Permanent("the message is not a Django task") from None
 
     def encode(self) -> str:
-        return json.dumps(asdict(self), separators=(",", ":"))
+        return json.dumps(vars(self), separators=(",", ":"))
 
     def begin_attempt(self, worker_id: str, retries: int) -> None:
         self.worker_ids += ["unknown"] * (retries - len(self.worker_ids))  # for attempts that left no record

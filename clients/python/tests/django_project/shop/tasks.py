@@ -1,5 +1,6 @@
 import asyncio
 import importlib
+import threading
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -9,6 +10,7 @@ from django.db import connection
 import spoolraft
 
 api = importlib.import_module(settings.TASK_API)
+loops: set[asyncio.AbstractEventLoop] = set()
 outage: list[Exception] = []  # each attempt at `fragile` raises one of these
 
 
@@ -52,3 +54,29 @@ def large() -> str:
 @api.task
 def not_json() -> object:
     return object()
+
+
+@api.task
+def circular() -> list[Any]:
+    value: list[Any] = []
+    value.append(value)
+    return value
+
+
+@api.task
+async def loop_and_thread() -> list[int]:
+    loops.add(asyncio.get_running_loop())
+    return [len(loops), await sync_to_async(threading.get_ident)()]
+
+
+@api.task
+async def pause() -> None:
+    await asyncio.sleep(0.3)  # a cancellation would arrive meanwhile
+
+
+@api.task
+def chain() -> str:
+    return double.enqueue(1).id
+
+
+former_echo = echo

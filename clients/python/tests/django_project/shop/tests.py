@@ -3,26 +3,31 @@
 import contextlib
 import copy
 import importlib
+import io
 import logging
 import os
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from signal import SIGTERM
 from typing import Any
 from unittest import mock
 
 from asgiref.sync import async_to_sync
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import transaction
+from django.db.migrations.loader import MigrationLoader
 from django.test import TestCase, TransactionTestCase, override_settings
 
 import spoolraft
-from spoolraft._transport import Request, Response
+from spoolraft._transport import Request, Response, Transport
 from spoolraft.testing import Attempt, Spool
 
 from . import tasks
@@ -50,7 +55,7 @@ def refreshed(result: Any) -> Any:
     return result
 
 
-class BackendTest(TransactionTestCase):
+class SpoolTest(TransactionTestCase):
     databases = frozenset({"default", "other"})
 
     def setUp(self) -> None:
@@ -65,6 +70,33 @@ class BackendTest(TransactionTestCase):
 
     def waiting(self) -> list[Any]:
         return [message.data["args"][0] for message in self.spool.sent("default")]
+
+    def fault(self, status: int, *, processed: bool = False) -> Callable[[], object]:
+        """Replaces the responses to sends, and returns the function that ends that."""
+        real = Transport._exchange
+
+        def exchange(transport: Transport, node: str, request: Request[Any], *rest: Any) -> Response:
+            if "/send" not in request.path:
+                return real(transport, node, request, *rest)
+            if processed:
+                real(transport, node, request, *rest)
+            return Response(status, {"Retry-After-Ms": "100"}, b'{"message":"No."}', False, 0)
+
+        patch = mock.patch.object(Transport, "_exchange", exchange)
+        patch.start()
+        self.addCleanup(patch.stop)
+        return patch.stop
+
+    @contextlib.contextmanager
+    def logged(self, level: str = "ERROR") -> Iterator[list[str]]:
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("spoolraft", level) as logs:
+            yield logs.output
+        logging.disable()
+
+    def work(self, *arguments: str) -> None:
+        with mock.patch("spoolraft._worker.POLL_WAIT", 1):
+            call_command("spoolraft_work", *arguments, stdout=io.StringIO(), stderr=io.StringIO())
 
     def redrive(self) -> None:
         until(lambda: self.spool.sent("tasks-dead"))
@@ -87,6 +119,8 @@ class BackendTest(TransactionTestCase):
                 process.kill()
         assert process.returncode == exit_status
 
+
+class BackendTest(SpoolTest):
     def test_a_task_goes_through_its_states(self) -> None:
         result = echo.enqueue(value=("ü\ud800", 1))  # no worker has created the queues
         assert isinstance(result, api.TaskResult)
@@ -297,6 +331,8 @@ class BackendTest(TransactionTestCase):
             (configured(RETRY=1), "'RETRY' is unknown"),
             (override_settings(TASKS={"default": {**settings.TASKS["default"], "RETRIES": 3}}), "Move it into OPTIONS"),
             (configured(RETRIES="3"), "RETRIES must be an int"),
+            (configured(OUTBOX="yes"), "OUTBOX must be True or False"),
+            (configured(MAX_PAYLOAD="1MiB"), "MAX_PAYLOAD must be a positive number"),
             (configured(KEEP_RESULTS=3600), "must be a positive timedelta"),
         ]:
             with mistake, self.assertRaisesRegex(CommandError, text):
@@ -307,6 +343,105 @@ class BackendTest(TransactionTestCase):
             assert backend.check() == []
             with transaction.atomic(), self.assertRaisesRegex(ImproperlyConfigured, "SPOOLER_API"):
                 echo.enqueue()
+
+
+class UnsentTest(SpoolTest):
+    def enqueue_again(self, lines: list[str]) -> None:
+        for line in lines:
+            backend.enqueue_again(line.partition("enqueue_again: ")[2])
+
+    def test_a_failed_send_logs_its_task_and_the_later_ones(self) -> None:
+        with self.logged() as lines, self.assertRaises(spoolraft.Refused), transaction.atomic():
+            echo.enqueue("sent")
+            transaction.on_commit(lambda: self.fault(507))
+            echo.enqueue("refused")
+            with transaction.atomic():
+                echo.enqueue("rolled back")
+                transaction.set_rollback(True)
+            echo.enqueue("later")
+        assert len(lines) == 2
+        mock.patch.stopall()
+        self.enqueue_again(2 * lines)
+        assert self.waiting() == ["sent", "refused", "later"]
+
+    @mock.patch("spoolraft.django._unsent.STALLED_AFTER", 0)
+    def test_tasks_are_logged_while_their_send_is_retried(self) -> None:
+        end_outage = self.fault(503)
+        with self.logged("WARNING") as lines, ThreadPoolExecutor() as threads, transaction.atomic():
+            echo.enqueue("first")
+            threads.submit(lambda: (until(lambda: lines), end_outage()))
+        assert lines[0].startswith("ERROR") and '["first"]' in lines[0]
+        assert "sent after all" in lines[1]
+
+    @mock.patch("spoolraft.django._unsent.STALLED_AFTER", 0)
+    def test_a_task_that_django_skips_after_another_callback_is_logged(self) -> None:
+        with self.logged() as lines:
+            with self.assertRaises(ZeroDivisionError), transaction.atomic():
+                transaction.on_commit(lambda: 1 / 0)
+                echo.enqueue("skipped")
+            until(lambda: lines)
+        self.enqueue_again(lines)
+        assert self.waiting() == ["skipped"]
+
+    def test_a_project_without_the_outbox_has_no_model_or_migration(self) -> None:
+        assert not list(apps.get_app_config("spoolraft").get_models())
+        assert "spoolraft" in MigrationLoader(None).unmigrated_apps
+        with self.assertRaisesRegex(CommandError, "no outbox"):
+            call_command("spoolraft_outbox")
+
+
+class WorkTest(SpoolTest):
+    def test_no_return_value_repeats_a_task(self) -> None:
+        for keep in None, timedelta(days=1):
+            for task in tasks.not_json, tasks.large, tasks.circular:
+                with configured(RETRIES=3, KEEP_RESULTS=keep):
+                    backend.create_queues()
+                    task.enqueue()
+                    assert [bool(attempt.error) for attempt in self.drain()] == [bool(keep)]
+
+    def test_coroutines_share_a_loop_and_query_in_their_handlers_thread(self) -> None:
+        results = [tasks.loop_and_thread.enqueue() for _ in range(2)]
+        self.drain()
+        assert [refreshed(result).return_value for result in results] == [[1, threading.get_ident()]] * 2
+
+    def test_max_tasks_counts_all_queues_and_cancels_nothing(self) -> None:
+        results = [tasks.pause.using(queue_name=queue).enqueue() for queue in ("default", "mail") * 4]
+        self.work("--max-tasks", "3", "--concurrency", "4", "--drain-timeout", "0")
+        assert sorted(refreshed(result).status for result in results) == ["READY"] * 5 + ["SUCCESSFUL"] * 3
+        assert not any(message.retries for queue in ("default", "mail") for message in self.spool.sent(queue))
+
+    def test_a_batch_runs_what_is_due_and_logs_each_dead_letter(self) -> None:
+        client = self.spool.client
+        backend.create_queues()
+        client.update_queue("default", maxRetries=0)
+        crashed = echo.enqueue()
+        client.receive("default", lease=1)
+        until(lambda: self.spool.sent("tasks-dead"))
+        tasks.outage.append(OSError("ü" * 300))
+        failed = tasks.fragile.enqueue()
+        client.send("default", {"id": "0" * 32, "task": "shop.tasks.old", "args": [], "kwargs": {}, "queue": "default"})
+        client.send("default", "text")
+        later = echo.using(run_after=datetime.now(timezone.utc) + timedelta(days=1)).enqueue()
+        chained = tasks.chain.enqueue()
+        with self.logged() as lines, self.assertLogs(settings.TASK_API):
+            self.work("--batch")
+        for name in crashed.id, failed.id, "(shop.tasks.old)", "not JSON":
+            assert sum(name in line for line in lines) == 1, (name, lines)
+        assert (refreshed(later).status, backend.get_result(refreshed(chained).return_value).return_value) == (
+            "READY",
+            2,
+        )
+        [letter] = (letter for letter in self.spool.sent("tasks-dead") if failed.id in letter.text)
+        assert letter.text.startswith('{"task":"shop.tasks.fragile"')
+        line = tasks.fragile.func.__code__.co_firstlineno + 3
+        self.assertRegex(letter.moved_from["reason"], rf"^OSError: ü+ \(at shop/tasks.py:{line}\)$")
+
+    def test_a_task_runs_under_its_former_name(self) -> None:
+        backend.create_queues()
+        record = {"id": "0" * 32, "task": "shop.tasks.former_echo", "args": [7], "kwargs": {}, "queue": "default"}
+        self.spool.client.send("default", record)
+        self.drain()
+        assert echo.get_result(record["id"]).return_value == 7
 
 
 class UncommittedTest(TestCase):

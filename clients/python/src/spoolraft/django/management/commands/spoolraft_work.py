@@ -9,11 +9,9 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError
 
 from ...._errors import Error
-from ...._worker import Worker, run_workers
 from ..._api import tasks
-from ..._backend import RESULTS, Backend
-
-REMOVALS_AT_A_TIME = 16
+from ..._backend import Backend
+from ..._work import Work
 
 
 class Command(BaseCommand):
@@ -28,6 +26,8 @@ class Command(BaseCommand):
         add(
             "--drain-timeout", type=float, default=30, help="The seconds that tasks get at shutdown. The default is 30."
         )
+        add("--max-tasks", type=int, help="Exit after running this many tasks. Each attempt counts.")
+        add("--batch", action="store_true", help="Exit once no task is due.")
 
     def handle(self, *args: Any, **options: Any) -> None:
         try:
@@ -38,13 +38,11 @@ class Command(BaseCommand):
             if unknown := set(queues) - backend.queues:
                 raise CommandError(f"The backend's QUEUES lacks {', '.join(sorted(unknown))}.")
             limits = {name: options[name] for name in ("concurrency", "timeout", "drain_timeout")}
-            workers = [Worker(backend.client, queue, backend.handle, **limits) for queue in queues]
-            if backend.supports_get_result:  # a result comes due when it is time to remove it
-                workers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
+            work = Work(backend, queues, limits, options.get("max_tasks"))
             self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()
-            run_workers(*workers)
+            work.run(batch=options.get("batch", False))
         except (Error, ImproperlyConfigured, ValueError) as e:
             raise CommandError(str(e)) from e

@@ -1,0 +1,172 @@
+"""The worker's side of the outbox: it sends the rows that their own processes could not."""
+
+from __future__ import annotations
+
+import logging
+import math
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Sequence
+
+from django.db import connections, reset_queries, transaction
+
+from ..._django import close_connections
+from ..._errors import BatchError
+from ..._log import describe, warn
+from ..._messages import Message, Sent
+from .._record import Record
+from .models import UnsentTask, outbox_databases, rows
+from .store import Outbox, is_outage, uncommitted_databases
+
+POLL_EVERY = 1.0
+BATCH = 100
+SEND_FOR = 5.0
+CLAIM_FOR = 15.0  # other relays skip a claimed row, which only saves work
+SHORTEST_DELAY, LONGEST_DELAY = 60.0, 3600.0  # before a refused row is tried again
+LONGEST_TRANSACTION = 24 * 3600.0
+UNCOMMITTED = "it has no committed row in the database"
+REPORT_EVERY = 60.0
+LATE_AFTER, STUCK_AFTER = 30.0, 600.0  # the ages at which the oldest row is a warning and an error
+
+
+class Relay:
+    """Sends one backend's rows from one database.
+
+    Each write names one row by its key, in the order of the keys. On MySQL, any other statement may wait for the
+    uncommitted rows of the application.
+    """
+
+    def __init__(self, outbox: Outbox, database: str) -> None:
+        self._busy_at = math.inf  # when it last had a row to try
+        self._outbox = outbox
+        self._database = database
+        self._rows = rows(database).filter(backend=outbox.backend)
+        self._reported_at = -math.inf
+
+    @property
+    def out_of_work(self) -> bool:
+        """Whether every row has been tried, and those that were sent have had time to reach a worker."""
+        return time.monotonic() > self._busy_at + POLL_EVERY
+
+    def run(self, stopped: threading.Event) -> None:
+        while not stopped.is_set():
+            sent = 0
+            try:
+                if self._rows.filter(error="").exists():
+                    self._busy_at = math.inf
+                else:
+                    self._busy_at = min(self._busy_at, time.monotonic())
+                if sent := self.send_due():
+                    self._busy_at = math.inf
+                self.report_oldest()
+            except Exception as e:
+                self._busy_at = min(self._busy_at, time.monotonic())
+                self._report_failure(e)
+                close_connections()
+            reset_queries()
+            if connections[self._database].settings_dict["OPTIONS"].get("pool"):
+                close_connections()  # the pool may have been sized for the tasks alone
+            if not sent:
+                stopped.wait(POLL_EVERY)
+        close_connections()
+
+    def send_due(self) -> int:
+        """Tries one batch of rows, and returns how many were sent."""
+        by_queue: defaultdict[str, dict[UnsentTask, Message]] = defaultdict(dict)
+        for row in self._claim():
+            try:
+                if uncommitted := uncommitted_databases(row):
+                    self._await_commit(row, uncommitted)
+                    continue
+                record = Record.parse(row.payload)
+                by_queue[record.queue][row] = self._outbox.message_of(record)
+            except Exception as e:
+                self._set_aside(row, e)
+        return sum(self._send(queue, messages) for queue, messages in by_queue.items())
+
+    def _claim(self) -> list[UnsentTask]:
+        now = time.time()
+        due = self._rows.filter(due_at__lte=now)
+        if not (keys := sorted(due.order_by("due_at").values_list("id", flat=True)[:BATCH])):
+            return []
+        with transaction.atomic(self._database):
+            claimed = [key for key in keys if due.filter(id=key).update(due_at=now + CLAIM_FOR)]
+        return sorted(self._rows.filter(id__in=claimed), key=lambda row: row.created_at)
+
+    def _send(self, queue: str, messages: dict[UnsentTask, Message]) -> int:
+        results: Sequence[object]
+        try:
+            results = self._outbox.client.send_batch(queue, messages.values(), timeout=SEND_FOR)
+        except BatchError as e:
+            results = e.results
+        sent = []
+        in_outage = False
+        for (row, message), result in zip(messages.items(), results, strict=True):
+            if isinstance(result, Sent):
+                sent.append(row)
+            elif not in_outage:
+                try:  # another row may have failed the whole request
+                    self._outbox.send(queue, message, SEND_FOR)
+                    sent.append(row)
+                except Exception as e:
+                    if in_outage := is_outage(e):
+                        self._postpone(row, CLAIM_FOR, describe(e))
+                    else:
+                        self._set_aside(row, e)
+        self._delete(sent)
+        return len(sent)
+
+    def _delete(self, done: Sequence[UnsentTask]) -> None:
+        keys: defaultdict[str, list[str]] = defaultdict(list)
+        for row in done:
+            for database in self._database, *row.other_databases:
+                keys[database].append(row.id)
+        for database in keys:
+            with transaction.atomic(database):
+                for key in sorted(keys[database]):
+                    rows(database).filter(id=key).delete()
+
+    def _postpone(self, row: UnsentTask, delay: float, error: str) -> None:
+        storable = error.encode("unicode_escape").decode()  # in any character set
+        self._rows.filter(id=row.id).update(due_at=time.time() + delay, error=storable)
+
+    def _set_aside(self, row: UnsentTask, error: BaseException) -> None:
+        """Keeps a refused row, because an operator can lift a quota or a limit."""
+        delay = min(max(row.age, SHORTEST_DELAY), LONGEST_DELAY)
+        text = "task %s (%s): it cannot be sent, and stays in the outbox; fix the cause, or see spoolraft_outbox: %s"
+        warn(text, row.id, row.task, describe(error), level=logging.ERROR)
+        self._postpone(row, delay, describe(error))
+
+    def _await_commit(self, row: UnsentTask, databases: Sequence[str]) -> None:
+        """A transaction that is still open looks like one that was rolled back, so only time can tell."""
+        cause = f"{UNCOMMITTED} {databases[0]}"
+        if not row.error:
+            warn("task %s (%s): it is not sent, because %s", row.id, row.task, cause)
+        if row.age < LONGEST_TRANSACTION:
+            self._postpone(row, min(max(row.age, POLL_EVERY), LONGEST_DELAY), cause)
+            return
+        text = "task %s: it is removed from the outbox, because %s; to send it, pass this to enqueue_again: %s"
+        warn(text, row.id, cause, row.payload)
+        self._delete([row])
+
+    def report_oldest(self) -> None:
+        if time.monotonic() < self._reported_at + REPORT_EVERY:
+            return
+        oldest = self._rows.exclude(error__startswith=UNCOMMITTED).defer("payload").order_by("created_at").first()
+        if oldest and oldest.age >= LATE_AFTER:
+            level = logging.ERROR if oldest.age >= STUCK_AFTER else logging.WARNING
+            self._report(f"unsent tasks: {self._rows.count()}; the oldest is {oldest}", level)
+
+    def _report_failure(self, error: BaseException) -> None:
+        if time.monotonic() >= self._reported_at + REPORT_EVERY:
+            advice = "if the table is missing, run migrate there, or exclude the database with a router"
+            self._report(f"its tasks wait until it works again; {advice}: {describe(error)}", logging.ERROR)
+
+    def _report(self, text: str, level: int) -> None:
+        self._reported_at = time.monotonic()
+        warn("outbox of database %s: %s", self._database, text, level=level)
+
+
+def relays_of(outbox: Outbox) -> list[Relay]:
+    return [Relay(outbox, database) for database in outbox_databases()]

@@ -1,0 +1,84 @@
+"""What spoolraft_work runs: a worker for each queue, the outbox's relays, and the log of dead letters."""
+
+from __future__ import annotations
+
+import functools
+import math
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from .._errors import Permanent
+from .._log import describe
+from .._messages import Delivery
+from .._threads import start_thread
+from .._worker import Worker, run_workers
+from ._backend import RESULTS, Backend
+from ._dead_letters import DeadLetterLog
+from ._reason import with_place
+
+if TYPE_CHECKING:
+    from ._outbox.relay import Relay
+
+REMOVALS_AT_A_TIME = 16
+IDLE_CHECK_EVERY = 0.25
+FINISH_WITHIN = 2.0  # for the background threads, whose work the next worker can repeat
+
+
+class Work:
+    def __init__(
+        self, backend: Backend, queues: Sequence[str], limits: Mapping[str, Any], max_tasks: int | None
+    ) -> None:
+        if max_tasks is not None and max_tasks < 1:
+            raise ValueError("--max-tasks must be at least 1")
+        self._backend = backend
+        self._queues = queues
+        self._tasks_left = max_tasks or math.inf
+        self._lock = threading.Lock()
+        self._task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
+        self._workers = [*self._task_workers]
+        if backend.supports_get_result:  # a result comes due when it is time to remove it
+            self._workers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
+        self._relays: list[Relay] = []
+        if outbox := backend._outbox:
+            from ._outbox.relay import relays_of
+
+            self._relays = relays_of(outbox)
+
+    def run(self, *, batch: bool) -> None:
+        loops = [DeadLetterLog(self._backend.client, self._queues).run, *(relay.run for relay in self._relays)]
+        if batch:
+            loops.append(self._retire_when_idle)
+        stopped = threading.Event()
+        threads = [start_thread("tasks", functools.partial(loop, stopped)) for loop in loops]
+        try:
+            run_workers(*self._workers)
+        finally:
+            stopped.set()
+            end = time.monotonic() + FINISH_WITHIN
+            for thread in threads:
+                thread.join(end - time.monotonic())
+
+    def _handle(self, delivery: Delivery) -> None:
+        with self._lock:
+            self._tasks_left = left = self._tasks_left - 1
+        if left <= 0:
+            self._retire()
+        if left < 0:  # it arrived together with the last task
+            self._backend.client.release(delivery)
+            return
+        try:
+            self._backend.handle(delivery)
+        except Permanent as e:
+            cause = e.__cause__ or e
+            raise Permanent(with_place(describe(e), cause)) from cause
+
+    def _retire_when_idle(self, stopped: threading.Event) -> None:
+        while not stopped.wait(IDLE_CHECK_EVERY):
+            if all(r.out_of_work for r in self._relays) and all(w._out_of_work for w in self._task_workers):
+                self._retire()
+
+    def _retire(self) -> None:
+        for worker in self._workers:
+            worker._shutdown.retire()

@@ -1,0 +1,52 @@
+"""The command that shows and changes the unsent tasks of the outbox."""
+
+from __future__ import annotations
+
+import time
+from argparse import ArgumentParser
+from typing import Any
+
+from django.apps import apps
+from django.core.management.base import BaseCommand, CommandError
+from django.db import DatabaseError
+
+SHOWN = 10
+
+
+class Command(BaseCommand):
+    help = "Shows the oldest unsent tasks in the outbox of each database."
+
+    def add_arguments(self, parser: ArgumentParser) -> None:
+        add = parser.add_mutually_exclusive_group().add_argument
+        add("--retry", action="store_true", help="Make the workers try the refused tasks again now.")
+        add("--discard", metavar="ID", help="Remove a task, and print the JSON that enqueue_again accepts.")
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        if not apps.get_app_config("spoolraft").models_module:
+            raise CommandError("There is no outbox, because no backend in TASKS has the option OUTBOX.")
+        from ..._outbox.models import outbox_databases, rows
+
+        failures, discarded = [], False
+        for database in outbox_databases():
+            try:
+                if options["discard"] is not None:
+                    for row in rows(database).filter(id=options["discard"]):
+                        if not discarded:
+                            self.stdout.write(row.payload)
+                        row.delete()
+                        discarded = True
+                    continue
+                if options["retry"]:
+                    rows(database).exclude(error="").update(due_at=time.time(), error="")
+                self._show(database, rows(database))
+            except DatabaseError as e:
+                failures.append(f"The outbox of the database {database} cannot be used: {e}")
+        if options["discard"] is not None and not discarded:
+            failures.append(f"The task {options['discard']} was not found. It may have been sent.")
+        if failures:
+            raise CommandError("\n".join(failures))
+
+    def _show(self, database: str, unsent: Any) -> None:
+        self.stdout.write(f"Unsent tasks in the database {database}: {unsent.count()}")
+        for row in unsent.defer("payload").order_by("created_at")[:SHOWN]:
+            self.stdout.write(f"  backend {row.backend}, {row}")

@@ -145,19 +145,21 @@ fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
   long_test . ./test/fanout -publishes 20000 -kills 10 "$@" ;;
 applications) ## 10,000 orders through an outbox and an inbox, 100,000 coalescing edits and 1,000 Django tasks, with faults
   long_test . ./test/applications -parallel 1 "$@" ;;
-django) ## The task backend on Django 6, with Django's own task API and with the backport
-  export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft DJANGO_SETTINGS_MODULE=settings
-  go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY"
+django) ## The task backend on Django 6, with Django's own task API and with the backport, on three databases
+  export TEST_TIER=nightly
   python=$(need python3.12) venv=$PWD/out/django
   [ -n "$python" ] || exit 0
   "$python" -m venv --clear "$venv"
-  cd clients/python/tests/django_project
+  cd clients/python
+  "$venv/bin/pip" install -q --disable-pip-version-check -r requirements-dev.txt
   for version in 6.0.11 6.1.4; do
-    "$venv/bin/pip" install -q --disable-pip-version-check ../.. "Django==$version" django-tasks==0.12.0
-    "$venv/bin/python" -B -m django test shop.tests "$@"
-    BACKPORT=1 "$venv/bin/python" -B -m django test shop.tests "$@"
+    "$venv/bin/pip" install -q --disable-pip-version-check "Django==$version"
+    "$venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/test_django.py "$@"
+    BACKPORT=1 "$venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/test_django.py "$@"
   done
   ;;
+django-outage) ## 5,000 web requests with Django's outbox, through kills and two minutes without a cluster
+  tools/suites.sh python -s -o faulthandler_timeout=0 tests/outage.py "$@" ;;
 kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail
   long_test . ./cmd/spoolraft -timeout 0 -run '^TestKafka$' -soak "${SOAK:-5m}" "$@" ;;
 kubernetes) ## The chart and its page, on a real API server

@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 # Chromium drops its requests when a network interface appears.
 all=(quick slow race "compose,clients,deploy,python,sqs,typescript,compare,docs")
 nightly=(vulncheck platforms simulate planted-fsm planted fuzz crashpoints faults faults-delayed race-slow releases upgrades runbooks
-  schedules webhooks sqs-clients workers npm-git limits generated overload fanout applications django kafka kubernetes restore soak)
+  schedules webhooks sqs-clients workers npm-git limits generated overload fanout applications django django-outage kafka kubernetes restore soak)
 
 stages=()
 while [ $# -gt 0 ] && [ "$1" != -- ]; do

@@ -16,6 +16,7 @@ var (
 	HAProxy        = Tool{Name: "haproxy", Debian: "haproxy", elsewhere: []string{"/usr/sbin/haproxy"}}
 	Java           = Tool{Name: "java", Debian: "default-jre-headless", check: succeeds("-version")}
 	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
+	MariaDB        = Tool{Name: "mariadbd", Debian: "mariadb-server-core", elsewhere: []string{"/usr/sbin/mariadbd"}}
 	Maven          = Tool{Name: "mvn", Debian: "maven"}
 	Nginx          = Tool{Name: "nginx", Debian: "nginx", elsewhere: []string{"/usr/sbin/nginx"}}
 	Node           = Tool{Name: "node", Debian: "nodejs"}
@@ -65,7 +66,7 @@ var (
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
-	HAProxy, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
+	HAProxy, MariaDB, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
 // output runs a program and returns its standard output.

@@ -6,9 +6,11 @@ import contextlib
 import itertools
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -18,6 +20,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import psycopg
 import pytest
 import urllib3
 
@@ -192,6 +195,42 @@ def spool(cluster: list[str]) -> Spool:
 @pytest.fixture(params=["cluster", "released_cluster"])
 def any_spool(request: pytest.FixtureRequest) -> Spool:
     return Spool(request.getfixturevalue(request.param), f"spool-{next(_spools)}", request.param != "cluster")
+
+
+def need(tool: str) -> str:
+    """Returns the path of an outside tool, or skips the test."""
+    command = ["go", "run", "./internal/testtool/need", tool]
+    program = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+    return program or pytest.skip(f"{tool} is missing")
+
+
+@pytest.fixture(scope="session")
+def postgres() -> Iterator[str]:
+    """Returns the directory of the server's socket. The server opens no port."""
+    program = need("postgres")
+    with tempfile.TemporaryDirectory() as work:  # another user could not enter pytest's directories
+        user = "nobody" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
+        if user:
+            shutil.chown(work, user)
+        initdb = [Path(program).with_name("initdb"), "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8"]
+        subprocess.run([*initdb, "--no-locale", "--no-sync"], cwd=work, user=user, check=True)
+        command = [program, "-D", "data", "-k", work, "-p", "5432", "-h", "", "-F"]
+        ready = [Path(program).with_name("pg_isready"), "-q", "-h", work, "-p", "5432", "-U", "postgres"]
+        with subprocess.Popen(command, cwd=work, user=user) as server:
+            try:
+                until(lambda: subprocess.run(ready).returncode == 0 or server.poll() is not None)
+                yield work
+            finally:
+                server.send_signal(signal.SIGQUIT)
+
+
+@pytest.fixture
+def db(postgres: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[psycopg.Connection]:
+    for name, value in {"PGHOST": postgres, "PGPORT": "5432", "PGUSER": "postgres", "PGDATABASE": "postgres"}.items():
+        monkeypatch.setenv(name, value)
+    with psycopg.connect(autocommit=True) as connection:
+        connection.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
+        yield connection
 
 
 Reply = tuple[int, dict[str, str], bytes | None]  # Without a body, the reply has no Content-Length either.

@@ -3,53 +3,15 @@
 import contextlib
 import multiprocessing
 import os
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
-from collections.abc import Iterator
-from pathlib import Path
 from types import FrameType
 
 import psycopg
 import pytest
-from conftest import ROOT, Spool, recipe, until
+from conftest import Spool, recipe, until
 
 from spoolraft import Message
-
-
-@pytest.fixture(scope="module")
-def postgres() -> Iterator[str]:
-    """Returns the directory of the server's socket. The server opens no port."""
-    need = ["go", "run", "./internal/testtool/need", "postgres"]
-    program = subprocess.run(need, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
-    if not program:
-        pytest.skip("PostgreSQL is missing")
-    with tempfile.TemporaryDirectory() as work:  # another user could not enter pytest's directories
-        user = "nobody" if os.geteuid() == 0 else None  # PostgreSQL does not run as root
-        if user:
-            shutil.chown(work, user)
-        initdb = [Path(program).with_name("initdb"), "-D", "data", "-U", "postgres", "-A", "trust", "-E", "UTF8"]
-        subprocess.run([*initdb, "--no-locale", "--no-sync"], cwd=work, user=user, check=True)
-        command = [program, "-D", "data", "-k", work, "-p", "5432", "-h", "", "-F"]
-        ready = [Path(program).with_name("pg_isready"), "-q", "-h", work, "-p", "5432", "-U", "postgres"]
-        with subprocess.Popen(command, cwd=work, user=user) as server:
-            try:
-                until(lambda: subprocess.run(ready).returncode == 0 or server.poll() is not None)
-                yield work
-            finally:
-                server.send_signal(signal.SIGQUIT)
-
-
-@pytest.fixture
-def db(postgres: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[psycopg.Connection]:
-    for name, value in {"PGHOST": postgres, "PGPORT": "5432", "PGUSER": "postgres", "PGDATABASE": "postgres"}.items():
-        monkeypatch.setenv(name, value)
-    with psycopg.connect(autocommit=True) as connection:
-        connection.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
-        yield connection
-
 
 DJANGO = """
 import sys

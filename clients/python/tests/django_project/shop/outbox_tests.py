@@ -1,0 +1,182 @@
+"""The outbox against a real server. These tests need outbox_settings."""
+
+import contextlib
+import io
+import itertools
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+from unittest import mock
+
+from asgiref.sync import async_to_sync
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management import CommandError, call_command
+from django.db import connection, connections, transaction
+from django.test import override_settings
+
+import spoolraft
+from spoolraft.django._backend import GROUP_BYTES
+from spoolraft.django._outbox import store
+from spoolraft.django._outbox.models import rows
+from spoolraft.django._outbox.relay import Relay
+
+from .tasks import echo
+from .tests import SpoolTest, backend, configured, refreshed
+
+DATABASES = ("default", "other")
+
+
+def crash_after_commit() -> Any:
+    return mock.patch.object(type(connections["default"]), "on_commit")
+
+
+def unsent() -> int:
+    return sum(rows(database).count() for database in DATABASES)
+
+
+def relay() -> None:
+    for database in DATABASES:
+        rows(database).update(due_at=0)
+        Relay(backend._outbox, database).send_due()
+
+
+def relay_in_thread(*_: object) -> int:
+    try:
+        return sum(iter(Relay(backend._outbox, "default").send_due, 0))
+    finally:
+        connections.close_all()
+
+
+def command(*arguments: str) -> str:
+    call_command(*arguments, stdout=(output := io.StringIO()))
+    return output.getvalue()
+
+
+class OnlyOther:
+    def allow_migrate(self, database: str, app_label: str, **hints: Any) -> bool:
+        return database == "other"
+
+
+@mock.patch.multiple(store, ATTEMPT_FOR=60, HEAD_START=0)
+class OutboxTest(SpoolTest):
+    def setUp(self) -> None:
+        super().setUp()
+        store._rests.clear()
+
+    def test_the_migration_matches_the_model(self) -> None:
+        assert "[X] 0001_initial" in command("showmigrations", "spoolraft")
+        command("makemigrations", "--check", "--dry-run")
+
+    def test_a_task_is_sent_at_its_commit(self) -> None:
+        echo.enqueue("ü\0\ud800😀")  # no worker has created the queues
+        with transaction.atomic():
+            async_to_sync(echo.aenqueue)("committed")
+            assert (unsent(), len(self.waiting())) == (1, 1)
+        assert (unsent(), self.waiting()) == (0, ["ü\0\ud800😀", "committed"])
+
+    def test_a_task_is_stored_only_if_all_its_transactions_commit(self) -> None:
+        blocks, committed = list(itertools.product(DATABASES, [False, True])), []
+        nestings = [nesting for depth in range(3) for nesting in itertools.product(blocks, repeat=depth)]
+        for crash, nesting in itertools.product([False, True], nestings):
+            with contextlib.ExitStack() as stack:
+                if crash:
+                    stack.enter_context(crash_after_commit())
+                for database, rollback in nesting:
+                    stack.enter_context(transaction.atomic(database))
+                    stack.callback(transaction.set_rollback, rollback, database)
+                echo.enqueue(name := repr((crash, nesting)))
+            if not any(rollback for _, rollback in nesting):
+                committed.append(name)
+        relay()
+        assert unsent() == 6  # of the eight that only one database committed, two were removed by their process
+        for database in DATABASES:
+            rows(database).update(created_at=0)
+        with self.logged("WARNING") as lines:
+            relay()
+        assert (unsent(), len(lines), sorted(self.waiting())) == (0, 6, sorted(committed))
+
+    @mock.patch("spoolraft.django._outbox.relay.SEND_FOR", 0.1)
+    def test_an_outage_costs_one_attempt_and_loses_nothing(self) -> None:
+        self.fault(503)
+        store._rests[backend.client].length = 3600
+        with self.logged("WARNING") as lines:
+            results = [echo.enqueue(number) for number in range(3)]
+        relay()
+        assert (len(lines), unsent(), refreshed(results[0]).status) == (1, 3, "READY")
+        rows("default").filter(id=results[1].id).update(created_at=time.time() - 3600)
+        with self.logged() as lines:
+            Relay(backend._outbox, "default").report_oldest()
+        assert f"unsent tasks: 3; the oldest is task {results[1].id} (shop.tasks.echo)" in lines[0]
+
+    def test_an_unconfirmed_task_is_stored_once(self) -> None:
+        backend.create_queues()
+        end_outage = self.fault(500, processed=True)
+        echo.enqueue("once")
+        end_outage()
+        assert (unsent(), self.waiting()) == (1, ["once"])
+        relay()
+        assert (unsent(), self.waiting()) == (0, ["once"])
+
+    def test_relays_share_a_backlog(self) -> None:
+        backend.create_queues()
+        with crash_after_commit(), transaction.atomic():
+            for number in range(250):
+                echo.enqueue(number)
+        with ThreadPoolExecutor(3) as threads:
+            assert sum(threads.map(relay_in_thread, range(3))) == 250
+        assert (unsent(), self.spool.client.get_queue("default")["stats"]["addedTotal"]) == (0, 250)
+
+    def test_an_open_transaction_does_not_hold_up_a_relay(self) -> None:
+        if connection.vendor == "sqlite":
+            self.skipTest("SQLite has one writer at a time")
+        with crash_after_commit(), transaction.atomic():
+            for number in range(5):
+                echo.enqueue(number)
+        with transaction.atomic(), ThreadPoolExecutor() as threads:
+            echo.enqueue("open")
+            assert threads.submit(relay_in_thread).result() == 5
+
+    def test_oversized_arguments_are_refused_before_the_commit(self) -> None:
+        with transaction.atomic():
+            empty = rows("default").get(id=echo.enqueue("").id)
+            largest = "x" * ((1 << 20) - len(empty.payload) - GROUP_BYTES)
+            echo.enqueue(largest)
+            with self.assertRaisesRegex(spoolraft.Refused, "MAX_PAYLOAD"):
+                echo.enqueue(largest + "x")
+        assert (unsent(), len(self.waiting())) == (0, 2)
+
+    @configured(MAX_PAYLOAD=2 << 20)
+    def test_rows_that_cannot_be_sent_hold_up_no_other(self) -> None:
+        backend.create_queues()
+        self.spool.client.update_queue("mail", dedupWindowSeconds=0)
+        with crash_after_commit(), transaction.atomic():
+            bad = [echo.enqueue("x" * (1 << 20)), echo.enqueue(), echo.using(queue_name="mail").enqueue()]
+            echo.enqueue("good")
+        rows("default").filter(id=bad[1].id).update(payload="damaged")
+        with self.logged() as lines:
+            relay()
+        assert (len(lines), self.waiting()) == (3, ["good"])
+        assert all(result.id in "".join(lines) and result.id in command("spoolraft_outbox") for result in bad)
+
+        assert command("spoolraft_outbox", "--discard", bad[1].id) == "damaged\n"
+        with self.assertRaisesRegex(CommandError, "not found"):
+            command("spoolraft_outbox", "--discard", bad[1].id)
+        self.spool.client.update_queue("mail", dedupWindowSeconds=60)
+        assert Relay(backend._outbox, "default").send_due() == 0
+        command("spoolraft_outbox", "--retry")
+        assert Relay(backend._outbox, "default").send_due() == 1
+
+    @override_settings(DATABASE_ROUTERS=[OnlyOther()])
+    def test_a_transaction_needs_the_table(self) -> None:
+        with self.assertNumQueries(0):
+            echo.enqueue("without a transaction")
+        with transaction.atomic(), self.assertRaisesRegex(ImproperlyConfigured, "has no outbox"):
+            echo.enqueue()
+
+    def test_the_worker_sends_the_rows_of_every_database(self) -> None:
+        results = []
+        for database in DATABASES:
+            with crash_after_commit(), transaction.atomic(database):
+                results.append(echo.enqueue(database))
+        self.work("--batch")
+        assert tuple(refreshed(result).return_value for result in results) == DATABASES

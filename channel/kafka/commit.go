@@ -108,12 +108,15 @@ func (s *session) commitFor(ctx context.Context, log *partitionLog) (commit, err
 // ignoredFor reports whether another spoolraft cluster processed the records up to the commit, so that the
 // cluster with this mark does not have the resulting messages.
 func (c commit) ignoredFor(m *mark) bool {
-	return c.by == otherCluster && m != nil || m.restored() && c.by != thisCluster && c.Offset > m.position().Offset
+	foreign := c.by == otherCluster && m != nil
+	afterBackup := m.restored() && c.by != thisCluster && c.Offset > m.position().Offset
+	return foreign || afterBackup
 }
 
 // unverifiedFor reports whether the commit lies beyond a mark, and neither says which spoolraft cluster wrote it.
 func (c commit) unverifiedFor(m *mark) bool {
-	return c.by == someCluster && m.position() != nowhere && m.owner() == 0 && c.Offset > m.position().Offset
+	beyondMark := m.position() != nowhere && c.Offset > m.position().Offset
+	return beyondMark && c.by == someCluster && m.owner() == 0
 }
 
 // fetchCommits returns a group's commits. A group that does not exist has none.
@@ -163,7 +166,8 @@ func (s *session) commit(ctx context.Context, selected func(*partition) bool) er
 		}
 		if tags[at] = plainTag; !plain {
 			t := s.tag(s.cluster, s.topicIDs[at.topic])
-			t.open = p.atLeastOnce && (!p.leaving || p.run != nil || p.interrupted)
+			releasedCleanly := p.leaving && p.run == nil && !p.interrupted
+			t.open = p.atLeastOnce && !releasedCleanly
 			tags[at] = t.String()
 		}
 		sent[p], offsets[at.topic][at.partition] = p.position, p.position

@@ -52,7 +52,9 @@ func (i *ingress) countLeftovers(m metadata) {
 	deleted := map[place]leftover{}
 	i.status.mu.Lock()
 	maps.DeleteFunc(i.status.leftovers, func(id partitionID, l leftover) bool {
-		if t := m.topics[id.topic]; missing(t.Err) || t.Err == nil && t.ID != id.topicID && id.topicID != noTopicID {
+		t := m.topics[id.topic]
+		recreated := t.Err == nil && t.ID != id.topicID && id.topicID != noTopicID
+		if missing(t.Err) || recreated {
 			deleted[id.place] = l
 			return true
 		}

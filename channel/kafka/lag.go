@@ -176,12 +176,15 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 				continue
 			}
 			committed := i.commitOf(commits, m.cluster, at, topic.ID)
-			if committed.by == otherCluster && readers[at] != "" && !own {
+			readElsewhere := readers[at] != "" && !own
+			if committed.by == otherCluster && readElsewhere {
 				l.foreign[at] = readers[at]
 			}
 			// Kafka begins a member's ID with its client's ID.
 			namedLikeOurs := strings.HasPrefix(readers[at], clientID(channel.Intake{Channel: i.in.Channel}))
-			if strange := committed.by == otherCluster || committed.otherChannel || committed.by == outsider && !namedLikeOurs; strange && readers[at] != "" && !own {
+			otherProgram := committed.by == outsider && !namedLikeOurs
+			strange := committed.by == otherCluster || committed.otherChannel || otherProgram
+			if strange && readElsewhere {
 				l.strangers[at] = stranger{member: readers[at], offset: committed.Offset}
 			}
 			records := max(0, end.Offset-max(start.Offset, committed.Offset))
@@ -189,7 +192,8 @@ func (i *ingress) measure(ctx context.Context, m metadata) (l lag, failure error
 			if own {
 				l.own += records
 			}
-			if readers[at] == "" && i.lastCheck.done || own && !s.noteEnd(partitionID{at, topic.ID}, end.Offset) {
+			unassigned := readers[at] == "" && i.lastCheck.done
+			if unassigned || own && !s.noteEnd(partitionID{at, topic.ID}, end.Offset) {
 				l.unread++
 			}
 		}

@@ -122,7 +122,8 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 		// none. In that case, only the committed offset can reveal the truncation.
 		to, err := s.keepInHistory(ctx, log, c.position)
 		markIsBetter := marked.Offset > c.Offset || marked.Offset == c.Offset && c.Epoch == noEpoch
-		if err != nil || c.by == outsider || to != c.position || !markIsBetter {
+		resetOrTruncated := c.by == outsider || to != c.position
+		if err != nil || resetOrTruncated || !markIsBetter {
 			return to, err
 		}
 	}

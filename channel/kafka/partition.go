@@ -197,7 +197,9 @@ func together(batch []*kgo.Record) []*kgo.Record {
 	bytes := 0
 	for n, record := range batch {
 		bytes += len(record.Value)
-		if n == maxTogether || n > 0 && (bytes > maxBytesTogether || record.Attrs.IsControl() || record.LeaderEpoch != batch[0].LeaderEpoch) {
+		entryIsFull := n == maxTogether || bytes > maxBytesTogether
+		standsApart := record.Attrs.IsControl() || record.LeaderEpoch != batch[0].LeaderEpoch
+		if n > 0 && (entryIsFull || standsApart) {
 			return batch[:n]
 		}
 	}

@@ -57,11 +57,12 @@ func (i *ingress) Replay(ctx context.Context) channel.Replayed {
 	defer context.AfterFunc(i.working, cancel)()
 	r := &replay{ingress: i, group: i.config.Group + replaySuffix, marks: map[place]*mark{}, refused: map[string]error{}}
 	err := r.run(ctx)
+	wasAdvancing := r.advanced && (pollEnded(err) || errors.Is(err, errStillWaiting))
 	switch {
 	case err == nil:
 	case i.working.Err() != nil:
 		err = errors.New("the channel was changed, or this node is stopping")
-	case ctx.Err() != nil && (throttled(err) || r.advanced && (pollEnded(err) || errors.Is(err, errStillWaiting))): // The caller continues with another replay.
+	case ctx.Err() != nil && (throttled(err) || wasAdvancing): // The caller continues with another replay.
 		err = nil
 	case err == ctx.Err():
 		err = fmt.Errorf("no dead letter arrived in time; check the brokers, and the members of the consumer group %s", r.group)

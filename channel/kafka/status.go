@@ -42,7 +42,8 @@ func (i *ingress) waitingPartitions() (n int) {
 	defer s.mu.Unlock()
 	for _, p := range s.partitions {
 		unfetchable := p.failedFetches.Load() > 0 || paused
-		if p.waiting.Load() || p.unlocated.Load() || unfetchable && p.position.Offset < p.end {
+		awaitsFetch := unfetchable && p.position.Offset < p.end
+		if p.waiting.Load() || p.unlocated.Load() || awaitsFetch {
 			n++
 		}
 	}

@@ -86,7 +86,8 @@ func start(config *channel.KafkaIngress, in channel.Intake, m *memory, t timers)
 		return nil, err
 	}
 	i.client, i.admin = client, kadm.NewClient(client)
-	i.codecs = client.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // Only a client can make a decompressor with a limit.
+	limited := client.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // Only a client can make a decompressor with a limit.
+	i.codecs = anyWindow{limited, uint64(m.maxBatch)}
 	i.working, i.stop = context.WithCancel(context.Background())
 	i.tasks.Go(i.run)
 	i.tasks.Go(i.watch)

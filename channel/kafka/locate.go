@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,7 +45,7 @@ func (s *session) locate(r *run) {
 // store that position. It is safe to interrupt at any point, because the next attempt reaches the same
 // decision, on this node or another.
 func (s *session) tryLocate(ctx context.Context, p *partition) error {
-	log, err := s.logOf(ctx, p.at)
+	log, err := s.logOf(ctx, p.at, metadataPause)
 	if err != nil {
 		return err
 	}
@@ -135,9 +136,9 @@ func (s *session) choose(ctx context.Context, log *partitionLog, c commit, m *ma
 
 // logOf returns a client that queries a partition's leader about the partition's log. It fails with
 // [errRecreated] if the topic was recreated, or the Kafka cluster was replaced, since the session began to
-// read.
-func (s *session) logOf(ctx context.Context, at place) (*partitionLog, error) {
-	m, err := s.describe(ctx, at.topic)
+// read. It accepts metadata up to the given age.
+func (s *session) logOf(ctx context.Context, at place, age time.Duration) (*partitionLog, error) {
+	m, err := s.describeWithin(ctx, age, at.topic)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,13 +21,18 @@ type metadata struct {
 // describe returns metadata that is at most [metadataPause] old, with a separate error for each topic. It
 // does not use package kadm, whose request fails as a whole if one topic is forbidden.
 func (i *ingress) describe(ctx context.Context, topics ...string) (metadata, error) {
+	return i.describeWithin(ctx, metadataPause, topics...)
+}
+
+// describeWithin is like describe, for metadata of at most the given age.
+func (i *ingress) describeWithin(ctx context.Context, age time.Duration, topics ...string) (metadata, error) {
 	request := kmsg.NewPtrMetadataRequest()
 	m := metadata{topics: kadm.TopicDetails{}}
 	for _, name := range topics {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		m.topics[name] = kadm.TopicDetail{Topic: name, Err: errors.New("the broker's response omits the topic")}
 	}
-	response, err := i.client.RequestCachedMetadata(ctx, request, 0)
+	response, err := i.client.RequestCachedMetadata(ctx, request, age)
 	if err != nil {
 		return metadata{}, err
 	}

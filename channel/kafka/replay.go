@@ -148,7 +148,7 @@ func (r *replay) join() (err error) {
 	r.mu.Lock() // block [replay.assigned] until r.member is set
 	defer r.mu.Unlock()
 	r.member, err = kgo.NewClient(append(r.groupOptions(r.group, r.metadata.available()),
-		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(minFetchBytes), kgo.MaxDecompressBatchBytes(int(r.memory.maxBatch)), kgo.KeepControlRecords(),
+		kgo.FetchMaxWait(fetchWait), kgo.FetchMaxBytes(minFetchBytes), kgo.WithDecompressor(r.codecs), kgo.KeepControlRecords(),
 		kgo.AdjustFetchOffsetsFn(r.assigned), kgo.ConsumeResetOffset(kgo.NoResetOffset()))...)
 	return err
 }

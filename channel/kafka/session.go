@@ -24,7 +24,7 @@ const (
 	grace = 30 * time.Second
 	// metadataAge is how long it can take to notice new partitions.
 	metadataAge = time.Minute
-	// metadataPause is the shortest time between two requests for metadata.
+	// metadataPause is the shortest time between two routine requests for metadata.
 	metadataPause = time.Second
 	leaveTimeout  = 5 * time.Second
 	// reportEvery is how often a fetch error that persists is logged.
@@ -44,6 +44,7 @@ type session struct {
 	end        context.CancelFunc
 	background sync.WaitGroup
 	committing turns
+	describing turns // lets partitions that fail together share one request for metadata
 
 	mu         sync.Mutex
 	partitions map[place]*partition // the partitions that are assigned to this node
@@ -81,7 +82,7 @@ func (i *ingress) memberOptions() []kgo.Opt {
 
 func (i *ingress) join(m metadata) (*session, error) {
 	s := &session{
-		ingress: i, cluster: m.cluster, committing: newTurns(1),
+		ingress: i, cluster: m.cluster, committing: newTurns(1), describing: newTurns(1),
 		partitions: map[place]*partition{}, topicIDs: map[string]kadm.TopicID{}, dropped: map[place]bool{},
 		fetchers: map[int32]*fetcher{}, reported: map[string]time.Time{},
 	}

@@ -57,6 +57,8 @@ type Intake struct {
 	Rules     func() fsm.Version
 	// Quorum returns nil if this node can reach a leader that has a quorum. It is optional.
 	Quorum func(ctx context.Context) error
+	// Unconsumed returns how many messages await their consumers in the queues that the channel fills. It is optional.
+	Unconsumed func(ctx context.Context) (int64, error)
 	// HTTPWith returns a client like the one in the HTTP field, but with the given TLS settings. It is
 	// required if [KafkaOAuth.CA] is set.
 	HTTPWith func(config *tls.Config) *http.Client

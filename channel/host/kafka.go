@@ -18,6 +18,7 @@ func (h *Host) withCluster(in channel.Intake, ch *channel.Channel) channel.Intak
 		_, err := node.Read(ctx, fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: in.Channel})
 		return err
 	}
+	in.Unconsumed = func(ctx context.Context) (int64, error) { return h.unconsumed(ctx, in.Channel) }
 	in.HTTPWith = func(config *tls.Config) *http.Client {
 		client := stepClient(&h.config)
 		client.Transport.(*stepTransport).TLSClientConfig = config

@@ -104,7 +104,7 @@ func (i *ingress) expand(at place, offset int64, part kmsg.FetchResponseTopicPar
 		return expansion{err: fmt.Errorf("the batch at offset %d cannot be decoded: %w", offset, decoded.Err)}
 	}
 	return expansion{
-		held: held{decoded.Records, max(length+m.expanded, sizeOf(decoded.Records...))}, next: next,
+		held: held{records: decoded.Records, bytes: max(length+m.expanded, sizeOf(decoded.Records...))}, next: next,
 		fetchBytes: max(m.fetched*want/max(m.fetched+m.expanded, 1), headers[0].size*5/4),
 	}
 }

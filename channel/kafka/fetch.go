@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -18,8 +17,6 @@ const (
 	// maxPartitionBytes limits one partition's share of a fetch.
 	maxPartitionBytes = 1 << 20
 )
-
-var errNoHeadroom = errors.New("the records stay in Kafka, and reading resumes by itself; consume or purge messages, or raise --memory")
 
 // fetcher fetches the partitions that one broker leads, and starts their runs. The Kafka client's own
 // consumer cannot do that, because it expands each response in full before its caller can refuse it.
@@ -55,30 +52,17 @@ func (f *fetcher) keepFetching() {
 			case <-f.ready:
 			case <-f.active.Done():
 			}
-		case f.paused():
+		case f.mustYield(f.active, f.unread):
 			if f.pauses.Allow(reportEvery) {
 				f.warn(errNoHeadroom, "this node is short of memory, so it has paused reading from Kafka")
 			}
-			sleep.For(f.active, headroomPause)
+			sleep.For(f.active, yieldPause)
 		case f.crowdsOut(asks[0]):
 			sleep.For(f.active, backlogWait)
 		default:
 			f.fetch(asks)
 		}
 	}
-}
-
-// paused reports whether the channel must wait for memory.
-func (s *session) paused() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var unstored int64
-	for _, p := range s.partitions {
-		if p.log != nil && !p.atLeastOnce { // Only an exactly-once channel stores records in bulk.
-			unstored += max(p.end-p.position.Offset, 0)
-		}
-	}
-	return s.memory.exhausted(unstored)
 }
 
 // asks returns the broker's partitions that have no run, starting with the one that was served longest ago.
@@ -112,16 +96,16 @@ func (f *fetcher) fetch(asks []*ask) {
 	}
 	f.maxBytes, f.wait = max(min(4*size, responses.size()/8), minFetchBytes), min(2*f.wait, fetchWait)
 	for _, a := range asks {
-		if f.crowdsOut(a) {
+		hasBatches := a.err == nil && len(a.answer.RecordBatches) > 0
+		if f.crowdsOut(a) || hasBatches && f.mustYield(f.active, f.unread) {
 			return
 		}
 		e := expansion{next: a.offset, err: a.err}
 		expand := func() int64 {
-			e = f.expand(a.log.at, a.offset, a.answer, f.wanted(a))
-			f.holding.Add(e.bytes)
+			e = f.expandShare(a)
 			return e.bytes
 		}
-		if hasBatches := a.err == nil && len(a.answer.RecordBatches) > 0; hasBatches && !f.memory.records.admit(f.active, expand) {
+		if hasBatches && !f.memory.records.admit(f.active, expand) {
 			return
 		}
 		if e.next > a.offset && e.next < a.answer.LastStableOffset {
@@ -133,18 +117,30 @@ func (f *fetcher) fetch(asks []*ask) {
 	}
 }
 
-// crowdsOut reports whether expanding a partition could leave other channels waiting for this one's steps.
-// A step keeps its record, even if that exceeds the partition's allowance.
+// crowdsOut reports whether the channel's steps must release records before it expands more. A step keeps its
+// record, even if that exceeds the partition's allowance. Once the steps of all channels have filled their part
+// of the pool, each channel is still entitled to a small share, so that none waits for another's steps.
 func (f *fetcher) crowdsOut(a *ask) bool {
-	return !a.once && f.holding.Load() > f.memory.records.size()/4*3
+	size := f.memory.records.size()
+	crowded := f.memory.records.slow.Load() > slowPart(size)
+	hasItsShare := f.holding.Load() > size/4/max(f.memory.channels.Load(), 1)
+	return !a.once && crowded && hasItsShare
 }
 
-// wanted returns how many bytes of a partition to expand.
-func (f *fetcher) wanted(a *ask) int64 {
+// expandShare expands as much of a partition's answer as the partition may hold.
+func (f *fetcher) expandShare(a *ask) expansion {
 	if a.once {
-		return f.memory.runBytes()
+		return f.expand(a.log.at, a.offset, a.answer, f.memory.runBytes())
 	}
-	return min(f.memory.runBytes(), f.memory.allowance(0))
+	if f.crowdsOut(a) { // Another fetcher of the channel was admitted first.
+		return expansion{next: a.offset}
+	}
+	allowance := f.memory.allowance(0)
+	e := f.expand(a.log.at, a.offset, a.answer, min(f.memory.runBytes(), allowance))
+	e.held = e.within(allowance, 1)
+	e.slow = true
+	f.holdSlowly(e.bytes)
+	return e
 }
 
 // dispatch applies the result of a fetch to its partition. It reports whether a run has taken over the records.

@@ -18,16 +18,16 @@ var (
 type held struct {
 	records []*kgo.Record
 	bytes   int64
+	slow    bool // the records go through steps one at a time
 }
 
-// shrink drops the records beyond the partition's allowance, but keeps at least the given number. Dropped
-// records are fetched again. The others are copied, because a record keeps its whole batch in memory.
-func (h *held) shrink(i *ingress, least int) {
-	allowance := i.memory.allowance(h.bytes)
+// within returns the leading records that fit an allowance, but at least the given number. If some do not fit,
+// it returns copies, because a record keeps its whole batch in memory.
+func (h held) within(allowance int64, least int) held {
 	if h.bytes <= allowance {
-		return
+		return h
 	}
-	var kept held
+	kept := held{slow: h.slow}
 	for n, record := range h.records {
 		size := sizeOf(record)
 		if n >= least && kept.bytes+size > allowance {
@@ -35,15 +35,29 @@ func (h *held) shrink(i *ingress, least int) {
 		}
 		kept.records, kept.bytes = append(kept.records, detach(record)), kept.bytes+size
 	}
-	i.holding.Add(kept.bytes - h.bytes)
+	return kept
+}
+
+// shrink drops the records beyond the partition's allowance, but keeps at least the given number. Dropped
+// records are fetched again.
+func (h *held) shrink(i *ingress, least int) {
+	h.replace(i, h.within(i.memory.allowance(h.bytes), least))
+}
+
+func (h *held) drop(i *ingress) { h.replace(i, held{}) }
+
+func (h *held) replace(i *ingress, kept held) {
+	if h.slow {
+		i.holdSlowly(kept.bytes - h.bytes)
+	}
 	i.memory.records.resize(h.bytes, kept.bytes)
 	*h = kept
 }
 
-func (h *held) drop(i *ingress) {
-	i.holding.Add(-h.bytes)
-	i.memory.records.give(h.bytes)
-	*h = held{}
+// holdSlowly changes the number of bytes that the channel's steps hold.
+func (i *ingress) holdSlowly(bytes int64) {
+	i.holding.Add(bytes)
+	i.memory.records.slow.Add(bytes)
 }
 
 // sizeOf returns the memory that records need if they share none.

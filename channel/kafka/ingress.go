@@ -28,9 +28,10 @@ type ingress struct {
 	updates *updates
 
 	memory  *memory      // shared with the node's other channels
-	holding atomic.Int64 // the channel's part of what is charged in [memory.records]
+	holding atomic.Int64 // the channel's part of [pool.slow]
 	codecs  kgo.Decompressor
 	pauses  throttle.Log // limits the reports of a lack of memory
+	queues  queueCount
 
 	passed        atomic.Uint64 // see [channel.KafkaStatus.PassedRecords]
 	lacksTopicIDs atomic.Bool
@@ -89,6 +90,8 @@ func start(config *channel.KafkaIngress, in channel.Intake, m *memory, t timers)
 	limited := client.OptValue(kgo.WithDecompressor).(kgo.Decompressor) // Only a client can make a decompressor with a limit.
 	i.codecs = anyWindow{limited, uint64(m.maxBatch)}
 	i.working, i.stop = context.WithCancel(context.Background())
+	m.channels.Add(1)
+	context.AfterFunc(i.working, func() { m.channels.Add(-1) })
 	i.tasks.Go(i.run)
 	i.tasks.Go(i.watch)
 	return i, nil
@@ -167,6 +170,9 @@ func withDefaults(in channel.Intake) channel.Intake {
 	}
 	if in.Quorum == nil {
 		in.Quorum = func(context.Context) error { return nil }
+	}
+	if in.Unconsumed == nil {
+		in.Unconsumed = func(context.Context) (int64, error) { return 0, nil }
 	}
 	return in
 }

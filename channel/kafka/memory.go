@@ -38,6 +38,7 @@ type memory struct {
 
 	maxBatch   int64        // the most that one batch may expand to
 	partitions atomic.Int64 // the partitions that are assigned to the node
+	channels   atomic.Int64 // the running ingresses
 }
 
 func newMemory(b Budget) *memory {
@@ -59,16 +60,6 @@ func newMemory(b Budget) *memory {
 	}
 }
 
-// storedBytes is about the most memory that a stored message needs, with its deduplication key.
-const storedBytes = 256
-
-// exhausted reports whether the node has no memory to spare for a channel that has the given number of
-// records left to store. Without headroom, only a backlog waits, because storing it would fill the cluster.
-func (m *memory) exhausted(unstored int64) bool {
-	isBacklog := unstored > m.budget.Share(100, math.MaxInt64)/storedBytes
-	return m.budget.Critical() || isBacklog && m.budget.Headroom() <= 0
-}
-
 // runBytes returns how many bytes of one partition to expand at a time.
 func (m *memory) runBytes() int64 { return min(m.records.size()/8, 4<<20) }
 
@@ -85,9 +76,14 @@ func (m *memory) allowance(held int64) int64 {
 type pool struct {
 	size  func() int64
 	used  atomic.Int64
+	slow  atomic.Int64 // the part of used that steps hold, for as long as they take
 	turn  turns
 	freed chan struct{}
 }
+
+// slowPart returns how much of a pool steps can occupy. What they hold beyond that keeps nobody else waiting,
+// and [fetcher.crowdsOut] bounds it.
+func slowPart(size int64) int64 { return size / 4 * 3 }
 
 func newPool(size func() int64) *pool {
 	return &pool{size: size, turn: newTurns(1), freed: make(chan struct{}, 1)}
@@ -101,7 +97,7 @@ func (p *pool) admit(ctx context.Context, allocate func() int64) bool {
 	}
 	defer p.turn.give()
 	for size := p.size(); size > 0 && ctx.Err() == nil; size = p.size() {
-		if p.used.Load() < size {
+		if excused := max(p.slow.Load()-slowPart(size), 0); p.used.Load()-excused < size {
 			p.used.Add(allocate())
 			return true
 		}

@@ -176,28 +176,57 @@ func TestIngestPausesWhileMemoryIsCriticalAndResumesWithoutHeadroom(t *testing.T
 	q.awaitStored("a")
 }
 
-func TestWithoutHeadroomOnlyABacklogForAQueueWaits(t *testing.T) {
+func TestWithoutHeadroomABacklogWaitsOnlyForItsConsumers(t *testing.T) {
+	t.Parallel()
 	const batches, each = 5, 200
-	budget := &smallBudget{}
-	budget.usedUp.Store(true)
-	q := newQueue(newWorld(t, 1)).adopt()
-	service := newTopic(t, 1, q.config.Brokers)
-	for _, w := range []*world{q.world, service} {
-		w.memory = newMemory(budget)
-		batch := w.batcher(kgo.ZstdCompression())
-		for range batches {
-			batch(0, each, 1)
+	for name, steps := range map[string]bool{"exactly once": false, "at least once": true} {
+		for _, relief := range []string{"headroom", "consumers"} {
+			t.Run(name+"/"+relief, func(t *testing.T) {
+				q, budget := newQueue(newWorld(t, 1)).adopt(), &smallBudget{}
+				budget.usedUp.Store(true)
+				q.memory, q.steps = newMemory(budget), steps
+				batch := q.batcher(kgo.ZstdCompression())
+				for range batches {
+					batch(0, each, 1)
+				}
+				var consuming atomic.Bool
+				i := q.consume(func(in *channel.Intake) {
+					in.Unconsumed = func(context.Context) (int64, error) {
+						if consuming.Load() {
+							return 0, nil
+						}
+						return int64(len(q.stored())), nil
+					}
+				})
+				await.Until(q, "a report of the pause", func() bool { return strings.Contains(i.Status().LastError, "short of memory") })
+				if n := len(q.stored()); n > each {
+					t.Errorf("%d records are stored without headroom", n)
+				}
+				if relief == "headroom" {
+					budget.usedUp.Store(false)
+				} else {
+					consuming.Store(true)
+				}
+				await.Until(q, "all records", func() bool { return len(q.stored()) == batches*each })
+			})
 		}
 	}
-	i := q.consume()
-	service.consume(func(context.Context, *channel.Delivery) ([]byte, error) { return nil, nil })
-	service.awaitAllCommitted()
-	await.Until(q, "a report of the pause", func() bool { return strings.Contains(i.Status().LastError, "short of memory") })
-	if n := len(q.stored()); n > each {
-		t.Errorf("%d records are stored without headroom", n)
+}
+
+func TestAReplayWaitsForMemory(t *testing.T) {
+	w, budget, m := newWorld(t, 1), &smallBudget{}, &mendable{}
+	w.memory = newMemory(budget)
+	m.mend([]string{"value of a"}, &channel.Refusal{Status: 400, Kind: channel.KindBadKey})
+	i, clock := w.consume(m.deliver)
+	w.produce(0, "a")
+	w.awaitCommitted(0, 1)
+	m.mend(nil, nil)
+	budget.critical.Store(true)
+	clock.onWait(func(int) { budget.critical.Store(false) })
+	m.replays(t, i, "1 0 0 0 false")
+	if budget.critical.Load() {
+		t.Error("the letter was delivered while memory was critical")
 	}
-	budget.usedUp.Store(false)
-	await.Until(q, "all records", func() bool { return len(q.stored()) == batches*each })
 }
 
 func TestAnOversizedBatchIsReportedAndKept(t *testing.T) {
@@ -242,4 +271,40 @@ func TestAnAbortedTransactionLargerThanThePoolIsPassed(t *testing.T) {
 	q.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
 	q.consume()
 	q.awaitStored("committed")
+}
+
+func TestSeveralChannelsWithHangingStepsLeaveMemoryForOthers(t *testing.T) {
+	t.Parallel()
+	const slowChannels, partitions = 3, 4
+	for _, recordBytes := range []int{100_000, 600_000} { // The larger record alone exceeds the pool.
+		t.Run(fmt.Sprint(recordBytes), func(t *testing.T) {
+			t.Parallel()
+			brokers, shared := newFake(t).ListenAddrs(), newMemory(&smallBudget{})
+			for range slowChannels {
+				w := newTopic(t, partitions, brokers)
+				w.memory = shared
+				batch := w.batcher(kgo.ZstdCompression())
+				for p := range int32(partitions) {
+					batch(p, 1, recordBytes)
+				}
+				var begun atomic.Bool
+				w.consume(func(ctx context.Context, _ *channel.Delivery) ([]byte, error) {
+					begun.Store(true)
+					<-ctx.Done()
+					return nil, ctx.Err()
+				})
+				await.Until(w, "a delivery", begun.Load)
+			}
+			for _, steps := range []bool{false, true} {
+				other := newQueue(newTopic(t, 1, brokers)).adopt()
+				other.memory, other.steps = shared, steps
+				other.produce(0, "a")
+				other.consume()
+				other.awaitStored("a")
+			}
+			if used := shared.records.used.Load(); used > shared.records.size()+int64(slowChannels*recordBytes) {
+				t.Errorf("the channels hold %d bytes, which exceeds the pool by more than a record each", used)
+			}
+		})
+	}
 }

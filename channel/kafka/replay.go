@@ -108,6 +108,9 @@ func (r *replay) run(ctx context.Context) error {
 	}
 	defer r.member.CloseAllowingRebalance()
 	for r.left > 0 {
+		if err := r.awaitMemory(ctx); err != nil {
+			return err
+		}
 		passed, err := r.next(ctx)
 		if passed {
 			r.left--
@@ -118,6 +121,17 @@ func (r *replay) run(ctx context.Context) error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// awaitMemory waits for as long as a backlog of the remaining letters would.
+func (r *replay) awaitMemory(ctx context.Context) error {
+	left := func() int64 { return r.left }
+	for wait := newBackoff(r.timers.delivery); r.mustYield(ctx, left); {
+		if !wait.pause(ctx, yieldPause) {
+			return fmt.Errorf("this node is short of memory for the next dead letter: %w; consume or purge messages, and replay again", errStillWaiting)
 		}
 	}
 	return nil

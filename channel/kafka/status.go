@@ -37,7 +37,7 @@ func (i *ingress) waitingPartitions() (n int) {
 	if s == nil {
 		return 0
 	}
-	paused := s.paused()
+	paused := s.memory.exhausted(s.unread, s.queues.unconsumed.Load)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.partitions {

@@ -170,14 +170,15 @@ func (r *replay) join() (err error) {
 // countLeft sets r.left to the number of dead-lettered records that remain to be replayed: those between
 // the replay group's committed offsets and the end offsets in r.ends.
 func (r *replay) countLeft(ctx context.Context) error {
+	// Locating a partition corrects its commit, so only commits that are read afterwards count as checked.
+	r.mu.Lock()
+	refused, located := maps.Clone(r.refused), maps.Clone(r.marks)
+	r.mu.Unlock()
 	commits, err := r.fetchCommits(ctx, r.group)
 	if err != nil {
 		return fmt.Errorf("cannot read the offsets of the consumer group %s: %w", r.group, err)
 	}
 	starts := r.metadata.list(ctx, r.admin.ListStartOffsets)
-	r.mu.Lock()
-	refused, located := maps.Clone(r.refused), maps.Clone(r.marks)
-	r.mu.Unlock()
 	var left int64
 	for at, end := range r.ends {
 		if refused[at.topic] != nil {

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -64,16 +63,9 @@ func TestOnlyTheContentOfAZstdFrameCountsTowardTheLimit(t *testing.T) {
 	q.memory = newMemory(&smallBudget{})
 	codecs, limit := q.consume().codecs, int(q.memory.maxBatch)
 	for _, size := range []int{100, limit, limit + 1} {
-		var frame bytes.Buffer
-		content := bytes.Repeat([]byte("record "), size)[:size]
-		encoder, err := zstd.NewWriter(&frame, zstd.WithWindowSize(1<<17))
-		q.must(err)
-		_, err = encoder.Write(content)
-		q.must(errors.Join(err, encoder.Flush(), encoder.Close()))
 		for windowLog := byte(17); windowLog <= 31; windowLog++ {
-			frame.Bytes()[zstdWindowAt] = (windowLog - 10) << 3
-			got, err := codecs.Decompress(frame.Bytes(), kgo.CodecZstd)
-			right := bytes.Equal(got, content)
+			got, err := codecs.Decompress(zstdZeros(size, windowLog), kgo.CodecZstd)
+			right := bytes.Equal(got, make([]byte, size))
 			if size > limit {
 				right = errors.Is(err, kgo.ErrMaxDecompress)
 			}
@@ -82,4 +74,18 @@ func TestOnlyTheContentOfAZstdFrameCountsTowardTheLimit(t *testing.T) {
 			}
 		}
 	}
+}
+
+// zstdZeros returns a frame of zeros that declares a window, but not its size.
+func zstdZeros(size int, windowLog byte) []byte {
+	const blockBytes, lastBlock, repeatedByte = 1 << 16, 1, 2
+	frame := append([]byte(zstdMagic), 0, (windowLog-10)<<3)
+	for ; size > 0; size -= blockBytes {
+		header := min(size, blockBytes)<<3 | repeatedByte
+		if size <= blockBytes {
+			header |= lastBlock
+		}
+		frame = append(frame, byte(header), byte(header>>8), byte(header>>16), 0)
+	}
+	return frame
 }

@@ -3,12 +3,16 @@ package kafka
 import (
 	"bytes"
 
-	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// zstdWindowAt is the position of the byte that describes a zstd frame's window.
-const zstdWindowAt = 5
+// These describe the header of a zstd frame.
+const (
+	zstdMagic         = "\x28\xb5\x2f\xfd"
+	zstdFlagsAt       = 4
+	zstdWindowAt      = 5
+	zstdSingleSegment = 1 << 5 // the flag of a frame that declares no window
+)
 
 // anyWindow makes a decompressor with a limit accept zstd frames that declare a larger window. The highest
 // compression level declares 128 MiB for the smallest batch, which cannot refer back beyond its own start.
@@ -30,9 +34,10 @@ func (d anyWindow) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 
 // windowOf returns the size of the window that a zstd frame declares, or 0 if it declares none.
 func windowOf(frame []byte) uint64 {
-	var header zstd.Header
-	if header.Decode(frame) != nil {
+	isFrame := len(frame) > zstdWindowAt && bytes.HasPrefix(frame, []byte(zstdMagic))
+	if !isFrame || frame[zstdFlagsAt]&zstdSingleSegment != 0 {
 		return 0
 	}
-	return header.WindowSize
+	base, eighths := uint64(1024)<<(frame[zstdWindowAt]>>3), uint64(frame[zstdWindowAt]&7)
+	return base + base/8*eighths
 }

@@ -14,14 +14,13 @@ from .._log import describe
 from .._messages import Delivery
 from .._threads import start_thread
 from .._worker import Worker, run_workers
-from ._backend import RESULTS, Backend
+from ._backend import Backend
 from ._dead_letters import DeadLetterLog
 from ._reason import with_place
 
 if TYPE_CHECKING:
     from ._outbox.relay import Relay
 
-REMOVALS_AT_A_TIME = 16
 IDLE_CHECK_EVERY = 0.25
 FINISH_WITHIN = 2.0  # for the background threads, whose work the next worker can repeat
 
@@ -38,15 +37,15 @@ class Work:
         self._lock = threading.Lock()
         self._task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
         self._workers = [*self._task_workers]
-        if backend.supports_get_result:  # a result comes due when it is time to remove it
-            self._workers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
         self._relays: list[Relay] = []
         if outbox := backend._outbox:
             from ._outbox.relay import relays_of
 
             self._relays = relays_of(outbox)
 
-    def run(self, *, batch: bool) -> None:
+    def run(self, *others: Worker, batch: bool) -> None:
+        """The other workers run as long as those of the tasks."""
+        self._workers += others
         loops = [DeadLetterLog(self._backend.client, self._queues).run, *(relay.run for relay in self._relays)]
         if batch:
             loops.append(self._retire_when_idle)

@@ -9,9 +9,12 @@ from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError
 
 from ...._errors import Error
+from ...._worker import Worker
 from ..._api import tasks
-from ..._backend import Backend
+from ..._backend import RESULTS, Backend
 from ..._work import Work
+
+REMOVALS_AT_A_TIME = 16
 
 
 class Command(BaseCommand):
@@ -39,10 +42,13 @@ class Command(BaseCommand):
                 raise CommandError(f"The backend's QUEUES lacks {', '.join(sorted(unknown))}.")
             limits = {name: options[name] for name in ("concurrency", "timeout", "drain_timeout")}
             work = Work(backend, queues, limits, options.get("max_tasks"))
+            removers = []
+            if backend.supports_get_result:  # a result comes due when it is time to remove it
+                removers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
             self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
             self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
             self.stdout.flush()
-            work.run(batch=options.get("batch", False))
+            work.run(*removers, batch=options.get("batch", False))
         except (Error, ImproperlyConfigured, ValueError) as e:
             raise CommandError(str(e)) from e

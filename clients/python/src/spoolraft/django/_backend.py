@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 DEAD_LETTERS = "tasks-dead"
 RESULTS = "tasks-results"
 
-OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD")
+OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD", "SHARED_LOOP")
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_:-]{1,128}")
 TASK_ID = re.compile(r"[0-9a-f]{32}")
 CRASH_RETRIES = 10  # for the attempts that end without an exception
@@ -65,6 +65,7 @@ class Backend(BaseTaskBackend):
         self._keep_results: timedelta = self.options.get("KEEP_RESULTS") or timedelta(0)
         self._uses_outbox: bool = self.options.get("OUTBOX", False)
         self._max_payload: int = self.options.get("MAX_PAYLOAD", MAX_PAYLOAD)
+        self._shares_loop: bool = self.options.get("SHARED_LOOP", False)
         self.supports_get_result = bool(self._keep_results)
 
     def check(self, **kwargs: Any) -> list[Any]:
@@ -86,8 +87,9 @@ class Backend(BaseTaskBackend):
             yield f"RETRIES must be an int of at least 0, but is {self._retries!r}."
         if not isinstance(self._keep_results, timedelta) or self._keep_results < timedelta(0):
             yield f"KEEP_RESULTS must be a positive timedelta, but is {self._keep_results!r}."
-        if type(self._uses_outbox) is not bool:
-            yield f"OUTBOX must be True or False, but is {self._uses_outbox!r}."
+        for name, value in ("OUTBOX", self._uses_outbox), ("SHARED_LOOP", self._shares_loop):
+            if type(value) is not bool:
+                yield f"{name} must be True or False, but is {value!r}."
         if self._uses_outbox and not apps.is_installed("spoolraft.django"):
             yield "OUTBOX needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
         if type(self._max_payload) is not int or self._max_payload < 1:
@@ -236,7 +238,7 @@ class Backend(BaseTaskBackend):
     def _call(self, result: Any, delivery: Delivery) -> Any:
         signals.task_started.send(type(self), task_result=result)
         context = [base.TaskContext(task_result=result)] if result.task.takes_context else []
-        value = call(result.task, [*context, *result.args], result.kwargs, delivery)
+        value = call(result.task, [*context, *result.args], result.kwargs, delivery, shares_loop=self._shares_loop)
         if inspect.iscoroutine(value) or inspect.isgenerator(value) or inspect.isasyncgen(value):
             raise Permanent(f"the task returned an object of type {type(value).__name__}, whose work was never done")
         return value

@@ -1,4 +1,4 @@
-"""Calls a task's function: a plain one in the handler's thread, and a coroutine on the process's event loop."""
+"""Calls a task's function: a plain one in the handler's thread, and a coroutine on its own or a shared event loop."""
 
 import asyncio
 import contextlib
@@ -8,12 +8,15 @@ from typing import Any
 
 from asgiref.sync import SyncToAsync, async_to_sync, iscoroutinefunction
 
+from .._log import describe, warn
 from .._messages import Delivery
 from .._runner import shared_loop
 from .._transport import TICK
 
+FOREIGN_LOOP_ERRORS = ("Event loop is closed", "a different event loop", "a different loop")  # asyncio's texts
 
-def call(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], delivery: Delivery) -> Any:
+
+def call(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], delivery: Delivery, *, shares_loop: bool) -> Any:
     """Works like Django's Task.call, but cancels a coroutine when the worker cancels the delivery.
 
     Otherwise it would run beside the task's next attempt, and its thread would keep the process from exiting.
@@ -28,8 +31,18 @@ def call(task: Any, args: Sequence[Any], kwargs: Mapping[str, Any], delivery: De
 
     if not iscoroutinefunction(task.func):
         return task.call(*args, **kwargs)
-    with _under_a_lasting_loop():
+    with _under_a_lasting_loop() if shares_loop else _explaining_loop_errors(task):
         return async_to_sync(until_cancelled)()
+
+
+@contextlib.contextmanager
+def _explaining_loop_errors(task: Any) -> Iterator[None]:
+    try:
+        yield
+    except RuntimeError as e:
+        if any(text in describe(e) for text in FOREIGN_LOOP_ERRORS):
+            warn("task %s: each run has its own event loop; to share a client, set SHARED_LOOP", task.module_path)
+        raise
 
 
 @contextlib.contextmanager

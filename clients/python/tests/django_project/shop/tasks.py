@@ -11,6 +11,7 @@ import spoolraft
 
 api = importlib.import_module(settings.TASK_API)
 loops: set[asyncio.AbstractEventLoop] = set()
+meeting = threading.Barrier(2, timeout=30)
 outage: list[Exception] = []  # each attempt at `fragile` raises one of these
 
 
@@ -67,6 +68,18 @@ def circular() -> list[Any]:
 async def loop_and_thread() -> list[int]:
     loops.add(asyncio.get_running_loop())
     return [len(loops), await sync_to_async(threading.get_ident)()]
+
+
+@api.task
+async def meet(blocks_loop: bool) -> int:
+    return meeting.wait() if blocks_loop else await sync_to_async(meeting.wait)()
+
+
+@api.task
+async def use_earlier_loops() -> None:
+    loops.add(asyncio.get_running_loop())
+    for loop in loops:
+        loop.call_soon(int)
 
 
 @api.task

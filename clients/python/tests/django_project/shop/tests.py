@@ -332,6 +332,7 @@ class BackendTest(SpoolTest):
             (override_settings(TASKS={"default": {**settings.TASKS["default"], "RETRIES": 3}}), "Move it into OPTIONS"),
             (configured(RETRIES="3"), "RETRIES must be an int"),
             (configured(OUTBOX="yes"), "OUTBOX must be True or False"),
+            (configured(SHARED_LOOP=1), "SHARED_LOOP must be True or False"),
             (configured(MAX_PAYLOAD="1MiB"), "MAX_PAYLOAD must be a positive number"),
             (configured(KEEP_RESULTS=3600), "must be a positive timedelta"),
         ]:
@@ -399,7 +400,24 @@ class WorkTest(SpoolTest):
                     task.enqueue()
                     assert [bool(attempt.error) for attempt in self.drain()] == [bool(keep)]
 
+    def test_coroutines_run_concurrently(self) -> None:
+        for options, blocks_loop in ({}, True), ({}, False), ({"SHARED_LOOP": True}, False):
+            with configured(**options):
+                results = [tasks.meet.enqueue(blocks_loop) for _ in range(2)]
+                self.work("--max-tasks", "2", "--concurrency", "2")
+                assert {refreshed(result).return_value for result in results} == {0, 1}
+
+    def test_a_client_of_an_earlier_loop_is_explained(self) -> None:
+        self.addCleanup(tasks.loops.clear)
+        for _ in range(2):
+            tasks.use_earlier_loops.enqueue()
+        with self.logged("WARNING") as lines, self.assertLogs(settings.TASK_API):
+            self.drain()
+        assert "SHARED_LOOP" in lines[0]
+
+    @configured(SHARED_LOOP=True)
     def test_coroutines_share_a_loop_and_query_in_their_handlers_thread(self) -> None:
+        self.addCleanup(tasks.loops.clear)
         results = [tasks.loop_and_thread.enqueue() for _ in range(2)]
         self.drain()
         assert [refreshed(result).return_value for result in results] == [[1, threading.get_ident()]] * 2

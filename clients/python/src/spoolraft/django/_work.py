@@ -6,7 +6,7 @@ import functools
 import math
 import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Permanent
@@ -43,7 +43,7 @@ class Work:
 
             self._relays = relays_of(outbox)
 
-    def run(self, *others: Worker, batch: bool) -> None:
+    def run(self, *others: Worker, batch: bool, on_ready: Callable[[], None]) -> None:
         """The other workers run as long as those of the tasks."""
         self._workers += others
         loops = [DeadLetterLog(self._backend.client, self._queues).run, *(relay.run for relay in self._relays)]
@@ -52,6 +52,7 @@ class Work:
         stopped = threading.Event()
         threads = [start_thread("tasks", functools.partial(loop, stopped)) for loop in loops]
         try:
+            on_ready()
             run_workers(*self._workers)
         finally:
             stopped.set()

@@ -47,8 +47,10 @@ class Command(BaseCommand):
                 removers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
             self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
-            self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
-            self.stdout.flush()
-            work.run(*removers, batch=options.get("batch", False))
+            work.run(*removers, batch=options.get("batch", False), on_ready=lambda: self._announce(queues))
         except (Error, ImproperlyConfigured, ValueError) as e:
             raise CommandError(str(e)) from e
+
+    def _announce(self, queues: list[str]) -> None:
+        self.stdout.write(f"Running the tasks of: {', '.join(queues)}")
+        self.stdout.flush()

@@ -3,6 +3,7 @@
 import contextlib
 import io
 import itertools
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -11,7 +12,7 @@ from unittest import mock
 from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
-from django.db import connection, connections, transaction
+from django.db import DatabaseError, connection, connections, transaction
 from django.test import override_settings
 
 import spoolraft
@@ -89,11 +90,41 @@ class OutboxTest(SpoolTest):
                 committed.append(name)
         relay()
         assert unsent() == 6  # of the eight that only one database committed, two were removed by their process
-        for database in DATABASES:
-            rows(database).update(created_at=0)
-        with self.logged("WARNING") as lines:
-            relay()
-        assert (unsent(), len(lines), sorted(self.waiting())) == (0, 6, sorted(committed))
+        for created_at, left in (time.time() - 3600, 6), (0, 0):
+            for database in DATABASES:
+                rows(database).update(created_at=created_at, error="")
+            with self.logged() as lines:
+                relay()
+                assert not lines  # another relay might have been about to delete them
+                relay()
+                relay()
+            assert (unsent(), len(lines), sorted(self.waiting())) == (left, 6, sorted(committed))
+        backend.enqueue_again(lines[0].partition("enqueue_again: ")[2])
+        assert len(self.waiting()) == len(committed) + 1
+
+    def test_the_row_decides_if_django_misses_a_rollback(self) -> None:
+        with transaction.atomic():
+            echo.enqueue("kept")
+            savepoint = connection.savepoint()
+            echo.enqueue("rolled back")
+            transaction.savepoint_rollback(savepoint)
+        if connection.vendor == "postgresql":  # after an error, its COMMIT silently rolls back
+            with transaction.atomic(), contextlib.suppress(DatabaseError), connection.cursor() as cursor:
+                echo.enqueue("aborted")
+                cursor.execute("SELECT 1 / 0")
+        assert (unsent(), self.waiting()) == (0, ["kept"])
+
+    @mock.patch("spoolraft.django._outbox.relay.BATCH", 2)
+    def test_a_relay_does_not_pause_between_batches_of_refused_rows(self) -> None:
+        with crash_after_commit(), transaction.atomic():
+            for _ in range(4):
+                echo.enqueue()
+            rows("default").update(payload="damaged", due_at=0)
+            echo.enqueue("good")
+        stopped = threading.Event()
+        with mock.patch.object(stopped, "wait", lambda _: stopped.set()):
+            Relay(backend._outbox, "default").run(stopped)
+        assert self.waiting() == ["good"]
 
     @mock.patch("spoolraft.django._outbox.relay.SEND_FOR", 0.1)
     def test_an_outage_costs_one_attempt_and_loses_nothing(self) -> None:

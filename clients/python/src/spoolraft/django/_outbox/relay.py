@@ -39,6 +39,7 @@ class Relay:
 
     def __init__(self, outbox: Outbox, database: str) -> None:
         self._busy_at = math.inf  # when it last had a row to try
+        self._has_backlog = False  # more rows may be due than it has just tried
         self._outbox = outbox
         self._database = database
         self._rows = rows(database).filter(backend=outbox.backend)
@@ -51,23 +52,23 @@ class Relay:
 
     def run(self, stopped: threading.Event) -> None:
         while not stopped.is_set():
-            sent = 0
             try:
                 if self._rows.filter(error="").exists():
                     self._busy_at = math.inf
                 else:
                     self._busy_at = min(self._busy_at, time.monotonic())
-                if sent := self.send_due():
+                if self.send_due():
                     self._busy_at = math.inf
                 self.report_oldest()
             except Exception as e:
                 self._busy_at = min(self._busy_at, time.monotonic())
+                self._has_backlog = False
                 self._report_failure(e)
                 close_connections()
             reset_queries()
             if connections[self._database].settings_dict["OPTIONS"].get("pool"):
                 close_connections()  # the pool may have been sized for the tasks alone
-            if not sent:
+            if not self._has_backlog:
                 stopped.wait(POLL_EVERY)
         close_connections()
 
@@ -88,7 +89,9 @@ class Relay:
     def _claim(self) -> list[UnsentTask]:
         now = time.time()
         due = self._rows.filter(due_at__lte=now)
-        if not (keys := sorted(due.order_by("due_at").values_list("id", flat=True)[:BATCH])):
+        keys = sorted(due.order_by("due_at").values_list("id", flat=True)[:BATCH])
+        self._has_backlog = len(keys) == BATCH
+        if not keys:
             return []
         with transaction.atomic(self._database):
             claimed = [key for key in keys if due.filter(id=key).update(due_at=now + CLAIM_FOR)]
@@ -140,15 +143,20 @@ class Relay:
 
     def _await_commit(self, row: UnsentTask, databases: Sequence[str]) -> None:
         """A transaction that is still open looks like one that was rolled back, so only time can tell."""
-        cause = f"{UNCOMMITTED} {databases[0]}"
-        if not row.error:
-            warn("task %s (%s): it is not sent, because %s", row.id, row.task, cause)
-        if row.age < LONGEST_TRANSACTION:
-            self._postpone(row, min(max(row.age, POLL_EVERY), LONGEST_DELAY), cause)
-            return
-        text = "task %s: it is removed from the outbox, because %s; to send it, pass this to enqueue_again: %s"
-        warn(text, row.id, cause, row.payload)
-        self._delete([row])
+        age, cause = row.age, f"{UNCOMMITTED} {databases[0]}"
+        overdue = f"{cause}, whose transaction was probably rolled back or cut off"
+        text = "task %s: it is %s, because %s; to send it anyway, pass this to enqueue_again: %s"
+        delay = min(max(age, POLL_EVERY), LONGEST_DELAY)
+        seen_before = row.error.startswith(UNCOMMITTED)  # if not, another relay may be deleting a sent task's rows
+        if age < LATE_AFTER or not seen_before:
+            self._postpone(row, min(delay, CLAIM_FOR), cause)
+        elif age < LONGEST_TRANSACTION:
+            if row.error != overdue:
+                warn(text, row.id, "not sent", overdue, row.payload, level=logging.ERROR)
+            self._postpone(row, delay, overdue)
+        else:
+            warn(text, row.id, "removed from the outbox", overdue, row.payload, level=logging.ERROR)
+            self._delete([row])
 
     def report_oldest(self) -> None:
         if time.monotonic() < self._reported_at + REPORT_EVERY:

@@ -85,10 +85,13 @@ class Outbox:
 
     def _attempt(self, record: Record, message: Message, databases: Sequence[str]) -> None:
         try:
+            copies = [rows(database).filter(id=record.id) for database in databases]
+            if not all(copy.exists() for copy in copies):
+                return  # a relay has sent it, or it was rolled back in a way that Django does not notice
             self.send(record.queue, message, ATTEMPT_FOR)
             _rests[self.client].length = SHORTEST_REST
-            for database in databases:
-                rows(database).filter(id=record.id).delete()
+            for copy in copies:
+                copy.delete()
         except Exception as e:
             if is_outage(e):
                 _rests[self.client].begin()

@@ -38,7 +38,7 @@ const bundledOverheadBytes = 22
 //
 //   - There are 2 to [MaxBundled] commands.
 //   - The commands are all acks in one queue, or all sends to one queue.
-//   - No send has a group, a tenant, an attempt number, a [KeyScope], a delivery time or a priority.
+//   - No send has more than an uncompressed payload, a delay, a plain key, a trace context and attributes.
 //   - The commands hold at most maxBytes of data in total.
 func Bundled(commands []Command, maxBytes int) (Command, bool) {
 	if len(commands) < 2 || len(commands) > MaxBundled {
@@ -61,16 +61,14 @@ func Bundled(commands []Command, maxBytes int) (Command, bool) {
 //
 // Other code must be able to tell, without decoding a bundle, which queue the bundle changes and how much
 // memory it adds. bundlesWith rejects any command that would make this impossible, such as a publish to a
-// topic. [Command.Needs] does not look inside a bundle either, so bundlesWith must also reject any option
-// that needs a later log version than [Bundles].
+// topic.
 func (c *Command) bundlesWith(first *Command) bool {
-	switch {
-	case c.Op != first.Op || c.Spool != first.Spool:
+	switch options := c.options(); {
+	case c.Op != first.Op || c.Spool != first.Spool || options&^bundledOptions != 0:
 		return false
 	case c.Op == OpSend:
-		plainKey := !c.isAttempt() && !c.hasScope()
-		plainOrder := c.Envelope.Group() == "" && c.Envelope.Tenant() == "" && c.DeliverAtMs == 0 && c.Priority == 0
-		return c.Queue == first.Queue && c.Topic == "" && c.saved == 0 && plainKey && plainOrder
+		plainOrder := options&optEnvelope == 0 || c.Envelope.Group() == "" && c.Envelope.Tenant() == ""
+		return c.Queue == first.Queue && plainOrder
 	}
 	return c.Op == OpAck && c.Token.Queue == first.Token.Queue
 }

@@ -245,7 +245,7 @@ func (c *Command) Needs() Version {
 	}
 	options := c.options()
 	if options != 0 {
-		v = max(v, DeliveryOptions)
+		v = max(v, options.needs())
 	}
 	if c.Kind == KeyStoresDocument && fieldsOf(c.Op)&hasDocument != 0 {
 		v = max(v, KeyStores)
@@ -253,46 +253,10 @@ func (c *Command) Needs() Version {
 	if c.Kind == ScheduleDocument && fieldsOf(c.Op)&hasDocument != 0 {
 		v = max(v, Schedules)
 	}
-	if options&optNoFailedState != 0 {
-		v = max(v, VisibilityTimeouts)
-	}
-	if options&optRange != 0 {
-		v = max(v, JobRanges)
-	}
-	if options&(optSubscription|optAnyQueue|optSubscribers) != 0 {
-		v = max(v, SubscriptionOptions)
-	}
-	if options&optCompressed != 0 {
-		v = max(v, Compression)
-	}
-	if options&optKeepRetention != 0 {
-		v = max(v, Refusals)
-	}
-	if options&optStoresVersion != 0 {
-		v = max(v, FencedClaims)
-	}
-	if options&optScope != 0 {
-		v = max(v, KeyScopes)
-	}
-	if options&(optWaited|optMayAbandon|optAddress) != 0 {
-		v = max(v, AbandonedLeases)
-	}
-	if options&optDeliverAt != 0 {
-		v = max(v, DeliveryTimes)
-	}
-	if options&optPriority != 0 {
-		v = max(v, Priorities)
-	}
-	if options&(optRunNow|optIncludeLater) != 0 {
-		v = max(v, EndedDelays)
-	}
 	if c.Permit != (Permit{}) {
 		v = max(v, Permits)
 	}
-	if c.publishes() {
-		v = max(v, Topics)
-	}
-	if options&optTenant != 0 || options&optEnvelope != 0 && c.Envelope.Tenant() != "" {
+	if options&optEnvelope != 0 && c.Envelope.Tenant() != "" {
 		v = max(v, Tenants)
 	}
 	switch c.Op {

@@ -119,6 +119,31 @@ func TestNeedsIsTheMaximum(t *testing.T) {
 	})
 }
 
+// Each optional field is tried alone, so that no later one hides a wrong version.
+func TestEachCargoNeedsItsVersionAlsoInABundle(t *testing.T) {
+	var bundled []string
+	for _, x := range everyCargo() {
+		for _, op := range x.ops {
+			c := fsm.Command{Op: op, Token: fsm.Token{Sort: fsm.Lease}, JobOrder: &fsm.JobOrder{}}
+			want := max(c.Needs(), x.since)
+			if x.add(&c); c.Needs() != want {
+				t.Errorf("command %d with %s needs version %d, want %d", op, x.field, c.Needs(), want)
+			}
+			if x.field == "Permit" {
+				continue // A bundle does not encode the permits of its commands.
+			}
+			if bundle, ok := fsm.Bundled([]fsm.Command{c, c}, fsm.MaxPayloadBytes); ok {
+				if bundled = append(bundled, x.field); bundle.Needs() < want {
+					t.Errorf("a bundle hides that %s needs version %d", x.field, want)
+				}
+			}
+		}
+	}
+	if want := []string{"Trace", "Repeatable", "Late"}; !slices.Equal(bundled, want) {
+		t.Errorf("the fields %v were bundled, want %v", bundled, want)
+	}
+}
+
 // TestEveryLaterFieldIsCargo fails if a new command field or queue setting is missing from everyCargo,
 // which lists the optional fields and settings with the log version that introduced each.
 func TestEveryLaterFieldIsCargo(t *testing.T) {

@@ -33,7 +33,7 @@
 //
 // A file's name starts with its subject. Tests named *_model_test.go compare the machine with package model.
 //
-//	command   what a log entry can ask for, its bounds, and its result
+//	command   what a log entry can ask for, its options, its bounds, and its result
 //	wire      how commands and results are encoded
 //	machine   applying a batch, log time, the sweep of expired state, and the hash
 //	send      which messages are accepted: quotas, deduplication, coalescing and delivery times
@@ -59,10 +59,10 @@
 //
 // Every command enters at [Machine.Apply] in machine.go. From there:
 //
-//   - A send is checked and stored in send.go. A new option also needs a field in command.go,
-//     bounds in command_valid.go, an encoding in wire_options.go and a version in version.go.
-//   - A receive starts in receive.go, which asks tenant_scheduler.go if the queue has tenants. Its lease ends
-//     in settle.go, or expires in machine_sweep.go.
+//   - A send is checked and stored in send.go. A new option needs a row in command_options.go. CONTRIBUTING.md
+//     has the other steps, under "Add a field to a message".
+//   - A receive chooses, isolates and leases each message in receive.go, which asks tenant_scheduler.go if the queue
+//     has tenants. Its lease ends in settle.go, or expires in machine_sweep.go.
 //   - A snapshot reads an [Image] (snapshot_image.go) as the records of snapshot_record.go, from which a
 //     [Builder] (snapshot_builder.go) restores the machine.
 package fsm

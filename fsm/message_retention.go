@@ -95,8 +95,9 @@ func (q *queue) current(number uint64, x message, nowMs int64) (message, bool) {
 	return x, true
 }
 
-// failsAtExpiry reports whether the end of retention makes x a dead letter instead of deleting it. A message
-// that was spared a retry might otherwise have run out of retries in time.
+// failsAtExpiry reports whether the end of retention makes x a dead letter instead of deleting it. That also holds
+// for a spared message, whose failed attempts were not counted as retries. Had they been counted, it might have
+// reached the dead-letter queue before its retention ended.
 func (q *queue) failsAtExpiry(x *message) bool {
 	return q.settings.DeadLetterExpired || x.spared && q.settings.DeadLetterQueue != ""
 }

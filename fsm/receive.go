@@ -67,7 +67,9 @@ func (m *Machine) grant(sp *spool, c *Command, all []Delivery, count int) ([]Del
 	if c.options()&optNoFailedState != 0 {
 		gained = m.clearFailures(sp, q)
 	}
-	all = q.deliver(all, c, count, m.nowMs, m.retriesForever(q, c), !m.omitsDeliveries, m.workOfReceive())
+	all = q.deliver(all, c, &response{
+		nowMs: m.nowMs, count: count, forever: m.retriesForever(q, c), described: !m.omitsDeliveries, work: m.workOfReceive(),
+	})
 	if len(all) > 0 && c.ReceiveKey != (Fingerprint{}) {
 		m.recordGrant(q, c.ReceiveKey, all)
 	}
@@ -88,85 +90,145 @@ func (q *queue) granted(nowMs int64) Result {
 	return Result{AtMs: nowMs, Backoff: q.settings.RetryBackoff != Backoff{}}
 }
 
-// deliver leases at most count messages, within the queue's rate limit. It delivers the first message
-// regardless of its size. It delivers further messages only while the total fits into c.MaxBytes. A suspect
-// (see receive_suspect.go) may have to be delivered alone. Unless described is set, the deliveries have only their ids.
-func (q *queue) deliver(all []Delivery, c *Command, count int, nowMs int64, forever, described bool, work *int) []Delivery {
-	takesTurns := q.takesTurns()
-	if (takesTurns || q.prioritized > 0) && !q.applyOverdue(nowMs, work) {
+// response holds the terms of one receive while [queue.deliver] collects its messages.
+type response struct {
+	nowMs     int64
+	count     int  // the most messages that it may have; a suspect lowers it
+	forever   bool // whether its leases have unlimited retries
+	described bool // whether its deliveries have more than their ids
+	work      *int // what is left of [receiveWork]
+
+	// [queue.open] sets these fields.
+	untilMs    int64 // the deadline of its leases, or 0 for none
+	instant    bool  // whether its leases last 0 seconds
+	takesTurns bool  // whether the tenant scheduler chooses its messages
+	wary       bool  // whether the scheduler's rules for hanging jobs apply
+	consumers  Consumers
+
+	hasSuspect bool
+}
+
+// choice is the message that a receive considers next.
+type choice struct {
+	number  uint64
+	x       message
+	found   bool    // whether there is such a message, and it can be delivered
+	suspect bool    // whether the rules of receive_suspect.go apply to it
+	why     grounds // why its tenant is served
+	run     uint32  // how many messages of its group directly precede it in the response
+}
+
+// deliver leases at most r.count messages, within the queue's rate limit. It delivers the first message
+// regardless of its size, and further messages only while the total fits into c.MaxBytes.
+//
+// Each message takes three steps. A rule about order belongs in [queue.chooseNext], one about which messages may
+// share a response in [queue.isolate], and one about what a delivery records in [queue.leaseChoice].
+func (q *queue) deliver(all []Delivery, c *Command, r *response) []Delivery {
+	if !q.open(r, c) {
 		return all
 	}
-	untilMs, bytesLeft := q.leaseEndMs(c, nowMs), int64(c.MaxBytes)
-	instant := c.HasLease && c.LeaseSeconds == 0
-	if instant {
-		// A lease of 0 seconds expires at once, so the loop below could deliver its message again. Grant the leases
-		// without a deadline (0), and set their deadlines after the loop.
-		untilMs = 0
-	}
-	var number uint64
-	var x message
-	consumers := q.consumersAfter(c, count, nowMs)
-	hasSuspect, wary := false, c.fromWorker() || !consumers.lone(nowMs)
-	for run := uint32(0); len(all) < count; run++ {
-		nextMicros, waitMicros := q.allowance(nowMs)
+	var next choice
+	for bytesLeft := int64(c.MaxBytes); len(all) < r.count; {
+		nextMicros, waitMicros := q.allowance(r.nowMs)
 		if waitMicros > 0 {
 			break
 		}
-		ok, why := false, byGroup
-		if wantsRun := x.group != nil && run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(0)) {
-			number, x, ok = q.visibleSuccessor(x.group, number, nowMs, work)
-			ok = ok && (x.suspicion == 0 || instant)
-		}
-		if !ok {
-			if run = 0; takesTurns {
-				number, why, ok = q.nextInTurn(nowMs, wary, len(all)+1 == count)
-				x, _ = q.messages.get(number)
-			} else {
-				number, x, ok = q.nextVisible(nowMs, work)
-			}
-			if ok && q.prioritized > 0 {
-				number, x = q.mostUrgent(number, x, nowMs)
-			}
-		}
-		considered := ok || q.rules < DeliverableSuspects
-		suspect := considered && x.suspicion > 0 && !instant
-		limit := count
-		if suspect {
-			limit = min(count, q.responseLimit(&x, forever))
-		}
-		followsSuspect := hasSuspect && q.rules >= Probations // It joins this response, or waits for the next.
-		if suspect && !followsSuspect && q.postponeSuspect(number, x, nowMs) {
-			if *work--; *work <= 0 {
+		q.chooseNext(&next, c, r, len(all)+1 == r.count)
+
+		limit, postponed := q.isolate(&next, r)
+		if postponed {
+			if *r.work--; *r.work <= 0 {
 				break
 			}
-			x = message{} // No run of its group follows.
+			next = choice{} // No run of its group follows.
 			continue
 		}
-		if bytesLeft -= int64(x.payload.size()); !ok || bytesLeft < 0 && len(all) > 0 || len(all) >= limit {
+		bytesLeft -= int64(next.x.payload.size())
+		if fits := len(all) < limit && (bytesLeft >= 0 || len(all) == 0); !next.found || !fits {
 			break
 		}
-		if suspect {
-			q.noteSuspect(number, &x, nowMs)
-			count, hasSuspect = limit, true
-		}
-		if q.sharesService() {
-			q.schedule.Consumers = consumers
-			q.chargeGrant(x.tenant, number, why, wary, nowMs)
-		}
-		if all == nil {
-			all = make([]Delivery, 0, min(count, q.deliverable(nowMs)))
-		}
-		if leased := q.lease(number, x, nowMs, untilMs, forever); described {
-			all = append(all, q.delivery(number, &leased))
-		} else {
-			all = append(all, Delivery{ID: MessageID{q.number, number}})
-		}
+
+		r.count = limit
+		all = q.leaseChoice(all, &next, r)
 		q.rateMicros = nextMicros
 	}
-	if instant {
-		q.endLeases(all, nowMs)
+	if r.instant {
+		q.endLeases(all, r.nowMs)
 	}
 	return all
+}
+
+// open applies the overdue expiries that could change the order of delivery, and completes the terms of r. It
+// reports false if r has too little work left for that.
+func (q *queue) open(r *response, c *Command) bool {
+	takesTurns := q.takesTurns()
+	if (takesTurns || q.prioritized > 0) && !q.applyOverdue(r.nowMs, r.work) {
+		return false
+	}
+	// A lease of 0 seconds expires at once, so the same receive could deliver its message again. Such leases have no
+	// deadline until [queue.endLeases] sets it.
+	if r.instant = c.HasLease && c.LeaseSeconds == 0; !r.instant {
+		r.untilMs = q.leaseEndMs(c, r.nowMs)
+	}
+	r.takesTurns, r.consumers = takesTurns, q.consumersAfter(c, r.count, r.nowMs)
+	r.wary = c.fromWorker() || !r.consumers.lone(r.nowMs)
+	return true
+}
+
+// chooseNext advances next to the following message. That is its successor in its group, if the receive asks for
+// runs. Otherwise it is the most urgent message of the tenant whose turn it is. The caller sets last if the message
+// would fill the response.
+func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
+	next.why, next.run = byGroup, next.run+1
+	if wantsRun := next.x.group != nil && next.run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(0)) {
+		next.number, next.x, next.found = q.visibleSuccessor(next.x.group, next.number, r.nowMs, r.work)
+		if next.found && (next.x.suspicion == 0 || r.instant) {
+			return
+		}
+	}
+	if next.run = 0; r.takesTurns {
+		next.number, next.why, next.found = q.nextInTurn(r.nowMs, r.wary, last)
+		next.x, _ = q.messages.get(next.number)
+	} else {
+		next.number, next.x, next.found = q.nextVisible(r.nowMs, r.work)
+	}
+	if next.found && q.prioritized > 0 {
+		next.number, next.x = q.mostUrgent(next.number, next.x, r.nowMs)
+	}
+}
+
+// isolate decides whether next is a suspect that must go alone. It returns the most messages in a response that
+// has next, or postpones next because another suspect is leased.
+func (q *queue) isolate(next *choice, r *response) (limit int, postponed bool) {
+	considered := next.found || q.rules < DeliverableSuspects
+	if next.suspect = considered && next.x.suspicion > 0 && !r.instant; !next.suspect {
+		return r.count, false
+	}
+	followsSuspect := r.hasSuspect && q.rules >= Probations // It joins this response, or waits for the next.
+	if !followsSuspect && q.postponeSuspect(next.number, next.x, r.nowMs) {
+		return 0, true
+	}
+	return min(r.count, q.responseLimit(&next.x, r.forever)), false
+}
+
+// leaseChoice leases next, charges its tenant, and appends the delivery to all.
+func (q *queue) leaseChoice(all []Delivery, next *choice, r *response) []Delivery {
+	if next.suspect {
+		q.noteSuspect(next.number, &next.x, r.nowMs)
+		r.hasSuspect = true
+	}
+	if q.sharesService() {
+		q.schedule.Consumers = r.consumers
+		q.chargeGrant(next.x.tenant, next.number, next.why, r.wary, r.nowMs)
+	}
+	if all == nil {
+		all = make([]Delivery, 0, min(r.count, q.deliverable(r.nowMs)))
+	}
+	leased := q.lease(next.number, next.x, r.nowMs, r.untilMs, r.forever)
+	if !r.described {
+		return append(all, Delivery{ID: MessageID{q.number, next.number}})
+	}
+	return append(all, q.delivery(next.number, &leased))
 }
 
 func (q *queue) lease(number uint64, x message, nowMs, untilMs int64, forever bool) message {

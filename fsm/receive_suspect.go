@@ -50,9 +50,12 @@ func (p *Probation) countAck(x *message) {
 // expiredMs returns when the last lease of the waiting suspect x expired.
 func (x *message) expiredMs() int64 { return x.dueMs - int64(x.backoffMs) }
 
-// responseLimit returns the most messages in a response that has the suspect x. One that was postponed has left
-// its batch already, and may join any other. The rest get one companion for each ack of their probation, so
-// responses double in size after an outage, and a fatal message has fewer companions each time.
+// responseLimit returns the most messages in a response that has the suspect x:
+//
+//   - On its last attempt, x goes alone, so that no other message can make it fail.
+//   - If x was postponed, it is already apart from the messages with which it expired, and may join any response.
+//   - Otherwise x gets one companion for each ack during its probation. After an outage all messages are acked, so
+//     responses double in size. A message that kills its consumer again starts a new probation, with no acks.
 func (q *queue) responseLimit(x *message, forever bool) int {
 	switch {
 	case x.suspicion > suspectedOnRetry, !forever && q.onLastAttempt(x):

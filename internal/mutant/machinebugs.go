@@ -19,7 +19,7 @@ var MachineBugs = []Bug{
 	{Name: "leased-successor-granted", Test: auditor, Says: "invariant 3:", Edits: []Edit{{"fsm/queue_group.go", "x.state == StateVisible && x.dueMs <= nowMs", "OLD || BUG && x.state == StatePending"}}},
 	{Name: "zero-lease-granted-twice", Test: "TestALeaseOfZeroGrantsOncePerReceive", Says: "received", Edits: []Edit{{"fsm/receive.go", "c.HasLease && c.LeaseSeconds == 0", disabled}}},
 	{Name: "move-forgets-the-group", Test: auditor, Says: "invariant 2: the envelopes name other groups", Edits: []Edit{{"fsm/job_move.go", "q.remove(number, x, move)", "OLD; if BUG { x.group = nil }"}}},
-	{Name: "per-group-exceeded", Test: auditor, Says: "invariant 4:", Edits: []Edit{{"fsm/receive.go", "run < c.PerGroup", "(OLD || BUG)"}}},
+	{Name: "per-group-exceeded", Test: auditor, Says: "invariant 4:", Edits: []Edit{{"fsm/receive.go", "next.run < c.PerGroup", "(OLD || BUG)"}}},
 	{Name: "send-after-a-refusal", Test: auditor, Says: "invariant 5:", Edits: []Edit{{"fsm/send_ordered.go", "r.Sent = sent", "OLD; if BUG { m.send(sp, &sends[len(sends)-1]) }"}}},
 	{Name: "backoff-too-short", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/settle_retry.go", "return int64(half + jitter%(half+1))", "if BUG { return int64(jitter % half) }; OLD"}}},
 	{Name: "release-counts-a-retry", Test: auditor, Says: "invariant 6:", Edits: []Edit{{"fsm/settle.go", "q.totals.Released++", "OLD; if y, _ := q.messages.get(number); BUG { z := y; z.retries++; q.replace(number, y, z) }"}}},

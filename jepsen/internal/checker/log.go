@@ -25,6 +25,15 @@ func (p place) appended() string {
 	return ""
 }
 
+// putOff reports whether the state machine left the send o undecided here, so that its node could propose it again
+// or return 503. It does so if overdue expiries must be applied first, or if the send's API key has changed.
+func (p place) putOff(o *history.Op) bool {
+	r := p.command.Result
+	catchingUp := r != nil && r.Kind == "catching_up"
+	mayBeStale := o.Caller != "" && (r == nil || r.Kind == "stale_permit")
+	return catchingUp || mayBeStale
+}
+
 // logs is an index over the merged logs of all nodes.
 type logs struct {
 	entries   map[uint64]*history.LogEntry
@@ -189,11 +198,9 @@ func (x *index) checkQuorum(r *report, p place, o *history.Op) {
 
 // checkPlaces verifies that the response to the send o agrees with the send's result in the Raft log. The
 // parameter places lists the log entries that contain the send. More than one such entry is a violation
-// too, apart from those that were refused because the send's API key had changed.
+// too, apart from those that the state machine put off.
 func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
-	if o.Caller != "" {
-		places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.command.Result == nil || p.command.Result.Kind == "stale_permit" })
-	}
+	places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.putOff(o) })
 	if len(places) > 1 {
 		r.add("proposed-twice", fmt.Sprintf("one send is in the log as entry %d and as entry %d", places[0].index, places[1].index), o)
 	}
@@ -202,7 +209,7 @@ func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
 		id := p.appended()
 		switch {
 		case o.Outcome == history.Refused && neverSent:
-			r.add("refused-but-in-log", fmt.Sprintf("a send got status %d, which guarantees that it entered no log, but it is in entry %d", o.Status, p.index), o)
+			r.add("refused-but-in-log", fmt.Sprintf("a send got status %d, which guarantees that it was not applied, but it is in entry %d", o.Status, p.index), o)
 		case o.Outcome == history.Refused && id != "":
 			r.add("refused-but-appended", fmt.Sprintf("a send got status %d, which guarantees that nothing happened, but entry %d appended it as %s", o.Status, p.index, id), o)
 		case id != "" && o.Outcome == history.OK && o.MessageID != id:

@@ -29,6 +29,15 @@ func (s *story) logged(entries ...[2]string) *story {
 	return s
 }
 
+// catchingUp makes that the result of the first entries of every log.
+func (s *story) catchingUp(entries int) {
+	for _, l := range s.h.Logs {
+		for _, e := range l.Entries[:entries] {
+			e.Commands[0].Result.Kind = "catching_up"
+		}
+	}
+}
+
 // cut removes the first entries from every log.
 func (s *story) cut(entries int) {
 	for _, l := range s.h.Logs {
@@ -99,6 +108,24 @@ func TestLogStories(t *testing.T) {
 			s.send(10, 20, "k", "a", 201, "1-1")
 			s.received(30, "1-1", "a")
 			s.logged([2]string{"a", "1-1"}, [2]string{"a", ""})
+		}, []string{"log/proposed-twice"}},
+		{"put off twice, then appended", func(s *story) {
+			s.send(10, 20, "", "a", 201, "1-1")
+			s.received(30, "1-1", "a")
+			s.logged([2]string{"a", ""}, [2]string{"a", ""}, [2]string{"a", "1-1"}).catchingUp(2)
+		}, nil},
+		{"put off until it got 503", func(s *story) {
+			s.send(10, 20, "", "a", 503, "")
+			s.logged([2]string{"a", ""}, [2]string{"a", ""}).catchingUp(2)
+		}, nil},
+		{"put off, then applied in spite of a 503", func(s *story) {
+			s.send(10, 20, "", "a", 503, "")
+			s.logged([2]string{"a", ""}, [2]string{"a", ""}).catchingUp(1)
+		}, []string{"log/refused-but-in-log"}},
+		{"put off, then applied twice", func(s *story) {
+			s.send(10, 20, "k", "a", 201, "1-1")
+			s.received(30, "1-1", "a")
+			s.logged([2]string{"a", ""}, [2]string{"a", "1-1"}, [2]string{"a", ""}).catchingUp(1)
 		}, []string{"log/proposed-twice"}},
 		{"unknown and in the log", func(s *story) {
 			s.send(10, 20, "", "a", 500, "")

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The binary batch format, specified in docs/reference/http-batches.md.
+// The binary batch format, specified in httpapi/internal/batch/FORMAT.md.
 
 const (
 	typeBatch    = "application/vnd.spoolraft.batch"

@@ -6,10 +6,8 @@
 //
 // These invariants hold:
 //
-//   - A command is proposed at most once per call of Do. It is retried only while it is provably in no
-//     log.
-//   - [fsm.ErrNotApplied] and [fsm.ErrClosed] mean that the command is in no log and never will be. Every
-//     other failure is [fsm.ErrUnknown].
+//   - A command takes effect at most once per call of Do. [fsm.ErrNotApplied] states what a refusal guarantees,
+//     and when a command is proposed again. Every failure but that and [fsm.ErrClosed] is [fsm.ErrUnknown].
 //   - A leader serves nothing until it has applied an entry of its own term.
 //   - A deduplication key counts as in flight only while its command is being proposed, and never after
 //     the leader that accepted the command has lost leadership.

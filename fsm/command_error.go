@@ -9,11 +9,13 @@ import (
 // These errors describe a proposal that produced no [Result]. Every failure of consensus
 // matches exactly one of them.
 var (
-	// ErrNotApplied means that the command did not enter a log and never will.
+	// ErrNotApplied means that the command has had no effect and never will. Either it entered no log, or the
+	// machine refused each of its entries with [CodeStalePermit] or [CodeCatchingUp]. A node proposes a command again
+	// only while this holds, so a command can be in the log several times, but takes effect at most once.
 	ErrNotApplied = errors.New("not applied")
 	// ErrUnknown means that the command may have been applied, or may still be.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrClosed means that this node is shutting down and the command entered no log.
+	// ErrClosed means that this node is shutting down. It gives the same guarantee as [ErrNotApplied].
 	ErrClosed = errors.New("closed")
 )
 

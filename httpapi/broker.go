@@ -15,7 +15,7 @@ type Broker interface {
 	// DoAll proposes commands together and waits for all of them. They are applied in order,
 	// and each has its own outcome. If no outcome is an error, the caller may reuse the slice.
 	DoAll(ctx context.Context, cs []fsm.Command) []fsm.Outcome
-	// Receive leases the oldest visible message of the queue. The code is fsm.CodeEmpty if there is none. If
+	// Receive leases the queue's next deliverable message. The code is fsm.CodeEmpty if there is none. If
 	// ctx has ended by the time the lease is granted, Receive releases the lease.
 	Receive(ctx context.Context, spool, queue string) (fsm.Result, error)
 	// ReceiveMany is like Receive for up to count messages. Their payloads total at most

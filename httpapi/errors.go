@@ -347,8 +347,8 @@ func unreadable(err error) *problem {
 	return p
 }
 
-// problemOfError returns the response to a failed proposal. It is a 503 only if the command certainly was
-// not appended to any node's log, and so can never be applied.
+// problemOfError returns the response to a failed proposal. It is a 503 only if the error gives the
+// guarantee of [fsm.ErrNotApplied].
 func problemOfError(err error) *problem {
 	if p := problemOfBehind(err); p != nil {
 		return p

@@ -88,9 +88,10 @@ func (d *Dispatcher) doBundled(ctx context.Context, cmds []fsm.Command) ([]fsm.O
 
 // dispatch offers the commands of a call until each has an outcome.
 //
-// It retries a command as long as the command is provably in no log, so that a leader change causes a
+// It retries a command only while the guarantee of [fsm.ErrNotApplied] holds, so that a leader change causes a
 // delay instead of errors. If only some of the commands fit into the leader's queue, dispatch offers the
-// rest in further rounds. It also repeats the commands whose permit was stale, if the permit can be renewed.
+// rest in further rounds. It also repeats the commands whose permit was stale, if the permit can be renewed,
+// and those that got [fsm.CodeCatchingUp].
 func (d *Dispatcher) dispatch(ctx context.Context, c *call) {
 	items := c.begin()
 	if d.cfg.Rules() >= fsm.Compression {

@@ -5,11 +5,9 @@
 //
 // Invariants:
 //
-//   - Each item gets at most one outcome per attempt, and is submitted again only while it is provably in
-//     no log, or after the machine has refused its permit.
-//   - [fsm.ErrNotApplied] and [fsm.ErrClosed] mean that the command is in no log and never will be, or that
-//     the machine has refused its permit. Every other failure is [fsm.ErrUnknown]. Only [Translate]
-//     interprets Raft's errors.
+//   - Each item gets at most one outcome per attempt, and is submitted again only while the guarantee of
+//     [fsm.ErrNotApplied] holds for it.
+//   - Every failure but that and [fsm.ErrClosed] is [fsm.ErrUnknown]. Only [Translate] interprets Raft's errors.
 //   - A frame is sent to the leader only once.
 //   - The commands of one call enter the log in their order.
 //   - An entry exceeds [MaxBatchBytes] only for a single message. A piece of an ordered send is proposed

@@ -51,7 +51,8 @@ func (b *Batcher) next() *proposal {
 		return nil
 	}
 	blocked := b.windowFull()
-	// On slow hardware, an entry of a few small commands costs as much as a full one. They lead the next one instead.
+	// On slow hardware, an entry of a few small commands costs as much as a full one. Small commands then
+	// get no entry of their own. They wait for room in the window, and go at the front of the next ordinary entry.
 	slow := b.queue.pace.limits()
 	if blocked && slow || !blocked && b.yields() {
 		return nil

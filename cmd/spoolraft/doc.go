@@ -1,6 +1,6 @@
 // Command spoolraft is both the server and its command-line client.
 //
-// internal/cli holds the commands, internal/bench is the load generator, and internal/server
+// internal/cli holds the command tree and a map of the other packages, and internal/server
 // runs the nodes for serve and dev. The client commands use only HTTP, through the client
 // package, so they work with any server that implements the API.
 //

@@ -14,6 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -21,7 +24,7 @@ import (
 // backupFlags holds the flags for scheduled backups.
 type backupFlags struct {
 	keep         int
-	every        seconds
+	every        term.Seconds
 	allowMissing bool
 }
 
@@ -64,18 +67,18 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 	c.Flags().BoolVar(&f.allowMissing, "allow-missing-payloads", false, "exit with 0 even if the backup lacks payloads, so that a job goes on to upload it")
 	run := func(c *cobra.Command, api *client.Client, args []string) error {
 		info, err := os.Stat(args[0])
-		dir := err == nil && info.IsDir() && args[0] != standardStream
+		dir := err == nil && info.IsDir() && args[0] != term.StandardStream
 		switch {
 		case !dir && (f.keep != 0 || f.every != 0):
-			return usagef("--keep and --every need a directory, but %s is not one", args[0])
+			return exit.Usagef("--keep and --every need a directory, but %s is not one", args[0])
 		case f.keep < 0:
-			return usagef("--keep must be at least 1, or 0 for all")
-		case args[0] == standardStream, err == nil && isFile(c.OutOrStdout(), info):
+			return exit.Usagef("--keep must be at least 1, or 0 for all")
+		case args[0] == term.StandardStream, err == nil && isFile(c.OutOrStdout(), info):
 			return r.stream(c, api, c.OutOrStdout())
 		case err == nil && !dir && !info.Mode().IsRegular():
 			return r.streamToFile(c, api, args[0])
 		}
-		ctx, stop := untilSignal(c.Context())
+		ctx, stop := exit.UntilSignal(c.Context())
 		defer stop()
 		c.SetContext(ctx)
 		if !dir {
@@ -90,7 +93,7 @@ Exit codes: 0 if the backup was saved; 1 or 4 if it was not, and no file is left
 		}
 		return err
 	})
-	c.AddCommand(backupVerifyCommand(), backupConfirmCommand())
+	c.AddCommand(offline.BackupVerifyCommand(), backupConfirmCommand())
 	return c
 }
 
@@ -104,7 +107,7 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 		wait := time.Duration(f.every)
 		name := time.Now().UTC().Format(backupName)
 		err := r.backUp(c, api, filepath.Join(dir, "spoolraft"+partSuffix), filepath.Join(dir, name))
-		if err != nil && !errors.As(err, new(unfinished)) {
+		if err != nil && !errors.As(err, new(exit.Unfinished)) {
 			wait = min(wait, retryBackupAfter)
 		} else if err == nil && f.keep > 0 {
 			err = prune(dir, name, f.keep)
@@ -118,7 +121,7 @@ func (r *remote) backUpInto(c *cobra.Command, api *client.Client, dir string, f 
 		case ctx.Err() != nil:
 			return nil
 		case err != nil:
-			fmt.Fprintf(c.ErrOrStderr(), "spoolraft: %s; the next backup starts in %v\n", oneLine(err), wait)
+			fmt.Fprintf(c.ErrOrStderr(), "spoolraft: %s; the next backup starts in %v\n", term.OneLine(err), wait)
 		}
 		select {
 		case <-time.After(wait):
@@ -145,13 +148,13 @@ func isBackupName(name string) bool {
 func prune(dir, made string, keep int) error {
 	entries, err := os.ReadDir(dir) // ReadDir sorts by name, which is also chronological order.
 	if err != nil {
-		return partly(err, "the backup was saved, but older backups could not be listed")
+		return exit.Partly(err, "the backup was saved, but older backups could not be listed")
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isBackupName(e.Name()) || e.Name() == made })
 	for _, e := range entries[:max(0, len(entries)-(keep-1))] {
 		err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 	}
-	return partly(err, "the backup was saved, but older backups could not be removed")
+	return exit.Partly(err, "the backup was saved, but older backups could not be removed")
 }
 
 // backUp makes one backup and prints a summary of its contents.
@@ -165,30 +168,23 @@ func (r *remote) backUp(c *cobra.Command, api *client.Client, part, path string)
 
 // summarize prints a summary of a finished backup. It returns an error if the backup lacks some payloads.
 func (r *remote) summarize(c *cobra.Command, to io.Writer, path string, s snapshot.Summary, lost snapshot.Losses) (err error) {
-	warnOfLosses(c.ErrOrStderr(), lost)
+	offline.WarnOfLosses(c.ErrOrStderr(), lost)
 	if r.json {
-		err = printJSON(to, newBackupLine(path, s, lost))
+		err = term.PrintJSON(to, offline.NewBackupLine(path, s, lost))
 	} else {
-		_, err = fmt.Fprintf(to, "%s: %s\n", path, contents(s))
-		err = outputError(err)
+		_, err = fmt.Fprintf(to, "%s: %s\n", path, offline.BackupContents(s))
+		err = exit.OutputError(err)
 	}
 	if err == nil && len(lost) > 0 {
-		return missingPayloads{unfinished{fmt.Sprintf("the backup was saved, but %d of its %d messages have no payload", lost.Messages(), s.Messages)}}
+		return missingPayloads{exit.Unfinished{Text: fmt.Sprintf("the backup was saved, but %d of its %d messages have no payload", lost.Messages(), s.Messages)}}
 	}
 	return err
 }
 
 // missingPayloads is the error for a backup that was saved without some payloads.
-type missingPayloads struct{ unfinished }
+type missingPayloads struct{ exit.Unfinished }
 
-func (e missingPayloads) Unwrap() error { return e.unfinished }
-
-func warnOfLosses(stderr io.Writer, lost snapshot.Losses) {
-	if len(lost) > 0 {
-		notef(stderr, "the payloads of these messages were damaged, so the backup lacks them and a restore discards the messages:")
-		fmt.Fprint(stderr, listLosses(lost))
-	}
-}
+func (e missingPayloads) Unwrap() error { return e.Unfinished }
 
 // download writes a backup to the temporary file named by the parameter part. Once the file is complete
 // and fsynced, download renames it to path. The timeout limits each pause in the stream, not the whole
@@ -203,13 +199,13 @@ func download(ctx context.Context, api *client.Client, timeout time.Duration, pa
 	defer body.Close()
 	file, err := openPart(part)
 	if err != nil {
-		return s, lost, Failure{fmt.Errorf("no backup was made: %w", err)}
+		return s, lost, exit.Failure{Err: fmt.Errorf("no backup was made: %w", err)}
 	}
 	defer file.Close()
 	name := part
 	defer func() {
 		if err != nil {
-			err = Failure{fmt.Errorf("no backup was made: %w", errors.Join(err, durable.Remove(file, name)))}
+			err = exit.Failure{Err: fmt.Errorf("no backup was made: %w", errors.Join(err, durable.Remove(file, name)))}
 		}
 	}()
 	if s, lost, err = snapshot.Scan(io.TeeReader(&patient{body, timeout, stop}, &meter{w: file, progress: progress, reported: time.Now()}), nil); err != nil {
@@ -286,27 +282,4 @@ func (m *meter) Write(b []byte) (int, error) {
 		fmt.Fprintf(m.progress, "%d MB so far\n", m.written>>20)
 	}
 	return n, err
-}
-
-// backupLine is the JSON output for a backup.
-type backupLine struct {
-	File          string    `json:"file"`
-	FormatVersion uint32    `json:"formatVersion"`
-	ClusterID     string    `json:"clusterId"`
-	AppliedIndex  uint64    `json:"appliedIndex"`
-	Time          time.Time `json:"time"`
-	Spools        uint64    `json:"spools"`
-	Queues        uint64    `json:"queues"`
-	Messages      uint64    `json:"messages"`
-	DedupKeys     uint64    `json:"dedupKeys"`
-	LostPayloads  uint64    `json:"lostPayloads,omitempty"`
-}
-
-func newBackupLine(path string, s snapshot.Summary, lost snapshot.Losses) backupLine {
-	return backupLine{path, s.Version, s.ClusterID, s.Index, time.UnixMilli(s.NowMs).UTC(), s.Spools, s.Queues, s.Messages, s.Claims, lost.Messages()}
-}
-
-func contents(s snapshot.Summary) string {
-	return fmt.Sprintf("cluster %s after entry %d, at %s: %d queues, %d messages, %d remembered keys",
-		s.ClusterID, s.Index, time.UnixMilli(s.NowMs).UTC().Format(time.RFC3339), s.Queues, s.Messages, s.Claims)
 }

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -108,18 +110,18 @@ func TestAStalledBackupTimesOut(t *testing.T) {
 
 func TestConfirmChecksTheDirectory(t *testing.T) {
 	dir := t.TempDir()
-	if got, _ := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitFailed {
+	if got, _ := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != exit.Failed {
 		t.Errorf("without a backup: %+v", got)
 	}
 	run(t, "", []string{"backup", dir}, wholeBackup(t))
-	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitDone || len(requests) == 0 {
+	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != exit.Done || len(requests) == 0 {
 		t.Errorf("with a backup: %+v after %d requests", got, len(requests))
 	}
 }
 
 func TestAScheduleToleratesANodeThatCannotRecordBackups(t *testing.T) {
 	for status, tolerated := range map[int]bool{http.StatusNotFound: true, http.StatusForbidden: false} {
-		r := remote{key: "secret", timeout: seconds(time.Minute)}
+		r := remote{key: "secret", timeout: term.Seconds(time.Minute)}
 		api, err := r.clientOf([]string{newServer(t, &fake{t: t, replies: []reply{{status: status, body: `{"message":"no"}`}}})})
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -31,7 +32,7 @@ Given a directory, the command fails instead if the newest backup there is damag
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if len(args) > 0 {
 			if err := checkNewestBackup(args[0]); err != nil {
-				return Failure{fmt.Errorf("no backup was confirmed: %w", err)}
+				return exit.Failure{Err: fmt.Errorf("no backup was confirmed: %w", err)}
 			}
 		}
 		return api.ConfirmBackup(c.Context())
@@ -70,5 +71,5 @@ func confirmIfSupported(ctx context.Context, api *client.Client) error {
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Status == http.StatusNotFound {
 		return nil
 	}
-	return partly(err, "the backup was saved, but the cluster did not record it")
+	return exit.Partly(err, "the backup was saved, but the cluster did not record it")
 }

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -14,11 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
-
-// standardStream is the file name that stands for standard input or output.
-const standardStream = "-"
 
 // isFile reports whether w writes to the file that info describes. For example, standard output
 // writes to /dev/stdout.
@@ -48,7 +44,7 @@ func mixesWith(w, other io.Writer) bool {
 func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
-		return Failure{fmt.Errorf("no backup was made: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("no backup was made: %w", err)}
 	}
 	err = r.stream(c, api, file)
 	if closed := file.Close(); err == nil && closed != nil {
@@ -62,10 +58,10 @@ func (r *remote) streamToFile(c *cobra.Command, api *client.Client, path string)
 // while a write blocks.
 func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error {
 	if file, ok := w.(*os.File); ok && hasScreen(file) {
-		return usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")
+		return exit.Usagef("a backup is binary data, so it was not written to the terminal: redirect or pipe it")
 	}
 	if mixesWith(w, c.ErrOrStderr()) {
-		return usagef("no backup was made, because standard error goes to the same place and its messages would damage the backup: " +
+		return exit.Usagef("no backup was made, because standard error goes to the same place and its messages would damage the backup: " +
 			"redirect it elsewhere, as in 2> backup.log")
 	}
 	ctx, stop := context.WithCancel(c.Context())
@@ -80,41 +76,9 @@ func (r *remote) stream(c *cobra.Command, api *client.Client, w io.Writer) error
 	if err != nil {
 		return incompleteStream(err)
 	}
-	return r.summarize(c, c.ErrOrStderr(), standardStream, s, lost)
+	return r.summarize(c, c.ErrOrStderr(), term.StandardStream, s, lost)
 }
 
 func incompleteStream(err error) error {
-	return Failure{fmt.Errorf("the backup is incomplete, so discard what was written: %w", err)}
-}
-
-// wrappers lists the compression and encryption formats that backups are commonly piped into. Each format
-// is recognized by its first bytes.
-var wrappers = []struct{ prefix, what, undo string }{
-	{"\x1f\x8b", "compressed with gzip", "gzip -dc"},
-	{"\x28\xb5\x2f\xfd", "compressed with zstd", "zstd -dc"},
-	{"\xfd7zXZ\x00", "compressed with xz", "xz -dc"},
-	{"BZh", "compressed with bzip2", "bzip2 -dc"},
-	{"age-encryption.org/", "encrypted with age", "age -d"},
-	{"-----BEGIN AGE ", "encrypted with age", "age -d"},
-	{"-----BEGIN PGP ", "encrypted with GnuPG", "gpg -d"},
-	{"Salted__", "encrypted with OpenSSL", "openssl enc -d"},
-	{"RCLONE\x00\x00", "encrypted with rclone", "rclone cat of its crypt remote"},
-}
-
-// checkUnwrapped returns a specific error if the input is empty, compressed or encrypted. Without this
-// check, such input would be reported as a damaged backup.
-func checkUnwrapped(r *bufio.Reader) error {
-	start, err := r.Peek(32)
-	switch {
-	case err != nil && !errors.Is(err, io.EOF):
-		return fmt.Errorf("it cannot be read: %w", err)
-	case len(start) == 0:
-		return errors.New("it is empty, so the command that should have written it has probably failed")
-	}
-	for _, w := range wrappers {
-		if bytes.HasPrefix(start, []byte(w.prefix)) {
-			return fmt.Errorf("it is %s. Pipe it through %s, and give - as the file name", w.what, w.undo)
-		}
-	}
-	return nil
+	return exit.Failure{Err: fmt.Errorf("the backup is incomplete, so discard what was written: %w", err)}
 }

@@ -16,13 +16,15 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/bench"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // benchFlags holds the flags of the bench command.
 type benchFlags struct {
 	config    bench.Config
 	remote    remote
-	timeout   seconds
+	timeout   term.Seconds
 	fresh     int
 	publish   bool
 	jsonBatch bool
@@ -34,7 +36,7 @@ type benchFlags struct {
 const defaultWaitRate = 100
 
 func benchCommand() *cobra.Command {
-	f := benchFlags{timeout: seconds(10 * time.Second)}
+	f := benchFlags{timeout: term.Seconds(10 * time.Second)}
 	c := &cobra.Command{
 		Use:     "bench send|send-batch|cycle|wait",
 		Short:   "Measure a running cluster under load",
@@ -68,7 +70,7 @@ existing ones, and cycle and wait acknowledge every message that they receive fr
   spoolraft bench cycle --nodes http://127.0.0.1:8080 --clients 16 --rate 500 --report cycle.html`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usagef("give one mode: send, send-batch, cycle or wait")
+				return exit.Usagef("give one mode: send, send-batch, cycle or wait")
 			}
 			return nil
 		},
@@ -106,10 +108,10 @@ func (f *benchFlags) complete(c *cobra.Command) error {
 	r := &f.remote
 	switch r.api = strings.Join(f.config.Nodes, ","); {
 	case r.api == "" && r.context == "": // Do not fall back to the current context, whose cluster may not be meant for load tests.
-		return usagef("no nodes to measure: pass --context, or start some with spoolraft dev --nodes 3, then pass " +
+		return exit.Usagef("no nodes to measure: pass --context, or start some with spoolraft dev --nodes 3, then pass " +
 			"--nodes http://127.0.0.1:8080,http://127.0.0.1:8081,http://127.0.0.1:8082")
 	case r.api != "" && r.context != "":
-		return usagef("use --context or --nodes, not both")
+		return exit.Usagef("use --context or --nodes, not both")
 	}
 	if err := r.settle(c.Flags()); err != nil {
 		return err
@@ -119,16 +121,16 @@ func (f *benchFlags) complete(c *cobra.Command) error {
 		f.config.Roots = trusting.roots
 	}
 	if f.config.Key == "" {
-		return usagef("no API key: set SPOOLER_KEY or --key (spoolraft dev accepts any key)")
+		return exit.Usagef("no API key: set SPOOLER_KEY or --key (spoolraft dev accepts any key)")
 	}
 	if f.config.Mode == bench.ModeWait && !c.Flags().Changed("rate") {
 		f.config.RatePerSecond = defaultWaitRate
 	}
 	if len(f.config.Queues) == 0 && (f.fresh < 1 || f.fresh > maxNewQueues) {
-		return usagef("--new-queues must be 1 to %d", maxNewQueues)
+		return exit.Usagef("--new-queues must be 1 to %d", maxNewQueues)
 	}
 	if f.jsonBatch && f.config.Mode != bench.ModeSendBatch {
-		return usagef("--json-batch is for send-batch")
+		return exit.Usagef("--json-batch is for send-batch")
 	}
 	f.config.JSON, f.config.Timeout = f.jsonBatch, time.Duration(f.timeout)
 	return nil
@@ -141,9 +143,9 @@ func (f *benchFlags) run(c *cobra.Command) error {
 		return err
 	}
 	// After a signal, let the operations in progress finish, so that no message stays leased.
-	stopping, stop := untilSignal(c.Context())
+	stopping, stop := exit.UntilSignal(c.Context())
 	defer stop()
-	ctx, cancel := outlive(stopping, stopGrace)
+	ctx, cancel := exit.Outlive(stopping, exit.StopGrace)
 	defer cancel()
 	f.config.Stop = stopping.Done()
 	remove, err := f.prepare(c)
@@ -151,18 +153,18 @@ func (f *benchFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if isTerminalWriter(c.ErrOrStderr()) {
-		f.config.Progress = func(p bench.Progress) { fmt.Fprint(c.ErrOrStderr(), eraseLine, progressText(p)) }
+	if term.IsTerminalWriter(c.ErrOrStderr()) {
+		f.config.Progress = func(p bench.Progress) { fmt.Fprint(c.ErrOrStderr(), term.EraseLine, progressText(p)) }
 	}
 	result, err := bench.Run(ctx, f.config)
 	if f.config.Progress != nil {
-		fmt.Fprint(c.ErrOrStderr(), eraseLine)
+		fmt.Fprint(c.ErrOrStderr(), term.EraseLine)
 	}
 	if err != nil {
-		return usageError{err.Error()}
+		return exit.UsageError{Text: err.Error()}
 	}
 	if stopping.Err() != nil {
-		return partly(context.Cause(stopping), "the benchmark did not finish")
+		return exit.Partly(context.Cause(stopping), "the benchmark did not finish")
 	}
 	return f.print(c, result)
 }
@@ -170,17 +172,17 @@ func (f *benchFlags) run(c *cobra.Command) error {
 func (f *benchFlags) print(c *cobra.Command, result *bench.Result) error {
 	if f.report != "" {
 		if err := writeFile(f.report, result.WritePage); err != nil {
-			return partly(err, "the benchmark ran, but its report could not be written")
+			return exit.Partly(err, "the benchmark ran, but its report could not be written")
 		}
 	}
 	var err error
 	if f.json {
-		err = printJSON(c.OutOrStdout(), result)
+		err = term.PrintJSON(c.OutOrStdout(), result)
 	} else {
-		err = outputError(result.WriteText(c.OutOrStdout()))
+		err = exit.OutputError(result.WriteText(c.OutOrStdout()))
 	}
 	if err == nil && result.Operations == 0 {
-		return Failure{fmt.Errorf("no operation succeeded, so nothing was measured")}
+		return exit.Failure{Err: fmt.Errorf("no operation succeeded, so nothing was measured")}
 	}
 	return err
 }
@@ -208,7 +210,7 @@ func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 	}
 	api, err := client.New(client.Config{Nodes: f.config.Nodes, Key: f.config.Key, Spool: f.config.Spool, Timeout: time.Duration(f.timeout), RetryFor: -1, Transport: &f.remote.answer})
 	if err = cmp.Or(f.config.Check(), err); err != nil {
-		return func() {}, usageError{err.Error()}
+		return func() {}, exit.UsageError{Text: err.Error()}
 	}
 	var deletions []func()
 	remove = func() {
@@ -219,7 +221,7 @@ func (f *benchFlags) prepare(c *cobra.Command) (remove func(), err error) {
 	deleteLater := func(kind, name string, del func(ctx context.Context, name, uid string) error) {
 		deletions = append(deletions, func() {
 			if err := del(context.WithoutCancel(c.Context()), name, ""); err != nil { // Delete it even after an interrupt.
-				notef(c.ErrOrStderr(), "the %s %s was not removed: %s", kind, name, oneLine(err))
+				term.Notef(c.ErrOrStderr(), "the %s %s was not removed: %s", kind, name, term.OneLine(err))
 			}
 		})
 	}
@@ -251,11 +253,6 @@ func progressText(p bench.Progress) string {
 		return at + "  warming up"
 	}
 	return fmt.Sprintf("%s  %.0f messages/s  p50 %.2f ms  p99 %.2f ms  failures %d", at, p.MessagesPerSecond, p.P50Ms, p.P99Ms, p.Failures)
-}
-
-func isTerminalWriter(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && isTerminal(f)
 }
 
 func writeFile(name string, write func(io.Writer) error) error {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -29,15 +30,15 @@ func TestBenchRefuses(t *testing.T) {
 		{[]string{"wait", node, "--key=k", "--rate=0"}, "rate"},
 	} {
 		got := runAlone("", append([]string{"bench"}, test.args...))
-		if got.code != ExitUsage || !strings.Contains(got.stderr, test.want) || got.stdout != "" {
+		if got.code != exit.Usage || !strings.Contains(got.stderr, test.want) || got.stdout != "" {
 			t.Errorf("%v: %+v", test.args, got)
 		}
 	}
 }
 
-// If the server is unreachable, bench exits with ExitFailed.
+// If the server is unreachable, bench exits with exit.Failed.
 func TestBenchWithoutAServer(t *testing.T) {
-	if got := runAlone("", []string{"bench", "send", "--nodes=" + parts.RefusingURL(t), "--key=k"}); got.code != ExitFailed {
+	if got := runAlone("", []string{"bench", "send", "--nodes=" + parts.RefusingURL(t), "--key=k"}); got.code != exit.Failed {
 		t.Errorf("%+v", got)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func cancelCommand() *cobra.Command {
@@ -31,14 +33,14 @@ after the listing, which includes one whose cancellation lost its response. Use
 	c.PreRun = func(c *cobra.Command, _ []string) { r.retry(repeatFor, c.ErrOrStderr()) }
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if group == "" {
-			return usagef("specify the group with --group; to discard one message, use spoolraft discard")
+			return exit.Usagef("specify the group with --group; to discard one message, use spoolraft discard")
 		}
 		result, err := api.CancelGroup(c.Context(), args[0], group)
 		if err != nil {
 			return advise(err, "Some messages may be cancelled. Repeating the command also cancels those that were sent in the meantime.")
 		}
 		if r.json {
-			return printJSON(c.OutOrStdout(), result)
+			return term.PrintJSON(c.OutOrStdout(), result)
 		}
 		return table(c.OutOrStdout(), [][]string{
 			{"Cancelled", idList(result.Cancelled)}, {"Running", idList(result.Running)}, {"Changed", idList(result.Changed)},
@@ -46,4 +48,4 @@ after the listing, which includes one whose cancellation lost its response. Use
 	})
 }
 
-func idList(ids []string) string { return orDash(strings.Join(ids, " ")) }
+func idList(ids []string) string { return term.OrDash(strings.Join(ids, " ")) }

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func channelCommand() *cobra.Command {
@@ -159,7 +161,7 @@ func (k configuredKind) listCommand() *cobra.Command {
 func channelRows(all []client.Configured) [][]string {
 	rows := [][]string{{"NAME", "STATE", "CHANGED", "REASON"}}
 	for _, d := range all {
-		rows = append(rows, []string{d.Name, d.State, d.ChangedAt.Format(time.RFC3339), orDash(cmp.Or(d.Reason, rejectedLately(d.RejectedInARow)))})
+		rows = append(rows, []string{d.Name, d.State, d.ChangedAt.Format(time.RFC3339), term.OrDash(cmp.Or(d.Reason, rejectedLately(d.RejectedInARow)))})
 	}
 	return rows
 }
@@ -208,14 +210,14 @@ the channel is quarantined on that node.`,
 			err = cmp.Or(table(c.OutOrStdout(), statusRows(s)), printOutcomes(c.OutOrStdout(), s.Outcomes))
 		}
 		if err == nil && s.State == "quarantined" {
-			err = Failure{fmt.Errorf("channel %s is quarantined on this node: %s", s.Name, s.Reason)}
+			err = exit.Failure{Err: fmt.Errorf("channel %s is quarantined on this node: %s", s.Name, s.Reason)}
 		}
 		return err
 	})
 }
 
 func statusRows(s client.ChannelStatus) [][]string {
-	rows := [][]string{{"Name", s.Name}, {"State", s.State}, {"Since", s.Since.Format(time.RFC3339)}, {"Keys in", orDash(s.Store)}}
+	rows := [][]string{{"Name", s.Name}, {"State", s.State}, {"Since", s.Since.Format(time.RFC3339)}, {"Keys in", term.OrDash(s.Store)}}
 	for _, row := range [][]string{{"Reason", s.Reason}, {"Detail", s.Detail}, {"Warning", s.Warning}} {
 		if row[1] != "" {
 			rows = append(rows, row)

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 const channelJSON = `{"name":"payments","version":3,"changedAt":"2026-01-02T03:04:05.678Z","state":"loaded","config":{"steps":[{"enqueue":{"queue":"q"}}]}}`
@@ -38,7 +40,7 @@ func TestChannelOutput(t *testing.T) {
 				answer.status = 204
 			}
 			got, requests := run(t, tt.stdin, strings.Fields(tt.args), answer)
-			if got.code != ExitDone {
+			if got.code != exit.Done {
 				t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
 			}
 			golden(t, tt.name, transcript(tt.args, requests, got))
@@ -51,11 +53,11 @@ func TestChannelOutput(t *testing.T) {
 func TestReplaysEnd(t *testing.T) {
 	first, next := reply{status: 200, body: `{"processed":3,"repeats":0,"failed":1,"remaining":2}`}, reply{status: 200, body: `{"processed":1,"repeats":0,"failed":1,"remaining":1}`}
 	got, requests := run(t, "", []string{"channel", "replay", "in", "--json"}, first, next, next)
-	if got.code != ExitDone || len(requests) != 2 || got.stdout != `{"processed":4,"repeats":0,"failed":2,"remaining":1,"stopped":""}`+"\n" {
+	if got.code != exit.Done || len(requests) != 2 || got.stdout != `{"processed":4,"repeats":0,"failed":2,"remaining":1,"stopped":""}`+"\n" {
 		t.Errorf("after %d calls: exit code %d, %s%s", len(requests), got.code, got.stdout, got.stderr)
 	}
 	got, _ = run(t, "", []string{"channel", "replay", "in"}, reply{status: 200, body: `{"processed":1,"repeats":0,"failed":0,"remaining":2,"stopped":"no leader"}`})
-	if got.code != ExitFailed || !strings.Contains(got.stderr, "no leader") {
+	if got.code != exit.Failed || !strings.Contains(got.stderr, "no leader") {
 		t.Errorf("a replay that stopped: exit code %d, %q", got.code, got.stderr)
 	}
 }
@@ -67,7 +69,7 @@ func TestPutAcceptsTheOutputOfGet(t *testing.T) {
 		"\ufeff{}": `{}`, "\xff\xfe{\x00}\x00": `{}`,
 	} {
 		got, requests := run(t, text, []string{"channel", "put", "payments", "-"}, reply{status: 200, body: channelJSON})
-		if got.code != ExitDone || requests[0].body != want {
+		if got.code != exit.Done || requests[0].body != want {
 			t.Errorf("put %s: exit code %d, sent %s", text, got.code, requests[0].body)
 		}
 	}
@@ -75,14 +77,14 @@ func TestPutAcceptsTheOutputOfGet(t *testing.T) {
 
 func TestChannelExitCodes(t *testing.T) {
 	got, _ := run(t, "", []string{"channel", "status", "in"}, reply{status: 200, body: `{"name":"in","state":"quarantined","reason":"why","since":"2026-01-02T03:04:05Z"}`})
-	if got.code != ExitFailed || !strings.Contains(got.stderr, "why") {
+	if got.code != exit.Failed || !strings.Contains(got.stderr, "why") {
 		t.Errorf("a quarantined channel: exit code %d, %q", got.code, got.stderr)
 	}
 	got, _ = run(t, "", []string{"channel", "status", "in"}, reply{status: 200, body: `{"name":"in","state":"loaded","warning":"Redis can evict keys","since":"2026-01-02T03:04:05Z"}`})
-	if got.code != ExitDone || !strings.Contains(got.stdout, "Warning  Redis can evict keys") {
+	if got.code != exit.Done || !strings.Contains(got.stdout, "Warning  Redis can evict keys") {
 		t.Errorf("a channel with a warning: exit code %d, %q", got.code, got.stdout)
 	}
-	if got := runAlone("", []string{"channel", "put", "in", "/does/not/exist", "--key", "k"}); got.code != ExitUsage {
+	if got := runAlone("", []string{"channel", "put", "in", "/does/not/exist", "--key", "k"}); got.code != exit.Usage {
 		t.Errorf("no file: exit code %d, %q", got.code, got.stderr)
 	}
 }

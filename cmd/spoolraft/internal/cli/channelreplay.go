@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func channelReplayCommand() *cobra.Command {
@@ -26,7 +28,7 @@ the replay stopped early.`,
 			return err
 		}
 		if r.json {
-			return printJSON(c.OutOrStdout(), all)
+			return term.PrintJSON(c.OutOrStdout(), all)
 		}
 		remaining := "not known"
 		if all.Remaining != nil {
@@ -36,7 +38,7 @@ the replay stopped early.`,
 			{"Processed", count(all.Processed)}, {"Processed before", count(all.Repeats)}, {"Failed again", count(all.Failed)}, {"Remaining", remaining},
 		})
 		if err == nil && all.Stopped != "" {
-			err = Failure{fmt.Errorf("the replay stopped early and is safe to repeat: %s", all.Stopped)}
+			err = exit.Failure{Err: fmt.Errorf("the replay stopped early and is safe to repeat: %s", all.Stopped)}
 		}
 		return err
 	})

@@ -5,22 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
-)
-
-// The exit codes of every command.
-const (
-	ExitDone    = 0 // The command succeeded.
-	ExitFailed  = 1 // The command failed and changed nothing.
-	ExitUsage   = 2 // The arguments or the configuration are invalid, so nothing was attempted.
-	ExitNothing = 3 // No message was available.
-	ExitRefused = 4 // The server rejected the request, so nothing changed.
-	ExitUnknown = 5 // Something may have changed.
-	ExitRemoved = 6 // For serve only: the node was removed from the cluster, or must not run because its data directory could endanger the cluster's data.
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 const exitCodesHelp = `Exit codes:
@@ -31,15 +22,6 @@ const exitCodesHelp = `Exit codes:
   4  rejected by the server: nothing changed
   5  unknown or partial outcome: something may have changed
   6  serve only: the node was removed from the cluster, or its data directory was retired`
-
-// usageError reports an invalid command line.
-type usageError struct{ text string }
-
-func (e usageError) Error() string { return e.text }
-
-func usagef(format string, args ...any) error {
-	return usageError{fmt.Sprintf(format, args...)}
-}
 
 // errNothing means that no message was available.
 var errNothing = errors.New("nothing received")
@@ -71,13 +53,13 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	code := exitCode(err)
 	switch {
 	case err == nil, errors.Is(err, errNothing):
-	case code == ExitUsage:
-		fmt.Fprintf(stderr, "spoolraft: %s. See: %s --help\n", oneLine(err), ran.CommandPath())
+	case code == exit.Usage:
+		fmt.Fprintf(stderr, "spoolraft: %s. See: %s --help\n", term.OneLine(err), ran.CommandPath())
 	default:
-		fmt.Fprintf(stderr, "spoolraft: %s\n", oneLine(err))
+		fmt.Fprintf(stderr, "spoolraft: %s\n", term.OneLine(err))
 	}
-	if signaled, ok := errors.AsType[interruption](err); ok {
-		signaled.raise()
+	if signaled, ok := errors.AsType[exit.Interruption](err); ok {
+		signaled.Raise()
 	}
 	return code
 }
@@ -112,8 +94,12 @@ with the same deduplication key, at any node, is stored once.
 		&cobra.Group{ID: groupMessages, Title: "Messages:"},
 		&cobra.Group{ID: groupChannels, Title: "Channels:"},
 	)
-	root.AddCommand(clusterCommand(), certCommand(), keyCommand(), faultsCommand(), debugCommand(), benchCommand(), backupCommand(), restoreCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
+	root.AddCommand(clusterCommand(), keyCommand(), faultsCommand(), benchCommand(), backupCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
 	root.AddCommand(settleCommands()...)
+	for _, c := range offline.Commands() {
+		c.GroupID = groupServer
+		root.AddCommand(c)
+	}
 	root.AddCommand(peekCommand(), inspectCommand(), recoverCommand(), runNowCommand(), messagesCommand(), findCommand(), cancelCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
 	return root
 }
@@ -134,59 +120,20 @@ func exitCode(err error) int {
 	)
 	switch {
 	case err == nil:
-		return ExitDone
+		return exit.Done
 	case errors.Is(err, errNothing):
-		return ExitNothing
+		return exit.Nothing
 	case errors.As(err, &code):
 		return code.ExitCode()
 	case !errors.As(err, &call):
-		return ExitUsage
+		return exit.Usage
 	case call.Outcome == client.Refused:
-		return ExitRefused
+		return exit.Refused
 	case call.Outcome == client.Unknown:
-		return ExitUnknown
+		return exit.Unknown
 	default:
-		return ExitFailed
+		return exit.Failed
 	}
-}
-
-// Failure wraps an error that is not a usage error and that changed nothing.
-type Failure struct{ Err error }
-
-func (f Failure) Error() string { return f.Err.Error() }
-func (f Failure) Unwrap() error { return f.Err }
-
-// ExitCode returns ExitFailed.
-func (f Failure) ExitCode() int { return ExitFailed }
-
-func oneLine(err error) string {
-	return visible(strings.TrimSuffix(strings.Join(strings.Fields(err.Error()), " "), "."))
-}
-
-// unfinished is the error of a command that did only part of its work.
-type unfinished struct{ text string }
-
-func (u unfinished) Error() string { return u.text }
-
-// ExitCode reports that something may have changed.
-func (unfinished) ExitCode() int { return ExitUnknown }
-
-// partly wraps an error that occurred after the command had already changed something, so that the command
-// exits with [ExitUnknown]. format and args describe what has changed. If err is nil, partly returns nil.
-func partly(err error, format string, args ...any) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", unfinished{fmt.Sprintf(format, args...)}, err)
-}
-
-// afterSome returns the error of a loop that failed after n completed steps. Unless n is 0, it wraps err
-// with [partly], so that the command reports the completed steps and exits with [ExitUnknown].
-func afterSome(err error, n int, what string) error {
-	if n == 0 {
-		return err
-	}
-	return partly(err, "%s: %d. The next step failed", what, n)
 }
 
 // advise appends text to the message of err if err is a request error with an unknown outcome. It returns
@@ -202,10 +149,5 @@ func advise(err error, text string) error {
 	return &advised
 }
 
-// notef prints a warning or a progress note.
-func notef(stderr io.Writer, format string, args ...any) {
-	fmt.Fprintf(stderr, "spoolraft: "+format+"\n", args...)
-}
-
 // noteWarning prints a warning from the server.
-func noteWarning(stderr io.Writer, warning string) { notef(stderr, "warning: %s", cell(warning)) }
+func noteWarning(stderr io.Writer, warning string) { term.Notef(stderr, "warning: %s", cell(warning)) }

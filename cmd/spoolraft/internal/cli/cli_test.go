@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")
@@ -220,7 +222,7 @@ func TestOutput(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			got, requests := run(t, tt.stdin, strings.Fields(tt.args), tt.replies...)
-			if got.code != ExitDone {
+			if got.code != exit.Done {
 				t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
 			}
 			golden(t, tt.name, transcript(tt.args, requests, got))

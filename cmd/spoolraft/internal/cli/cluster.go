@@ -12,6 +12,9 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -32,14 +35,15 @@ See docs/operations/membership.md, and docs/operations/recovery.md for lost node
   spoolraft cluster transfer n3`,
 	}
 	c.AddCommand(clusterPrepareCommand(), clusterStatusCommand(), clusterAddCommand(), clusterRemoveCommand(), clusterTransferCommand(),
-		clusterFinishUpgradeCommand(), clusterBootstrapCommand(), clusterRecoverCommand(), clusterResetCommand(), clusterPruneCommand(), clusterReinstateCommand())
+		clusterFinishUpgradeCommand())
+	c.AddCommand(offline.ClusterCommands()...)
 	return c
 }
 
 func clusterStatusCommand() *cobra.Command {
 	var (
 		r    remote
-		wait seconds
+		wait term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "status",
@@ -74,13 +78,13 @@ if the nodes report a second cluster, or if different clusters answer at the --a
 		case err != nil:
 			return err
 		case splitOf(o) != "":
-			return Failure{errors.New(splitOf(o))}
+			return exit.Failure{Err: errors.New(splitOf(o))}
 		case wait > 0 && !allHealthy(o):
-			return Failure{fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
+			return exit.Failure{Err: fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
 		case !o.Healthy && o.ClusterID != "" && certificateProblemOf(o) == "":
-			return Failure{errors.New("the cluster has no healthy quorum: " + problems(o) + ". " + storage.SeeRecovery)}
+			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". " + storage.SeeRecovery)}
 		case !o.Healthy: // The node's own warning says what it waits for, or which certificate is rejected.
-			return Failure{errors.New("the cluster has no healthy quorum: " + problems(o))}
+			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o))}
 		}
 		return nil
 	})
@@ -164,7 +168,7 @@ func printCluster(c *cobra.Command, o client.Cluster) error {
 	}
 	rows := [][]string{{"NODE", "ROLE", "STATE", "LAG", "APPLIED", "CLOCK", "VERSION", "API", "PEER", "INSTANCE", "MEMORY", "DISK"}}
 	for _, n := range o.Nodes {
-		row := []string{n.Name, n.Role, stateOf(n), "-", "-", "-", orDash(n.Version), orDash(n.APIAddress), orDash(n.PeerAddress), n.Instance, share(n.MemoryUsedBytes, n.MemoryBytes), share(n.DiskBytes-n.DiskFreeBytes, n.DiskBytes)}
+		row := []string{n.Name, n.Role, stateOf(n), "-", "-", "-", term.OrDash(n.Version), term.OrDash(n.APIAddress), term.OrDash(n.PeerAddress), n.Instance, share(n.MemoryUsedBytes, n.MemoryBytes), share(n.DiskBytes-n.DiskFreeBytes, n.DiskBytes)}
 		if n.Reachable {
 			row[3], row[4] = count(n.LagEntries), count(n.AppliedIndex)
 			row[5] = (time.Duration(n.ClockOffsetMs) * time.Millisecond).String()
@@ -239,7 +243,7 @@ cannot be forced.`,
 		w.note("removing " + name)
 		err := api.RemoveNode(c.Context(), name, instance)
 		if call := (*client.Error)(nil); errors.As(err, &call) && call.Outcome == client.Unknown {
-			w.note("the outcome is not known yet: " + oneLine(err))
+			w.note("the outcome is not known yet: " + term.OneLine(err))
 			err = w.gone(err, name, instance)
 		}
 		if err != nil {
@@ -254,7 +258,7 @@ cannot be forced.`,
 			return r.printResponse(c, nil)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was removed. %s\n", name, describe(o))
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }
 
@@ -275,7 +279,7 @@ that arrive during the transfer wait briefly and then continue.`,
 			return r.printResponse(c, advise(err, "Run spoolraft cluster status to see the current leader."))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s leads.\n", leader)
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }
 
@@ -304,7 +308,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 		} else if call := (*client.Error)(nil); !errors.As(err, &call) || call.Outcome == client.Refused {
 			return o, err
 		} else {
-			what = oneLine(err)
+			what = term.OneLine(err)
 		}
 		if ok || time.Until(end) < watchEvery {
 			return o, err
@@ -313,7 +317,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 			w.note("waiting: " + what)
 		}
 		if ctx := w.c.Context(); !sleep.For(ctx, watchEvery) {
-			return o, Failure{context.Cause(ctx)}
+			return o, exit.Failure{Err: context.Cause(ctx)}
 		}
 	}
 }

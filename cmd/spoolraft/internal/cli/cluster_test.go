@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -77,7 +78,7 @@ func TestClusterOutput(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			got, requests := run(t, "", strings.Fields(tt.args), tt.replies...)
-			if got.code != ExitDone {
+			if got.code != exit.Done {
 				t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
 			}
 			golden(t, tt.name, transcript(tt.args, requests, got))
@@ -96,34 +97,34 @@ func TestClusterExitCodes(t *testing.T) {
 		requests int // -1 allows any number
 		stderr   string
 	}{
-		{"no majority", "cluster status", []reply{noLeader}, ExitFailed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},
-		{"no majority, as JSON", "cluster status --json", []reply{noLeader}, ExitFailed, 1, "no healthy quorum"},
-		{"no majority, and where to read on", "cluster status", []reply{noLeader}, ExitFailed, 1, "docs/operations/recovery.md"},
-		{"a split", "cluster status", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, ExitFailed, 1, "split brain: c2"},
-		{"one dead for long", "cluster status --wait 1s", []reply{twoOfThree}, ExitFailed, -1, "n3 is not heard of"},
-		{"a leader that begins", "cluster status", []reply{{status: 200, body: `{"clusterId":"c1","leader":"n1","nodes":[` + nodeJSON(1, "leader", true) + `]}`}}, ExitFailed, 1, "the leader is not serving yet"},
-		{"nobody listens", "cluster status --api " + parts.RefusingURL(t), nil, ExitFailed, 0, "connection refused. Start the server, or specify another node with --api"},
-		{"no such call", "cluster status", []reply{refusal(404, "")}, ExitRefused, 1, "The server says so"},
-		{"no right", "cluster status --wait 10s", []reply{{status: 403, body: `{"message":"No."}`}}, ExitRefused, 1, "No"},
-		{"remove nobody", "cluster remove n9", []reply{three, refusal(404, "node_not_found")}, ExitRefused, 2, "node_not_found"},
-		{"remove too many", "cluster remove n2", []reply{twoOfThree, refusal(409, "no_majority_left")}, ExitRefused, 2, "no_majority_left"},
-		{"remove without a leader", "cluster remove n2", []reply{noLeader, refusal(503, "")}, ExitRefused, 2, "The server says so"},
-		{"remove, lost for good", "cluster remove n3 --timeout 1", []reply{three, refusal(500, "operation_unconfirmed"), three}, ExitUnknown, -1, "operation_unconfirmed"},
-		{"transfer to nobody", "cluster transfer n9", []reply{refusal(404, "node_not_found")}, ExitRefused, 1, "node_not_found"},
-		{"transfer, unknown", "cluster transfer", []reply{refusal(500, "operation_unconfirmed")}, ExitUnknown, 1, "cluster status"},
-		{"add, nobody comes", "cluster add n4 --wait 1s", []reply{three}, ExitFailed, -1, "n4 is not a voter after 1s: n4 has not joined yet"},
+		{"no majority", "cluster status", []reply{noLeader}, exit.Failed, 1, "n1 knows no leader, n2 is not heard of for 1m1s"},
+		{"no majority, as JSON", "cluster status --json", []reply{noLeader}, exit.Failed, 1, "no healthy quorum"},
+		{"no majority, and where to read on", "cluster status", []reply{noLeader}, exit.Failed, 1, "docs/operations/recovery.md"},
+		{"a split", "cluster status", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, exit.Failed, 1, "split brain: c2"},
+		{"one dead for long", "cluster status --wait 1s", []reply{twoOfThree}, exit.Failed, -1, "n3 is not heard of"},
+		{"a leader that begins", "cluster status", []reply{{status: 200, body: `{"clusterId":"c1","leader":"n1","nodes":[` + nodeJSON(1, "leader", true) + `]}`}}, exit.Failed, 1, "the leader is not serving yet"},
+		{"nobody listens", "cluster status --api " + parts.RefusingURL(t), nil, exit.Failed, 0, "connection refused. Start the server, or specify another node with --api"},
+		{"no such call", "cluster status", []reply{refusal(404, "")}, exit.Refused, 1, "The server says so"},
+		{"no right", "cluster status --wait 10s", []reply{{status: 403, body: `{"message":"No."}`}}, exit.Refused, 1, "No"},
+		{"remove nobody", "cluster remove n9", []reply{three, refusal(404, "node_not_found")}, exit.Refused, 2, "node_not_found"},
+		{"remove too many", "cluster remove n2", []reply{twoOfThree, refusal(409, "no_majority_left")}, exit.Refused, 2, "no_majority_left"},
+		{"remove without a leader", "cluster remove n2", []reply{noLeader, refusal(503, "")}, exit.Refused, 2, "The server says so"},
+		{"remove, lost for good", "cluster remove n3 --timeout 1", []reply{three, refusal(500, "operation_unconfirmed"), three}, exit.Unknown, -1, "operation_unconfirmed"},
+		{"transfer to nobody", "cluster transfer n9", []reply{refusal(404, "node_not_found")}, exit.Refused, 1, "node_not_found"},
+		{"transfer, unknown", "cluster transfer", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "cluster status"},
+		{"add, nobody comes", "cluster add n4 --wait 1s", []reply{three}, exit.Failed, -1, "n4 is not a voter after 1s: n4 has not joined yet"},
 		{"add, no answer at first", "cluster add n3", []reply{refusal(500, "operation_unconfirmed"), three, three}, 0, 3, "waiting: "},
-		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, ExitFailed, 1, "operation_unconfirmed"},
+		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, exit.Failed, 1, "operation_unconfirmed"},
 		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to join"},
-		{"add, the new node answers alone", "cluster add n2 --wait 0", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true))}, ExitFailed, 1, "no cluster that n2 could join"},
-		{"add to dev", "cluster add n4", []reply{{status: 200, body: `{"healthy":true,"nodes":[{"name":"n1"}]}`}}, ExitFailed, 1, "spoolraft dev"},
-		{"remove what", "cluster remove", nil, ExitUsage, 0, "spoolraft cluster remove NODE"},
-		{"transfer to two", "cluster transfer a b", nil, ExitUsage, 0, "spoolraft cluster transfer [NODE]"},
-		{"reinstate nothing", "cluster reinstate", nil, ExitUsage, 0, "--data"},
-		{"reinstate nowhere", "cluster reinstate --data /no/such/directory", nil, ExitFailed, 0, "not a data directory"},
-		{"recover nothing", "cluster recover", nil, ExitUsage, 0, "--data"},
-		{"recover to nowhere", "cluster recover --data d --into= --accept-data-loss", nil, ExitUsage, 0, "--into"},
-		{"recover from nowhere", "cluster recover --data /no/such/directory", nil, ExitFailed, 0, "not a readable directory"},
+		{"add, the new node answers alone", "cluster add n2 --wait 0", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true))}, exit.Failed, 1, "no cluster that n2 could join"},
+		{"add to dev", "cluster add n4", []reply{{status: 200, body: `{"healthy":true,"nodes":[{"name":"n1"}]}`}}, exit.Failed, 1, "spoolraft dev"},
+		{"remove what", "cluster remove", nil, exit.Usage, 0, "spoolraft cluster remove NODE"},
+		{"transfer to two", "cluster transfer a b", nil, exit.Usage, 0, "spoolraft cluster transfer [NODE]"},
+		{"reinstate nothing", "cluster reinstate", nil, exit.Usage, 0, "--data"},
+		{"reinstate nowhere", "cluster reinstate --data /no/such/directory", nil, exit.Failed, 0, "not a data directory"},
+		{"recover nothing", "cluster recover", nil, exit.Usage, 0, "--data"},
+		{"recover to nowhere", "cluster recover --data d --into= --accept-data-loss", nil, exit.Usage, 0, "--into"},
+		{"recover from nowhere", "cluster recover --data /no/such/directory", nil, exit.Failed, 0, "not a readable directory"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -151,10 +152,10 @@ func TestTwoClustersAtTheAddresses(t *testing.T) {
 		t.Cleanup(server.Close)
 		return server.URL
 	}
-	for second, want := range map[string]int{"c1": ExitDone, "": ExitDone, "c2": ExitFailed} {
+	for second, want := range map[string]int{"c1": exit.Done, "": exit.Done, "c2": exit.Failed} {
 		for _, command := range []string{"cluster status", "cluster add n1"} {
 			got := runAlone("", append(strings.Fields(command), "--key", "secret", "--api", serve("c1")+","+serve(second)))
-			if got.code != want || want == ExitFailed && (!strings.Contains(got.stderr, "c2 answers at") || strings.Contains(got.stdout, "c1 is well")) {
+			if got.code != want || want == exit.Failed && (!strings.Contains(got.stderr, "c2 answers at") || strings.Contains(got.stdout, "c1 is well")) {
 				t.Errorf("%s beside %q: %+v", command, second, got)
 			}
 		}
@@ -170,10 +171,10 @@ func TestANodeThatIsLeftOverIsNoSecondCluster(t *testing.T) {
 	}
 	old := serve("c0", `"split brain: c1","this node is left over: its cluster has been replaced"`)
 	rebuilt := serve("c1", `"restored, recovered or left-over data waits on n3"`)
-	for addresses, want := range map[string]int{old: ExitFailed, old + "," + rebuilt: ExitDone, rebuilt + "," + old: ExitDone} {
+	for addresses, want := range map[string]int{old: exit.Failed, old + "," + rebuilt: exit.Done, rebuilt + "," + old: exit.Done} {
 		for _, command := range []string{"cluster status", "cluster add n1"} {
 			got := runAlone("", append(strings.Fields(command), "--key", "secret", "--api", addresses))
-			if got.code != want || want == ExitDone && !strings.Contains(got.stdout, "c1 goes on, but not all is well") {
+			if got.code != want || want == exit.Done && !strings.Contains(got.stdout, "c1 goes on, but not all is well") {
 				t.Errorf("%s at %s: %+v", command, addresses, got)
 			}
 		}

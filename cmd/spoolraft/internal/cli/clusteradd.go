@@ -10,12 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func clusterAddCommand() *cobra.Command {
 	var (
 		r    remote
-		wait seconds
+		wait term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "add NODE",
@@ -30,7 +32,7 @@ there is a second cluster.`,
   spoolraft cluster add n4 --wait 0   # only print the instructions`,
 		Args: cobra.ExactArgs(1),
 	}
-	wait = seconds(10 * time.Minute)
+	wait = term.Seconds(10 * time.Minute)
 	c.Flags().Var(&wait, "wait", "wait up to this long for the node to become a voter")
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, &r, api, time.Duration(wait)}
@@ -55,14 +57,14 @@ there is a second cluster.`,
 		case err != nil:
 			return err
 		case splitOf(o) != "":
-			return Failure{errors.New(splitOf(o))}
+			return exit.Failure{Err: errors.New(splitOf(o))}
 		case !votes(o, name):
-			return Failure{fmt.Errorf("%s is not a voter after %v: %s", name, time.Duration(wait), progress(o, name))}
+			return exit.Failure{Err: fmt.Errorf("%s is not a voter after %v: %s", name, time.Duration(wait), progress(o, name))}
 		case r.json:
 			return r.printResponse(c, nil)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s votes. %s\n", name, describe(o))
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }
 
@@ -107,9 +109,9 @@ func explainStart(c *cobra.Command, o client.Cluster, name string) error {
 	join := othersOf(o, name)
 	switch {
 	case len(join) == 0 && o.Healthy:
-		return Failure{errors.New("this cluster cannot accept more nodes, because spoolraft dev runs its nodes in one process without gossip")}
+		return exit.Failure{Err: errors.New("this cluster cannot accept more nodes, because spoolraft dev runs its nodes in one process without gossip")}
 	case len(join) == 0:
-		return Failure{fmt.Errorf("%s knows of no cluster that %s could join: %s", o.SeenBy, name, problems(o))}
+		return exit.Failure{Err: fmt.Errorf("%s knows of no cluster that %s could join: %s", o.SeenBy, name, problems(o))}
 	}
 	if len(join) == 1 && strings.HasPrefix(join[0], "127.") {
 		fmt.Fprintf(c.ErrOrStderr(), `%s accepts peers only from its own machine. To add a node on another machine, first restart

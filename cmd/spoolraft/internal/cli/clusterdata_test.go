@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestResetOfAMissingDirectory(t *testing.T) {
@@ -13,11 +14,11 @@ func TestResetOfAMissingDirectory(t *testing.T) {
 	lost, mistyped := filepath.Join(root, "data"), filepath.Join(root, "dtaa")
 	t.Setenv("DESTDIR", root)
 	t.Setenv("SPOOLRAFT_DATA", lost)
-	if got := runAlone("", []string{"cluster", "reset", "--data", mistyped}); got.code != ExitFailed || storage.Exists(mistyped) {
+	if got := runAlone("", []string{"cluster", "reset", "--data", mistyped}); got.code != exit.Failed || storage.Exists(mistyped) {
 		t.Errorf("a directory that the machine's node does not use: %+v", got)
 	}
 	t.Setenv("SPOOLRAFT_DATA", "")
-	if got := runAlone("", []string{"cluster", "reset", "--data", lost}); got.code != ExitDone || !strings.Contains(got.stderr, "check --data") {
+	if got := runAlone("", []string{"cluster", "reset", "--data", lost}); got.code != exit.Done || !strings.Contains(got.stderr, "check --data") {
 		t.Errorf("a directory that may have been lost: %+v", got)
 	}
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/prepare"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func clusterPrepareCommand() *cobra.Command {
@@ -53,14 +55,14 @@ It never replaces a certificate that it did not issue. See docs/operations/own-c
 	f.StringVar(&context, "context", "", "name of the context to save (default: the name of DIR)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if request.Dir = args[0]; strings.Contains(request.Dir, "=") {
-			return usagef("the first argument must be a directory, but %s looks like a node", request.Dir)
+			return exit.Usagef("the first argument must be a directory, but %s looks like a node", request.Dir)
 		}
 		for _, text := range args[1:] {
 			request.Add.Nodes = append(request.Add.Nodes, prepare.ParseNode(text))
 		}
 		dir, err := filepath.Abs(request.Dir)
 		if err != nil {
-			return Failure{err}
+			return exit.Failure{Err: err}
 		}
 		return prepareCluster(c, request, cmp.Or(context, filepath.Base(dir)))
 	}
@@ -74,34 +76,34 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	}
 	saved, known := all.Contexts[context]
 	if known && !belongsTo(saved, request.Dir) {
-		return usagef("the context %s belongs to another cluster, so nothing was written: choose another name with --context", context)
+		return exit.Usagef("the context %s belongs to another cluster, so nothing was written: choose another name with --context", context)
 	}
 	result, err := request.Run()
 	switch {
 	case errors.As(err, new(prepare.InputError)):
-		return usageError{err.Error()}
+		return exit.UsageError{Text: err.Error()}
 	case err != nil && len(result.Added)+len(result.Renewed) == 0:
-		return Failure{fmt.Errorf("no node was prepared: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("no node was prepared: %w", err)}
 	case err != nil:
-		return partly(err, "only some nodes were prepared; run the same command again")
+		return exit.Partly(err, "only some nodes were prepared; run the same command again")
 	}
 	for _, name := range result.Dropped {
-		notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
+		term.Notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
 	}
 	for _, dir := range result.Outside {
-		notef(c.ErrOrStderr(), "kept the certificate in %s, which this command did not issue; renew it with its issuer", dir)
+		term.Notef(c.ErrOrStderr(), "kept the certificate in %s, which this command did not issue; renew it with its issuer", dir)
 	}
 	if len(result.Outside) > 0 && len(result.Added) > 0 {
-		notef(c.ErrOrStderr(), "the new nodes have certificates from the cluster's CA; give them your own before you install them")
+		term.Notef(c.ErrOrStderr(), "the new nodes have certificates from the cluster's CA; give them your own before you install them")
 	}
 	if result.Bootstrap == "" && !result.IsForChart() {
-		notef(c.ErrOrStderr(), "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
+		term.Notef(c.ErrOrStderr(), "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
 	}
 	if request.Bootstrap != "" && len(result.Previous) > 0 {
-		notef(c.ErrOrStderr(), "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
+		term.Notef(c.ErrOrStderr(), "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
 	}
 	if !result.SeparateKeys {
-		notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
+		term.Notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
 	}
 	// Update the addresses in the saved context (the CLI's connection settings for this cluster) only if they
 	// are still node addresses. The operator may have replaced them with the address of a load balancer or a
@@ -117,7 +119,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	saved.Key = cmp.Or(saved.Key, prepare.AdminKey(request.Dir))
 	all.Contexts[context] = saved
 	if err := all.write(); err != nil {
-		return partly(err, "the nodes were prepared, but the context was not saved")
+		return exit.Partly(err, "the nodes were prepared, but the context was not saved")
 	}
 	var b strings.Builder
 	nodes := filepath.Join(request.Dir, prepare.NodesDir)
@@ -133,7 +135,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	b.WriteString(afterCAStep[request.NewCA])
 	fmt.Fprintf(&b, "Saved the context %s. To use it, run: spoolraft context use %[1]s\n", context)
 	_, err = fmt.Fprint(c.OutOrStdout(), b.String())
-	return outputError(err)
+	return exit.OutputError(err)
 }
 
 // afterCAStep says what the operator must do after each step in a change of the CA.

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // inEmptyHome runs the test in an empty directory, which also holds the CLI's saved contexts (its named
@@ -55,7 +56,7 @@ func prepares(t *testing.T, line string, code int, stderr string) (changed []str
 		t.Fatalf("%s: %+v, want exit code %d and %q", line, got, code, stderr)
 	}
 	after := allFiles(t)
-	if code != ExitDone && !maps.Equal(before, after) {
+	if code != exit.Done && !maps.Equal(before, after) {
 		t.Errorf("%s failed, but wrote files", line)
 	}
 	for path := range before {
@@ -69,14 +70,14 @@ func prepares(t *testing.T, line string, code int, stderr string) (changed []str
 
 func TestPrepareNeverReplacesASecret(t *testing.T) {
 	inEmptyHome(t)
-	prepares(t, "prod n1=10.0.0.1 n2=n2.internal --bootstrap manual --separate-keys", ExitDone, "")
+	prepares(t, "prod n1=10.0.0.1 n2=n2.internal --bootstrap manual --separate-keys", exit.Done, "")
 	for _, step := range []struct{ line, changes string }{
 		{"prod n1=10.0.0.1 n2=n2.internal", ""},
 		{"prod n3=[fd00::3]", "backup.env backup.env cluster.json config.yaml config.yaml contexts.json"},
 		{"prod --renew", "tls.crt" + strings.Repeat(" tls.crt", 5)},
 		{"prod --renew --host queue.internal", "cluster.json" + strings.Repeat(" tls.crt", 6)},
 	} {
-		if got := strings.Join(prepares(t, step.line, ExitDone, ""), " "); got != step.changes {
+		if got := strings.Join(prepares(t, step.line, exit.Done, ""), " "); got != step.changes {
 			t.Errorf("%s changed %q, want %q", step.line, got, step.changes)
 		}
 	}
@@ -120,39 +121,39 @@ func TestPrepareRejectsMistakes(t *testing.T) {
 		"prod n1 n2 --host n1":           "could act as that node",
 		"prod n1 --host https://queue.a": "shared host",
 	} {
-		prepares(t, line, ExitUsage, want)
+		prepares(t, line, exit.Usage, want)
 	}
-	prepares(t, "prod n1 n2", ExitDone, "")
-	prepares(t, "prod n1=10.0.0.9", ExitUsage, "already has the address")
-	prepares(t, "prod --host queue", ExitUsage, "--renew")
-	prepares(t, "prod --separate-keys", ExitUsage, "--renew")
-	prepares(t, "prod --bootstrap later", ExitUsage, "auto or manual")
-	prepares(t, "prod --remove n3", ExitUsage, "no node")
-	prepares(t, "prod --remove n1,n2 n3", ExitUsage, "last node")
-	prepares(t, "prod --new-ca now", ExitUsage, "must be")
-	prepares(t, "prod --new-ca use", ExitUsage, "begin with")
-	prepares(t, "other/prod n1", ExitUsage, "belongs to another cluster")
+	prepares(t, "prod n1 n2", exit.Done, "")
+	prepares(t, "prod n1=10.0.0.9", exit.Usage, "already has the address")
+	prepares(t, "prod --host queue", exit.Usage, "--renew")
+	prepares(t, "prod --separate-keys", exit.Usage, "--renew")
+	prepares(t, "prod --bootstrap later", exit.Usage, "auto or manual")
+	prepares(t, "prod --remove n3", exit.Usage, "no node")
+	prepares(t, "prod --remove n1,n2 n3", exit.Usage, "last node")
+	prepares(t, "prod --new-ca now", exit.Usage, "must be")
+	prepares(t, "prod --new-ca use", exit.Usage, "begin with")
+	prepares(t, "other/prod n1", exit.Usage, "belongs to another cluster")
 
 	if err := os.WriteFile("prod/nodes/n2/gossip.keys", certs.NewMasterKey(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	prepares(t, "prod n3", ExitFailed, "gossip.keys differs")
+	prepares(t, "prod n3", exit.Failed, "gossip.keys differs")
 	if err := os.Remove("prod/ca.key"); err != nil {
 		t.Fatal(err)
 	}
-	prepares(t, "prod --renew", ExitFailed, "private key is needed")
-	prepares(t, "prod --context again", ExitDone, "")
-	prepares(t, "prod --bootstrap manual", ExitDone, "an installed node keeps its bootstrap mode")
+	prepares(t, "prod --renew", exit.Failed, "private key is needed")
+	prepares(t, "prod --context again", exit.Done, "")
+	prepares(t, "prod --bootstrap manual", exit.Done, "an installed node keeps its bootstrap mode")
 	if err := os.Remove("prod/cluster.json"); err != nil {
 		t.Fatal(err)
 	}
-	prepares(t, "prod n1 n2", ExitFailed, "does not list the node n1")
+	prepares(t, "prod n1 n2", exit.Failed, "does not list the node n1")
 }
 
 func TestAContextTrustsItsOwnCA(t *testing.T) {
 	inEmptyHome(t)
-	prepares(t, "prod n1=127.0.0.1", ExitDone, "")
-	prepares(t, "other n1=127.0.0.1", ExitDone, "")
+	prepares(t, "prod n1=127.0.0.1", exit.Done, "")
+	prepares(t, "other n1=127.0.0.1", exit.Done, "")
 	pair, err := tls.LoadX509KeyPair("prod/nodes/n1/tls.crt", "prod/nodes/n1/tls.key")
 	if err != nil {
 		t.Fatal(err)
@@ -161,8 +162,8 @@ func TestAContextTrustsItsOwnCA(t *testing.T) {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
 	server.StartTLS()
 	defer server.Close()
-	for ca, want := range map[string]int{"prod/ca.crt": ExitDone, "other/ca.crt": ExitFailed} {
-		if got := runAlone("", []string{"context", "set", "c", "--api", server.URL, "--key", "secret", "--ca", ca}); got.code != ExitDone {
+	for ca, want := range map[string]int{"prod/ca.crt": exit.Done, "other/ca.crt": exit.Failed} {
+		if got := runAlone("", []string{"context", "set", "c", "--api", server.URL, "--key", "secret", "--ca", ca}); got.code != exit.Done {
 			t.Fatalf("%+v", got)
 		}
 		if got := runAlone("", []string{"key", "list", "--context", "c"}); got.code != want {
@@ -178,22 +179,22 @@ func TestPrepareWithMissingNodeDirectories(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	prepares(t, "prod n1 n2 n3", ExitDone, "")
+	prepares(t, "prod n1 n2 n3", exit.Done, "")
 	remove("prod/nodes/n3")
-	prepares(t, "prod --renew", ExitDone, "node n3 is missing")
+	prepares(t, "prod --renew", exit.Done, "node n3 is missing")
 	remove("prod/nodes/n1")
 	remove("prod/nodes/n2")
-	prepares(t, "prod n4", ExitUsage, "separate cluster")
+	prepares(t, "prod n4", exit.Usage, "separate cluster")
 
 	// The directory now lists nodes but has no node directories, just as after an interrupted first run. The
 	// operator must be able to repeat such a run, so a command that names all the listed nodes succeeds.
-	prepares(t, "prod n1 n2", ExitDone, "")
+	prepares(t, "prod n1 n2", exit.Done, "")
 }
 
 func TestPrepareKeepsAnAddressThatTheOperatorChose(t *testing.T) {
 	inEmptyHome(t)
 	addressAfter := func(line string) string {
-		prepares(t, line, ExitDone, "")
+		prepares(t, line, exit.Done, "")
 		all, err := readContexts()
 		if err != nil {
 			t.Fatal(err)
@@ -205,7 +206,7 @@ func TestPrepareKeepsAnAddressThatTheOperatorChose(t *testing.T) {
 		t.Errorf("after a node was added, the context has the address %s", got)
 	}
 	const balancer = "https://queue.internal:8443"
-	if got := runAlone("", []string{"context", "set", "prod", "--api", balancer, "--ca", "prod/ca.crt"}); got.code != ExitDone {
+	if got := runAlone("", []string{"context", "set", "prod", "--api", balancer, "--ca", "prod/ca.crt"}); got.code != exit.Done {
 		t.Fatalf("%+v", got)
 	}
 	if got := addressAfter("prod --renew"); got != balancer {
@@ -216,7 +217,7 @@ func TestPrepareKeepsAnAddressThatTheOperatorChose(t *testing.T) {
 func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 	inEmptyHome(t)
 	after := func(line string) *certs.Identity {
-		prepares(t, line, ExitDone, "")
+		prepares(t, line, exit.Done, "")
 		id := certs.New("prod/nodes/n1", "n1")
 		if _, err := id.Reload(false); err != nil {
 			t.Fatal(err)
@@ -235,7 +236,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 			t.Errorf("the step %s separates the nodes", step)
 		}
 		if previous = next; step == "add n2" {
-			prepares(t, "prod --new-ca finish", ExitUsage, "old CA")
+			prepares(t, "prod --new-ca finish", exit.Usage, "old CA")
 		}
 	}
 	if accepts(previous, first) {
@@ -255,7 +256,7 @@ func TestNodesAcceptEachOtherWhileTheCAChanges(t *testing.T) {
 
 func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 	inEmptyHome(t)
-	prepares(t, "prod n1 n2 --bootstrap manual --separate-keys", ExitDone, "")
+	prepares(t, "prod n1 n2 --bootstrap manual --separate-keys", exit.Done, "")
 	const path, custom = "prod/nodes/n1/config.yaml", "join: [\"all:7946\"]\nexpect: 2\nbootstrap: auto\ntls: ./public\n"
 	for before, want := range map[string]string{
 		"join: [\"n1:7946\"] # note\nexpect: 1\ntls: .\r\npeer-tls: .": "join: [\"n1:7946\", \"n2:7946\"] # note\nexpect: 2\nbootstrap: manual\ntls: api\r\npeer-tls: .",
@@ -264,7 +265,7 @@ func TestPrepareUpdatesOnlyItsOwnSettings(t *testing.T) {
 		if err := os.WriteFile(path, []byte(before), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if prepares(t, "prod", ExitDone, ""); allFiles(t)[path] != want {
+		if prepares(t, "prod", exit.Done, ""); allFiles(t)[path] != want {
 			t.Errorf("%q became %q", before, allFiles(t)[path])
 		}
 	}
@@ -288,7 +289,7 @@ func TestPrepareAddsSafeguardsOnRequestAndKeepsThem(t *testing.T) {
 		t.Run(runs, func(t *testing.T) {
 			inEmptyHome(t)
 			for line := range strings.SplitSeq(runs, ";") {
-				prepares(t, "prod "+line, ExitDone, "")
+				prepares(t, "prod "+line, exit.Done, "")
 			}
 			for path, text := range allFiles(t) {
 				node, isConfig := strings.CutSuffix(path, "config.yaml")
@@ -311,13 +312,13 @@ func TestPrepareAlwaysIssuesAKeyForLoadBalancers(t *testing.T) {
 	const node = "prod/nodes/n1/"
 	var key string
 	for _, line := range []string{"n1", "--new-ca add", "--new-ca use", "--new-ca finish"} {
-		prepares(t, "prod "+line, ExitDone, "")
+		prepares(t, "prod "+line, exit.Done, "")
 		files := allFiles(t)
 		if key = files[node+".api/tls.key"]; key == "" || key == files[node+"tls.key"] || files[node+".api/ca.crt"] != files["prod/ca.crt"] {
 			t.Fatalf("after %q, there is no separate key under the cluster's CA", line)
 		}
 	}
-	prepares(t, "prod --renew --separate-keys", ExitDone, "")
+	prepares(t, "prod --renew --separate-keys", exit.Done, "")
 	if files := allFiles(t); files[node+"api/tls.key"] != key || files[node+".api/tls.key"] != "" {
 		t.Error("the key was not moved to api")
 	}

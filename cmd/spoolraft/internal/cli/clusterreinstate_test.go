@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestClusterReinstate(t *testing.T) {
@@ -19,8 +20,8 @@ func TestClusterReinstate(t *testing.T) {
 		{"older", `"retired":"older"`, 0, "n1 was reinstated", true},
 		{"ahead", `"retired":"ahead"`, 0, "n1 was reinstated", true},
 		{"not retired", `"strict":true`, 0, "n1 is not retired", true},
-		{"removed", `"retired":"older","removed":true`, ExitFailed, "was removed", false},
-		{"recovered", `"retired":"older","successor":"c2"`, ExitFailed, "was recovered", false},
+		{"removed", `"retired":"older","removed":true`, exit.Failed, "was removed", false},
+		{"recovered", `"retired":"older","successor":"c2"`, exit.Failed, "was recovered", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -32,7 +33,7 @@ func TestClusterReinstate(t *testing.T) {
 			if got.code != tt.code || !strings.Contains(got.stdout+got.stderr, tt.says) {
 				t.Errorf("exit code %d, stdout %q, stderr %q", got.code, got.stdout, got.stderr)
 			}
-			if again, _ := run(t, "", []string{"cluster", "reinstate", "--strict", "--data", dir}); again.code != ExitFailed {
+			if again, _ := run(t, "", []string{"cluster", "reinstate", "--strict", "--data", dir}); again.code != exit.Failed {
 				t.Errorf("with nothing to undo: %+v", again)
 			}
 			id, err := storage.LoadIdentity(dir, "n1")

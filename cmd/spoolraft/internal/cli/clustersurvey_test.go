@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -45,13 +46,13 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 		}
 	}
 	for _, other := range []string{empty, cutOff, rejected, keyless, down, untrusted.URL} {
-		check(other, healthy, ExitDone, " leads, 3 of 3")
-		check(other, healthy, ExitDone, "votersWell", "--json")
+		check(other, healthy, exit.Done, " leads, 3 of 3")
+		check(other, healthy, exit.Done, "votersWell", "--json")
 	}
-	check(empty, healthy, ExitDone, "n4 at "+empty+" is running, but has not joined")
-	check(untrusted.URL, healthy, ExitDone, "rejects the API certificate at "+untrusted.URL)
+	check(empty, healthy, exit.Done, "n4 at "+empty+" is running, but has not joined")
+	check(untrusted.URL, healthy, exit.Done, "rejects the API certificate at "+untrusted.URL)
 	for _, other := range []string{empty, cutOff, down} {
-		check(other, untrusted.URL, ExitFailed, "certificate")
-		check(other, rejected, ExitFailed, "certificate problem: n1 rejects n3")
+		check(other, untrusted.URL, exit.Failed, "certificate")
+		check(other, rejected, exit.Failed, "certificate problem: n1 rejects n3")
 	}
 }

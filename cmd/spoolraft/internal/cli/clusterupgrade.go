@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func clusterFinishUpgradeCommand() *cobra.Command {
@@ -28,20 +30,20 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 		version, err := api.FinishUpgrade(c.Context())
 		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusNotFound {
 			if o, unknown := api.Cluster(c.Context()); unknown == nil {
-				return Failure{fmt.Errorf("nothing was changed, because the node that was asked runs a release before 0.8.0. Upgrade every node first:%s", versionsOf(o))}
+				return exit.Failure{Err: fmt.Errorf("nothing was changed, because the node that was asked runs a release before 0.8.0. Upgrade every node first:%s", versionsOf(o))}
 			}
 		}
 		if err != nil || r.json {
 			return r.printResponse(c, advise(err, "Do not roll back. Start any member that is down, and run this command again."))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "The upgrade is finished. The cluster uses log version %d permanently, and cannot return to a release with an earlier one.\n", version)
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }
 
 func versionsOf(o client.Cluster) (list string) {
 	for _, n := range o.Nodes {
-		list += fmt.Sprintf(" %s (%s)", n.Name, orDash(n.Version))
+		list += fmt.Sprintf(" %s (%s)", n.Name, term.OrDash(n.Version))
 	}
 	return list
 }

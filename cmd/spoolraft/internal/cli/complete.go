@@ -8,10 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // completionTime bounds how long a shell waits for names.
-const completionTime = seconds(2 * time.Second)
+const completionTime = term.Seconds(2 * time.Second)
 
 // completes registers shell completion of queue, topic and spool names, for the arguments in the
 // command's usage line and for its flags.

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // Shell completion gets the names with the typed prefix from the server.
@@ -28,7 +30,7 @@ func TestCompletion(t *testing.T) {
 		if len(requests) > 0 {
 			asked = requests[0].line
 		}
-		if got.code != ExitDone || got.stdout != tt.want || asked != tt.asked {
+		if got.code != exit.Done || got.stdout != tt.want || asked != tt.asked {
 			t.Errorf("%s: %+v after %q", tt.args, got, asked)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
@@ -52,7 +53,7 @@ func readContexts() (all savedContexts, err error) {
 		err = text.JSON(&all)
 	}
 	if err != nil {
-		return all, Failure{fmt.Errorf("cannot read the saved contexts: %w", err)}
+		return all, exit.Failure{Err: fmt.Errorf("cannot read the saved contexts: %w", err)}
 	}
 	if all.Contexts == nil { // The file may contain null.
 		all.Contexts = make(map[string]savedContext)
@@ -64,7 +65,7 @@ func readContexts() (all savedContexts, err error) {
 func (all savedContexts) write() error {
 	path, err := contextsPath()
 	if err != nil {
-		return Failure{fmt.Errorf("cannot find a configuration directory for the contexts: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("cannot find a configuration directory for the contexts: %w", err)}
 	}
 	data, err := json.MarshalIndent(all, "", "  ")
 	if err == nil {
@@ -77,7 +78,7 @@ func (all savedContexts) write() error {
 		err = os.Rename(path+".tmp", path)
 	}
 	if err != nil {
-		return Failure{fmt.Errorf("the contexts could not be saved: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("the contexts could not be saved: %w", err)}
 	}
 	return nil
 }
@@ -85,7 +86,7 @@ func (all savedContexts) write() error {
 func (all savedContexts) named(name string) (savedContext, error) {
 	found, ok := all.Contexts[name]
 	if !ok {
-		return found, usagef("there is no context %q: see spoolraft context list", name)
+		return found, exit.Usagef("there is no context %q: see spoolraft context list", name)
 	}
 	return found, nil
 }
@@ -95,7 +96,7 @@ func (all savedContexts) named(name string) (savedContext, error) {
 // API key and CA only for that context's own addresses.
 func (r *remote) settle(f *pflag.FlagSet) error {
 	if r.context != "" && r.api != "" {
-		return usagef("use --context or --api, not both")
+		return exit.Usagef("use --context or --api, not both")
 	}
 	keySet, spoolSet := os.Getenv("SPOOLER_KEY"), os.Getenv("SPOOLER_SPOOL")
 	if r.context == "" {
@@ -108,7 +109,7 @@ func (r *remote) settle(f *pflag.FlagSet) error {
 		return err
 	}
 	if err := r.answer.trust(from.CA); err != nil {
-		return Failure{fmt.Errorf("the saved context cannot be used: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("the saved context cannot be used: %w", err)}
 	}
 	r.api, r.key = cmp.Or(r.api, from.API, defaultAPI), cmp.Or(r.key, from.Key, keySet)
 	if spool := f.Lookup("spool"); spool != nil && !spool.Changed {
@@ -174,7 +175,7 @@ func contextSetCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if given.API == "" {
-				return usagef("a context needs a name and an address: context set NAME --api ADDRESS")
+				return exit.Usagef("a context needs a name and an address: context set NAME --api ADDRESS")
 			}
 			r := remote{api: given.API, key: cmp.Or(given.Key, "none"), timeout: completionTime}
 			if _, err := r.clientOf(r.addresses()); err != nil {
@@ -183,7 +184,7 @@ func contextSetCommand() *cobra.Command {
 			if caFile != "" {
 				ca, err := certs.ReadTrusted(caFile)
 				if err != nil {
-					return usagef("--ca: %v", err)
+					return exit.Usagef("--ca: %v", err)
 				}
 				given.CA = string(ca)
 			}

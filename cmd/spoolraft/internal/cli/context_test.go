@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -27,7 +28,7 @@ func TestContexts(t *testing.T) {
 	must := func(line string) outcome {
 		t.Helper()
 		got := runAlone("", strings.Fields(line))
-		if got.code != ExitDone {
+		if got.code != exit.Done {
 			t.Fatalf("%s: %+v", line, got)
 		}
 		return got
@@ -66,7 +67,7 @@ func TestContexts(t *testing.T) {
 		}
 	}
 	t.Setenv("SPOOLER_KEY", "")
-	if got := runAlone("", []string{"ack", "l", "--api", productionAPI}); got.code != ExitUsage || !strings.Contains(got.stderr, "no API key") {
+	if got := runAlone("", []string{"ack", "l", "--api", productionAPI}); got.code != exit.Usage || !strings.Contains(got.stderr, "no API key") {
 		t.Errorf("a context's key for another address: %+v", got)
 	}
 	t.Setenv("SPOOLER_API", "")
@@ -81,7 +82,7 @@ func TestContexts(t *testing.T) {
 		t.Errorf("the file with the keys is %v (%v)", info, err)
 	}
 	must("context delete test")
-	if got := runAlone("", []string{"context", "use", "test"}); got.code != ExitUsage {
+	if got := runAlone("", []string{"context", "use", "test"}); got.code != exit.Usage {
 		t.Errorf("a context that is gone: %+v", got)
 	}
 }

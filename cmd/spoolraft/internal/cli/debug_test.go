@@ -13,7 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/discovery"
-	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -73,7 +73,7 @@ func usedDirectory(t *testing.T) string {
 func TestDebugLogOfANode(t *testing.T) {
 	dir := usedDirectory(t)
 	got := runAlone("", []string{"debug", "log", dir, "--replay"})
-	if got.code != ExitDone || got.stderr != "" {
+	if got.code != exit.Done || got.stderr != "" {
 		t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
 	}
 	for _, row := range [][]string{
@@ -106,16 +106,20 @@ func TestDebugLogOfANode(t *testing.T) {
 
 func TestDebugLogJSON(t *testing.T) {
 	got := runAlone("", []string{"debug", "log", usedDirectory(t), "--replay", "--json"})
-	if got.code != ExitDone {
+	if got.code != exit.Done {
 		t.Fatalf("exit code %d, stderr %q", got.code, got.stderr)
 	}
 	var last struct {
-		logLine
-		Summary *summary
+		Hash    string
+		Summary *struct {
+			NodeID, Hash       string
+			First, Last, Index uint64
+			Damages            []any
+		}
 	}
 	for lines := bufio.NewScanner(strings.NewReader(got.stdout)); lines.Scan(); {
 		hash := last.Hash
-		last.logLine, last.Summary = logLine{}, nil
+		last.Hash, last.Summary = "", nil
 		if err := json.Unmarshal(lines.Bytes(), &last); err != nil {
 			t.Fatalf("%v in %s", err, lines.Text())
 		}
@@ -132,12 +136,12 @@ func TestDebugLogJSON(t *testing.T) {
 func TestDebugLogReportsDamage(t *testing.T) {
 	dir := t.TempDir()
 	got := runAlone("", []string{"debug", "log", dir})
-	if got.code != ExitFailed || !strings.Contains(got.stderr, "not the data directory") {
+	if got.code != exit.Failed || !strings.Contains(got.stderr, "not the data directory") {
 		t.Errorf("an empty directory: exit code %d, stderr %q", got.code, got.stderr)
 	}
 	n := startNode(t, dir)
 	got = runAlone("", []string{"debug", "log", dir})
-	if got.code != ExitFailed || got.stdout != "" || !strings.Contains(got.stderr, "a node is running") {
+	if got.code != exit.Failed || got.stdout != "" || !strings.Contains(got.stderr, "a node is running") {
 		t.Errorf("a running node: exit code %d, stderr %q", got.code, got.stderr)
 	}
 	if err := n.Shutdown(t.Context()); err != nil {
@@ -158,64 +162,10 @@ func TestDebugLogReportsDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	got = runAlone("", []string{"debug", "log", dir, "--replay"})
-	if got.code != ExitFailed || !strings.Contains(got.stderr, filepath.Base(segments[0])) || !strings.Contains(got.stderr, "checksum") {
+	if got.code != exit.Failed || !strings.Contains(got.stderr, filepath.Base(segments[0])) || !strings.Contains(got.stderr, "checksum") {
 		t.Errorf("a damaged entry: exit code %d, stderr %q", got.code, got.stderr)
 	}
 	if !strings.Contains(got.stdout, "DAMAGED") || !strings.Contains(got.stdout, "queue_delete") || !strings.Contains(got.stdout, "done") {
 		t.Errorf("the rest is not printed:\n%s", got.stdout)
 	}
-}
-
-// TestDebugLogOutput pins the output for each kind of entry.
-func TestDebugLogOutput(t *testing.T) {
-	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	lease, handle := fsm.Token{Sort: fsm.Lease, Queue: 1, Message: 7, Moves: 3}, fsm.Token{Sort: fsm.Handle, Queue: 1, Message: 8}
-	entries := []storage.LogEntry{
-		{Index: 1, Term: 1, Kind: storage.EntryConfiguration, Members: []string{"n1/00 Voter", "n2/01 Nonvoter"}},
-		{Index: 2, Term: 2, Kind: storage.EntryNoop, AppendedAt: at},
-		{Index: 3, Term: 2, Kind: storage.EntryBatch, AppendedAt: at, Batch: fsm.Batch{NowMs: at.UnixMilli()}, Replayed: true, Hash: 1},
-		{Index: 4, Term: 2, Kind: storage.EntryBatch, AppendedAt: at, Batch: fsm.Batch{NowMs: at.UnixMilli() + 1, Commands: []fsm.Command{
-			{Op: fsm.OpInit, Secret: fsm.Secret{1, 2, 3}, ClusterID: "c1"},
-			{Op: fsm.OpSetCaps, Spool: "other", Caps: fsm.Caps{MaxMessages: 5}, Suspended: true},
-			{Op: fsm.OpUpdateQueue, Spool: "other", Queue: "q", Patch: fsm.FullPatch(fsm.DefaultSettings())},
-			{Op: fsm.OpDeleteQueue, Spool: "default", Queue: "q", UID: "u1"},
-			{Op: fsm.OpSend, Spool: "default", Queue: "q", Keyed: true, Key: fsm.FingerprintOf("k"), Payload: "hello", DelaySeconds: 90},
-			{Op: fsm.OpSend, Spool: "default", Queue: "q", Payload: ""},
-			{Op: fsm.OpReceive, Spool: "default", Queue: "q"},
-			{Op: fsm.OpRenew, Spool: "default", Token: lease},
-			{Op: fsm.OpRecover, Spool: "default", Token: handle},
-			{Op: fsm.Op(200), Spool: "default"},
-		}}, Results: []fsm.Result{
-			{}, {}, {Code: fsm.CodeQueueNotFound}, {}, {Code: fsm.CodeDuplicate, ID: fsm.MessageID{Queue: 1, Message: 4}},
-			{ID: fsm.MessageID{Queue: 1, Message: 9}}, {ID: fsm.MessageID{Queue: 1, Message: 9}, Retries: 2, LeaseExpiresAtMs: at.UnixMilli()},
-			{LeaseExpiresAtMs: at.UnixMilli()}, {Code: fsm.CodeNotFailed}, {Code: fsm.Code(200)},
-		}, Replayed: true, Hash: 0xabc},
-		{Index: 5, Kind: storage.EntryDamaged, Damage: "entry 5 does not have its checksum"},
-		{Index: 6, Term: 2, Kind: storage.EntryOther},
-		{Index: 7, Term: 2, Kind: storage.EntryBatch, Batch: fsm.Batch{NowMs: at.UnixMilli(), Commands: []fsm.Command{
-			fsm.SendInOrder([]fsm.Command{{Op: fsm.OpSend, Queue: "q", Payload: "a"}, {Op: fsm.OpSend, Queue: "q", Payload: "b"}, {Op: fsm.OpSend, Queue: "q", Payload: "c"}}),
-			{Op: fsm.OpDeadLetter, Queue: "q", Count: 5},
-			{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldDeadLetterQueue, To: fsm.Settings{DeadLetterQueue: "dead"}}},
-		}}, Results: []fsm.Result{{Code: fsm.CodeSpoolFull, Sent: []fsm.Sent{{ID: fsm.MessageID{Queue: 1, Message: 10}}}}, {}, {}}},
-	}
-	var table, lines strings.Builder
-	for _, replay := range []bool{true, false} {
-		f := debugLogFlags{replay: replay, payloads: !replay}
-		for _, e := range entries {
-			l := describeEntry(e, f.payloads)
-			for _, row := range f.rows(l) {
-				if len(row) != len(f.columns()) {
-					t.Errorf("a row has %d cells: %q", len(row), row)
-				}
-				table.WriteString(strings.Join(row, " | ") + "\n")
-			}
-			text, err := json.Marshal(l)
-			if err != nil {
-				t.Fatal(err)
-			}
-			lines.WriteString(string(text) + "\n")
-		}
-	}
-	golden(t, "debug-log", table.String())
-	golden(t, "debug-log-json", lines.String())
 }

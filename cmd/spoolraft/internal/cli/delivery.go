@@ -10,11 +10,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // timed adds a row for a time, unless it is zero.
 func timed(rows [][]string, name string, at time.Time) [][]string {
-	return optional(rows, name, instant(at, ""))
+	return optional(rows, name, term.Instant(at, ""))
 }
 
 // optional adds a row, unless its value is empty.
@@ -54,8 +56,8 @@ func printDelivery(w io.Writer, rows [][]string, traceparent string, m client.Me
 	if err := table(w, rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", shown(w, string(payload)))
-	return outputError(err)
+	_, err := fmt.Fprintf(w, "\n%s\n", term.Shown(w, string(payload)))
+	return exit.OutputError(err)
 }
 
 // deliveryJSON is the JSON output for a message that was received or inspected. The command "send --batch"

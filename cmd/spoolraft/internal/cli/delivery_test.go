@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // JSON output contains attributes and failure reasons unchanged. Other output escapes them, so that they
@@ -38,7 +39,7 @@ func TestAttributesTooLargeForAHeader(t *testing.T) {
 	large := strings.Repeat("v", 3000)
 	s.ok("queue create q")
 	s.ok("send q x --attribute large=" + large)
-	s.exits(ExitUsage, "lacks this message's attributes", s.ok("peek q --json"), "send q --batch")
+	s.exits(exit.Usage, "lacks this message's attributes", s.ok("peek q --json"), "send q --batch")
 	if d := s.messages("recv q")[0]; d.Attributes["large"] != large || d.AttributesOmitted {
 		t.Errorf("received %+v", d)
 	}
@@ -86,7 +87,7 @@ func TestBackoffAndNackDelay(t *testing.T) {
 func TestDeadLettersAndRedrive(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	s.exits(ExitRefused, "queue_not_found", "", "queue create q --dead-letter-queue dead")
+	s.exits(exit.Refused, "queue_not_found", "", "queue create q --dead-letter-queue dead")
 	s.ok("queue create dead")
 	s.prints("queue create q --dead-letter-queue dead", "Dead letters to dead")
 	s.ok("send q x")
@@ -97,7 +98,7 @@ func TestDeadLettersAndRedrive(t *testing.T) {
 	s.prints("queue get q", "Dead-lettered 1")
 
 	s.ok("send dead stranger")
-	got := s.exits(ExitUnknown, "moved 1 messages and skipped 1", "", "queue redrive dead --per-second 100")
+	got := s.exits(exit.Unknown, "moved 1 messages and skipped 1", "", "queue redrive dead --per-second 100")
 	if !strings.Contains(got.stdout, "(origin)") || !strings.Contains(got.stdout, "SKIPPED") {
 		t.Errorf("printed %s", got.stdout)
 	}
@@ -112,7 +113,7 @@ func TestOrderedGroups(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q")
-	s.exits(ExitDone, "", "a1\na2\na3\n", "send q --lines --group a")
+	s.exits(exit.Done, "", "a1\na2\na3\n", "send q --lines --group a")
 	s.ok("send q b1 --group b")
 	heads := s.messages("recv q --count 4 --wait 0")
 	if len(heads) != 2 || *heads[0].Payload != "a1" || *heads[1].Payload != "b1" {
@@ -131,7 +132,7 @@ func TestReceiveKeyAndRepeatableSettlements(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q")
-	s.exits(ExitDone, "", "a\nb\nc\n", "send q --lines")
+	s.exits(exit.Done, "", "a\nb\nc\n", "send q --lines")
 	const receive = "recv q --count 2 --receive-key k1"
 	first, again := s.messages(receive), s.messages(receive)
 	if len(first) != 2 || len(again) != 2 || first[0].Lease != again[0].Lease || first[1].Lease != again[1].Lease {
@@ -139,10 +140,10 @@ func TestReceiveKeyAndRepeatableSettlements(t *testing.T) {
 	}
 	s.ok("ack --repeatable", first[0].Lease)
 	s.ok("ack --repeatable", first[0].Lease)
-	s.exits(ExitRefused, "stale_token", "", "nack --repeatable", first[0].Lease)
+	s.exits(exit.Refused, "stale_token", "", "nack --repeatable", first[0].Lease)
 	s.ok("ack", first[1].Lease)
-	s.exits(ExitRefused, "stale_token", "", "ack", first[1].Lease)
-	s.exits(ExitRefused, "receive_key_spent", "", receive)
+	s.exits(exit.Refused, "stale_token", "", "ack", first[1].Lease)
+	s.exits(exit.Refused, "receive_key_spent", "", receive)
 	s.holds("q", "c")
 }
 
@@ -153,13 +154,13 @@ func TestLostResponses(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q")
-	s.exits(ExitDone, "", "a\nb\nc\nd\ne\n", "send q --lines")
+	s.exits(exit.Done, "", "a\nb\nc\nd\ne\n", "send q --lines")
 	s.ok("faults add drop --operation receives --first-of-key 1")
 	s.ok("faults add drop --operation settlements --first-of-key 1")
 	if got := s.ok("recv q --ack --raw --count 2") + s.ok("recv q --ack --raw --count 2 --per-group 2"); got != "abcd" {
 		t.Errorf("printed %q", got)
 	}
-	s.exits(ExitDone, "retrying", "", "ack --repeatable", s.lease("q"))
+	s.exits(exit.Done, "retrying", "", "ack --repeatable", s.lease("q"))
 	if c := s.counts("q"); c.Total != 0 || c.AckedTotal != 5 || c.NackedTotal+c.ReleasedTotal != 0 {
 		t.Errorf("%+v", c)
 	}
@@ -206,7 +207,7 @@ func TestRecoveryOfMessagesThatExpireSoon(t *testing.T) {
 		queue := fmt.Sprint("q", n)
 		before := s.failOne(queue, tt.retention)
 		s.await(queue, func(c client.Counts) bool { return c.SampledAt.After(before.CreatedAt) })
-		got := s.exits(ExitDone, "", "", strings.NewReplacer("QUEUE", queue, "HANDLE", before.Handle).Replace(tt.command))
+		got := s.exits(exit.Done, "", "", strings.NewReplacer("QUEUE", queue, "HANDLE", before.Handle).Replace(tt.command))
 		after := s.only(queue)
 		if after.State == "failed" || strings.Contains(got.stderr, "--restart-retention") != tt.warns || after.ExpiresAt.After(before.ExpiresAt) != tt.restarts {
 			t.Errorf("%+v: said %q, and %+v became %+v", tt, got.stderr, before, after)
@@ -222,7 +223,7 @@ func TestRestartOfRetentionWarnsBeforeTheUpgrade(t *testing.T) {
 	} {
 		for features, warns := range map[string]bool{`["delivery"]`: true, `["delivery","expiry"]`: false} {
 			got, _ := run(t, "", strings.Fields(command), accepted, reply{status: 200, body: `{"features":` + features + `}`})
-			if got.code != ExitDone || strings.Contains(got.stderr, "keep their expiry times") != warns || strings.Contains(got.stdout, "features") {
+			if got.code != exit.Done || strings.Contains(got.stderr, "keep their expiry times") != warns || strings.Contains(got.stdout, "features") {
 				t.Errorf("%s with the features %s: %+v", command, features, got)
 			}
 		}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 var (
@@ -26,7 +28,7 @@ func rejectEmpty(c *cobra.Command) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {
 			if what := firstEmpty(c, args); what != "" {
-				return usagef("%s must not be empty (is a shell variable unset?); nothing was changed", what)
+				return exit.Usagef("%s must not be empty (is a shell variable unset?); nothing was changed", what)
 			}
 			return run(c, args)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -36,54 +37,54 @@ func TestExitCodes(t *testing.T) {
 		requests int
 		stderr   string // a substring of standard error
 	}{
-		{"sent", "send q x", []reply{sentAs(201)}, ExitDone, 1, ""},
-		{"bad request", "send q x", []reply{refusal(400, "dedup_disabled")}, ExitRefused, 1, "The server says so. (dedup_disabled)"},
-		{"no key", "send q x", []reply{{status: 401, body: `{"message":"The key is unknown."}`}}, ExitRefused, 1, "The key is unknown"},
-		{"stale", "ack l", []reply{refusal(410, "stale_token")}, ExitRefused, 1, "stale_token"},
-		{"rate limited", "recv q", []reply{refusal(429, "rate_limited")}, ExitRefused, 1, "rate_limited"},
-		{"full", "send q x", []reply{refusal(507, "spool_full")}, ExitRefused, 1, "spool_full"},
-		{"no leader, no key", "send q x", []reply{refusal(503, "")}, ExitRefused, 1, "The server says so"},
-		{"unconfirmed, no key", "send q x", []reply{refusal(500, "operation_unconfirmed")}, ExitUnknown, 1, "may store it twice"},
-		{"bad gateway", "send q x", []reply{{status: 502, body: "<html>oops</html>"}}, ExitUnknown, 1, "502"},
-		{"lost, no key", "send q x", []reply{{drop: true}}, ExitUnknown, 1, "The message may be stored"},
-		{"foreign success", "send q x", []reply{{status: 200, body: "hello"}}, ExitUnknown, 1, "did not come from spoolraft"},
-		{"redirect", "send q x", []reply{{status: 307, header: map[string]string{"Location": "/"}}}, ExitUnknown, 1, "307"},
-		{"nothing received", "recv q", []reply{{status: 204}}, ExitNothing, 1, ""},
-		{"lost receive", "recv q", []reply{{drop: true}, leased("x")}, ExitDone, 2, "retrying"},
-		{"lost receive without receive keys", "recv q", []reply{refusal(400, ""), {drop: true}}, ExitUnknown, 2, "when its lease expires"},
-		{"unconfirmed ack", "ack l", []reply{refusal(500, "operation_unconfirmed")}, ExitUnknown, 1, "Repeat the command"},
-		{"ack after receive refused", "recv q --ack", []reply{leased("x"), refusal(410, "stale_token")}, ExitUnknown, 2, "was printed, but may be delivered again"},
-		{"second receive refused", "recv q --count 2", []reply{leased("x"), refusal(429, "rate_limited")}, ExitUnknown, 2, "messages received: 1"},
-		{"lost receive, then refused", "recv q", []reply{{drop: true}, refusal(402, "account_suspended")}, ExitUnknown, 3, "may have leased messages"},
-		{"job, and no scope to poll it", "queue purge q", []reply{{status: 201, body: jobJSON("discard", "running", 0)}, refusal(403, "missing_scope")}, ExitUnknown, 2, "continues in the cluster"},
-		{"job that drains its queue", "queue move q --to r", []reply{{status: 201, body: jobJSON("move", "running", 0)}, noQueueReply("q")}, ExitUnknown, 2, "has since been removed"},
-		{"stopped job", "queue purge q", []reply{{status: 201, body: jobJSON("discard", "stopped", 7)}}, ExitUnknown, 1, "stopped after 7"},
-		{"job without a target", "queue move q --to r", []reply{{status: 201, body: jobJSON("move", "target_gone", 7)}}, ExitUnknown, 1, "after 7 messages"},
-		{"queue exists", "queue create q", []reply{refusal(409, "queue_exists")}, ExitRefused, 1, "spoolraft queue update q"},
-		{"key instead of an ID", "find order-25", []reply{refusal(400, "")}, ExitRefused, 1, `--dedup-key "order-25"`},
-		{"API key instead of a deduplication key", "send q x --key order-9", []reply{sentAs(201)}, ExitDone, 1, "use --dedup-key"},
-		{"lost read", "stats", []reply{{drop: true}}, ExitFailed, -1, "lost"},
-		{"failed read", "queue get q", []reply{refusal(500, "operation_unconfirmed")}, ExitFailed, 1, ""},
-		{"unreadable read", "queue get q", []reply{{status: 200, body: "[]"}}, ExitFailed, 1, "did not come from spoolraft"},
-		{"bad fault", "faults add 418", []reply{refusal(400, "")}, ExitRefused, 1, "The server says so"},
-		{"no faults here", "faults add drop", []reply{refusal(404, "")}, ExitRefused, 1, "started without --faults"},
-		{"no faults to list", "faults list", []reply{refusal(404, "")}, ExitRefused, 1, "started without --faults"},
-		{"no such fault", "faults clear 1 2", []reply{{status: 204}, refusal(404, "rule_not_found")}, ExitUnknown, 2, "rule_not_found"},
-		{"program without a time limit", "faults check q --sent - --attempt-timeout 20s", []reply{waitedOut(30_000), {status: 204}, {status: 200, body: `{"items":[]}`}}, ExitFailed, 3, "waited 30s for a response, longer than --attempt-timeout (20s)"},
-		{"mistyped queue", "send Jbos x", []reply{noQueueReply("Jbos"), {status: 200, body: `{"items":[],"next":"a"}`}, {status: 200, body: `{"items":[` + queueJSON + `]}`}}, ExitRefused, 3, "Did you mean jobs?"},
-		{"another queue", "send emails x", []reply{noQueueReply("emails"), {status: 200, body: `{"items":[` + queueJSON + `]}`}}, ExitRefused, 2, "(queue_not_found)\n"},
-		{"mistyped queue, and no scope to list them", "send jbos x", []reply{noQueueReply("jbos"), refusal(403, "missing_scope")}, ExitRefused, 2, "(queue_not_found)\n"},
-		{"lost fault", "faults add drop", []reply{{drop: true}}, ExitUnknown, 1, "lost"},
-		{"lost create", "queue create q", []reply{{drop: true}}, ExitUnknown, 1, "lost"},
+		{"sent", "send q x", []reply{sentAs(201)}, exit.Done, 1, ""},
+		{"bad request", "send q x", []reply{refusal(400, "dedup_disabled")}, exit.Refused, 1, "The server says so. (dedup_disabled)"},
+		{"no key", "send q x", []reply{{status: 401, body: `{"message":"The key is unknown."}`}}, exit.Refused, 1, "The key is unknown"},
+		{"stale", "ack l", []reply{refusal(410, "stale_token")}, exit.Refused, 1, "stale_token"},
+		{"rate limited", "recv q", []reply{refusal(429, "rate_limited")}, exit.Refused, 1, "rate_limited"},
+		{"full", "send q x", []reply{refusal(507, "spool_full")}, exit.Refused, 1, "spool_full"},
+		{"no leader, no key", "send q x", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
+		{"unconfirmed, no key", "send q x", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "may store it twice"},
+		{"bad gateway", "send q x", []reply{{status: 502, body: "<html>oops</html>"}}, exit.Unknown, 1, "502"},
+		{"lost, no key", "send q x", []reply{{drop: true}}, exit.Unknown, 1, "The message may be stored"},
+		{"foreign success", "send q x", []reply{{status: 200, body: "hello"}}, exit.Unknown, 1, "did not come from spoolraft"},
+		{"redirect", "send q x", []reply{{status: 307, header: map[string]string{"Location": "/"}}}, exit.Unknown, 1, "307"},
+		{"nothing received", "recv q", []reply{{status: 204}}, exit.Nothing, 1, ""},
+		{"lost receive", "recv q", []reply{{drop: true}, leased("x")}, exit.Done, 2, "retrying"},
+		{"lost receive without receive keys", "recv q", []reply{refusal(400, ""), {drop: true}}, exit.Unknown, 2, "when its lease expires"},
+		{"unconfirmed ack", "ack l", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "Repeat the command"},
+		{"ack after receive refused", "recv q --ack", []reply{leased("x"), refusal(410, "stale_token")}, exit.Unknown, 2, "was printed, but may be delivered again"},
+		{"second receive refused", "recv q --count 2", []reply{leased("x"), refusal(429, "rate_limited")}, exit.Unknown, 2, "messages received: 1"},
+		{"lost receive, then refused", "recv q", []reply{{drop: true}, refusal(402, "account_suspended")}, exit.Unknown, 3, "may have leased messages"},
+		{"job, and no scope to poll it", "queue purge q", []reply{{status: 201, body: jobJSON("discard", "running", 0)}, refusal(403, "missing_scope")}, exit.Unknown, 2, "continues in the cluster"},
+		{"job that drains its queue", "queue move q --to r", []reply{{status: 201, body: jobJSON("move", "running", 0)}, noQueueReply("q")}, exit.Unknown, 2, "has since been removed"},
+		{"stopped job", "queue purge q", []reply{{status: 201, body: jobJSON("discard", "stopped", 7)}}, exit.Unknown, 1, "stopped after 7"},
+		{"job without a target", "queue move q --to r", []reply{{status: 201, body: jobJSON("move", "target_gone", 7)}}, exit.Unknown, 1, "after 7 messages"},
+		{"queue exists", "queue create q", []reply{refusal(409, "queue_exists")}, exit.Refused, 1, "spoolraft queue update q"},
+		{"key instead of an ID", "find order-25", []reply{refusal(400, "")}, exit.Refused, 1, `--dedup-key "order-25"`},
+		{"API key instead of a deduplication key", "send q x --key order-9", []reply{sentAs(201)}, exit.Done, 1, "use --dedup-key"},
+		{"lost read", "stats", []reply{{drop: true}}, exit.Failed, -1, "lost"},
+		{"failed read", "queue get q", []reply{refusal(500, "operation_unconfirmed")}, exit.Failed, 1, ""},
+		{"unreadable read", "queue get q", []reply{{status: 200, body: "[]"}}, exit.Failed, 1, "did not come from spoolraft"},
+		{"bad fault", "faults add 418", []reply{refusal(400, "")}, exit.Refused, 1, "The server says so"},
+		{"no faults here", "faults add drop", []reply{refusal(404, "")}, exit.Refused, 1, "started without --faults"},
+		{"no faults to list", "faults list", []reply{refusal(404, "")}, exit.Refused, 1, "started without --faults"},
+		{"no such fault", "faults clear 1 2", []reply{{status: 204}, refusal(404, "rule_not_found")}, exit.Unknown, 2, "rule_not_found"},
+		{"program without a time limit", "faults check q --sent - --attempt-timeout 20s", []reply{waitedOut(30_000), {status: 204}, {status: 200, body: `{"items":[]}`}}, exit.Failed, 3, "waited 30s for a response, longer than --attempt-timeout (20s)"},
+		{"mistyped queue", "send Jbos x", []reply{noQueueReply("Jbos"), {status: 200, body: `{"items":[],"next":"a"}`}, {status: 200, body: `{"items":[` + queueJSON + `]}`}}, exit.Refused, 3, "Did you mean jobs?"},
+		{"another queue", "send emails x", []reply{noQueueReply("emails"), {status: 200, body: `{"items":[` + queueJSON + `]}`}}, exit.Refused, 2, "(queue_not_found)\n"},
+		{"mistyped queue, and no scope to list them", "send jbos x", []reply{noQueueReply("jbos"), refusal(403, "missing_scope")}, exit.Refused, 2, "(queue_not_found)\n"},
+		{"lost fault", "faults add drop", []reply{{drop: true}}, exit.Unknown, 1, "lost"},
+		{"lost create", "queue create q", []reply{{drop: true}}, exit.Unknown, 1, "lost"},
 
-		{"keyed, unconfirmed, then stored", "send q x --dedup-key k", []reply{refusal(500, "operation_unconfirmed"), sentAs(200)}, ExitDone, 2, "sending again with the same key"},
-		{"keyed, lost, then stored", "send q x --dedup-hash 00112233445566778899aabbccddeeff", []reply{{drop: true}, sentAs(201)}, ExitDone, 2, "sending again"},
-		{"keyed, no leader, then stored", "send q x --dedup-key k", []reply{refusal(503, ""), sentAs(201)}, ExitDone, 2, "sending again"},
-		{"keyed, in flight, then stored", "send q x --dedup-key k", []reply{refusal(409, "dedup_in_flight"), sentAs(200)}, ExitDone, 2, "dedup_in_flight"},
-		{"keyed, refused", "send q x --dedup-key k", []reply{refusal(404, "queue_not_found")}, ExitRefused, 1, "queue_not_found"},
-		{"keyed, unconfirmed, then refused", "send q x --dedup-key k", []reply{refusal(500, "operation_unconfirmed"), refusal(507, "spool_full")}, ExitUnknown, 2, "Gave up after 2 attempts"},
-		{"keyed, time over", "send q x --dedup-key k --retry-for 1", []reply{{status: 503, header: map[string]string{"Retry-After": "60"}, body: `{"message":"The server says so."}`}}, ExitRefused, 1, "The server says so"},
-		{"keyed, no retry", "send q x --dedup-key k --retry-for 0", []reply{refusal(500, "operation_unconfirmed")}, ExitUnknown, 1, "same key"},
+		{"keyed, unconfirmed, then stored", "send q x --dedup-key k", []reply{refusal(500, "operation_unconfirmed"), sentAs(200)}, exit.Done, 2, "sending again with the same key"},
+		{"keyed, lost, then stored", "send q x --dedup-hash 00112233445566778899aabbccddeeff", []reply{{drop: true}, sentAs(201)}, exit.Done, 2, "sending again"},
+		{"keyed, no leader, then stored", "send q x --dedup-key k", []reply{refusal(503, ""), sentAs(201)}, exit.Done, 2, "sending again"},
+		{"keyed, in flight, then stored", "send q x --dedup-key k", []reply{refusal(409, "dedup_in_flight"), sentAs(200)}, exit.Done, 2, "dedup_in_flight"},
+		{"keyed, refused", "send q x --dedup-key k", []reply{refusal(404, "queue_not_found")}, exit.Refused, 1, "queue_not_found"},
+		{"keyed, unconfirmed, then refused", "send q x --dedup-key k", []reply{refusal(500, "operation_unconfirmed"), refusal(507, "spool_full")}, exit.Unknown, 2, "Gave up after 2 attempts"},
+		{"keyed, time over", "send q x --dedup-key k --retry-for 1", []reply{{status: 503, header: map[string]string{"Retry-After": "60"}, body: `{"message":"The server says so."}`}}, exit.Refused, 1, "The server says so"},
+		{"keyed, no retry", "send q x --dedup-key k --retry-for 0", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "same key"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestUsage(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			got, requests := run(t, "", strings.Fields(tt.args), sentAs(201))
-			if got.code != ExitUsage || got.stdout != "" || len(requests) != 0 {
+			if got.code != exit.Usage || got.stdout != "" || len(requests) != 0 {
 				t.Errorf("exit code %d, stdout %q, %d requests", got.code, got.stdout, len(requests))
 			}
 			if !strings.Contains(got.stderr, tt.stderr) || strings.Count(got.stderr, "\n") != 1 {
@@ -199,20 +200,20 @@ func TestEmptyValuesAreRejected(t *testing.T) {
 				return
 			}
 			tried++
-			if got := runAlone("", append(args, "--"+flag.Name+"=")); got.code != ExitUsage || len(f.requests()) > 0 {
+			if got := runAlone("", append(args, "--"+flag.Name+"=")); got.code != exit.Usage || len(f.requests()) > 0 {
 				t.Fatalf("%v with an empty --%s: %+v after %d requests", args, flag.Name, got, len(f.requests()))
 			}
 		})
 	}
 	walk(newRoot())
-	if got := runAlone("", []string{"stats", ""}); got.code != ExitUsage || tried < 300 {
+	if got := runAlone("", []string{"stats", ""}); got.code != exit.Usage || tried < 300 {
 		t.Errorf("tried %d flags, and an empty argument gave %+v", tried, got)
 	}
 }
 
 func TestNoKey(t *testing.T) {
 	t.Setenv("SPOOLER_KEY", "")
-	if got := runAlone("", []string{"stats"}); got.code != ExitUsage || !strings.Contains(got.stderr, "SPOOLER_KEY") {
+	if got := runAlone("", []string{"stats"}); got.code != exit.Usage || !strings.Contains(got.stderr, "SPOOLER_KEY") {
 		t.Errorf("exit code %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -225,12 +226,12 @@ func TestSeveralNodes(t *testing.T) {
 		first            reply
 		code, one, other int
 	}{
-		{"send q x", refusal(503, ""), ExitDone, 1, 1},
-		{"send q x", sentAs(201), ExitDone, 1, 0},
-		{"send q x", reply{drop: true}, ExitUnknown, 1, 0},
-		{"send q x", refusal(507, "spool_full"), ExitRefused, 1, 0},
-		{"send q x --dedup-key k --retry-for 0", reply{drop: true}, ExitUnknown, 1, 0},
-		{"send q x --dedup-key k", reply{drop: true}, ExitDone, 1, 1},
+		{"send q x", refusal(503, ""), exit.Done, 1, 1},
+		{"send q x", sentAs(201), exit.Done, 1, 0},
+		{"send q x", reply{drop: true}, exit.Unknown, 1, 0},
+		{"send q x", refusal(507, "spool_full"), exit.Refused, 1, 0},
+		{"send q x --dedup-key k --retry-for 0", reply{drop: true}, exit.Unknown, 1, 0},
+		{"send q x --dedup-key k", reply{drop: true}, exit.Done, 1, 1},
 	} {
 		one, other := &fake{t: t, replies: []reply{tt.first}}, &fake{t: t, replies: []reply{sentAs(201)}}
 		t.Setenv("SPOOLER_API", strings.Join([]string{parts.RefusingURL(t), newServer(t, one), newServer(t, other)}, ","))
@@ -244,7 +245,7 @@ func TestSeveralNodes(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	api := parts.RefusingURL(t)
 	got := runAlone("", []string{"send", "q", "x", "--key", "k", "--api", api})
-	if got.code != ExitFailed || !strings.Contains(got.stderr, "nothing happened") {
+	if got.code != exit.Failed || !strings.Contains(got.stderr, "nothing happened") {
 		t.Errorf("exit code %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -255,11 +256,11 @@ func TestPayloadFromFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, requests := run(t, "not this", []string{"send", "q", "--file", path}, sentAs(201))
-	if got.code != ExitDone || requests[0].body != "\x00from a file\xff" {
+	if got.code != exit.Done || requests[0].body != "\x00from a file\xff" {
 		t.Errorf("exit code %d, sent %q", got.code, requests[0].body)
 	}
 	got, requests = run(t, "", []string{"send", "q", "--file", path + "x"}, sentAs(201))
-	if got.code != ExitFailed || len(requests) != 0 || !strings.Contains(got.stderr, "nothing was sent") {
+	if got.code != exit.Failed || len(requests) != 0 || !strings.Contains(got.stderr, "nothing was sent") {
 		t.Errorf("missing file: exit code %d, stderr %q", got.code, got.stderr)
 	}
 }
@@ -276,7 +277,7 @@ func TestUnwritableOutput(t *testing.T) {
 	t.Setenv("SPOOLER_KEY", "k")
 	var stderr strings.Builder
 	code := Run(t.Context(), []string{"recv", "q", "--ack", "--api", server}, strings.NewReader(""), full, &stderr)
-	if code != ExitUnknown || len(f.requests()) != 2 || !strings.Contains(stderr.String(), "could not release") {
+	if code != exit.Unknown || len(f.requests()) != 2 || !strings.Contains(stderr.String(), "could not release") {
 		t.Errorf("exit code %d after %d requests, stderr %q", code, len(f.requests()), stderr.String())
 	}
 }
@@ -293,7 +294,7 @@ func TestHelp(t *testing.T) {
 				walk(sub)
 			}
 		}
-		if got := runAlone("", append(strings.Fields(c.CommandPath())[1:], "--help")); got.code != ExitDone || got.stdout == "" {
+		if got := runAlone("", append(strings.Fields(c.CommandPath())[1:], "--help")); got.code != exit.Done || got.stdout == "" {
 			t.Errorf("%s --help: exit code %d", c.CommandPath(), got.code)
 		}
 	}

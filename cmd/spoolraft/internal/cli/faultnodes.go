@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/parallel"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // faultNode is a node that has fault rules of its own.
@@ -50,7 +53,7 @@ func (r *remote) faultSet(ctx context.Context, stderr io.Writer, consequence str
 	if len(all) == 1 {
 		return faultSet{nodes: all}, nil
 	}
-	_ = inParallel(len(all), func(i int) error {
+	_ = parallel.Read(len(all), func(i int) error {
 		failures[i] = all[i].refresh(ctx)
 		return nil
 	})
@@ -62,10 +65,10 @@ func (r *remote) faultSet(ctx context.Context, stderr io.Writer, consequence str
 		sharesRules := func(other *faultNode) bool { return other.state.Injector == n.state.Injector }
 		switch {
 		case failed && e.Status == 0:
-			notef(stderr, "warning: %s cannot be reached, so %s", n.address, consequence)
+			term.Notef(stderr, "warning: %s cannot be reached, so %s", n.address, consequence)
 			s.skipped = append(s.skipped, n.address)
 		case failed && e.Status == http.StatusNotFound:
-			notef(stderr, "warning: %s was started without --faults, so it injects nothing", n.address)
+			term.Notef(stderr, "warning: %s was started without --faults, so it injects nothing", n.address)
 			s.skipped = append(s.skipped, n.address)
 		case failures[i] != nil:
 			return s, fmt.Errorf("%s: %w", n.address, failures[i])
@@ -84,7 +87,7 @@ func (s faultSet) add(ctx context.Context, rule client.FaultRule, nodes []*fault
 			rule.ID = id
 		}
 		if added, err = n.AddFault(ctx, rule); err != nil {
-			return added, afterSome(s.at(n, err), i, "nodes that accepted the rule")
+			return added, exit.AfterSome(s.at(n, err), i, "nodes that accepted the rule")
 		}
 		id, rule.Seed = added.ID, added.Seed
 	}
@@ -108,7 +111,7 @@ func (s faultSet) remove(ctx context.Context, id string) (err error) {
 		if err = n.ClearFault(ctx, id); err == nil {
 			removed++
 		} else if !errors.Is(err, ruleNotFound) {
-			return afterSome(s.at(n, err), removed, "nodes that removed rule "+id)
+			return exit.AfterSome(s.at(n, err), removed, "nodes that removed rule "+id)
 		}
 	}
 	if removed == 0 {
@@ -129,7 +132,7 @@ func (s faultSet) clear(ctx context.Context) (err error) {
 			cleared++
 		}
 	}
-	return afterSome(err, cleared, "nodes cleared")
+	return exit.AfterSome(err, cleared, "nodes cleared")
 }
 
 // awaitSends waits until no node has a send in flight, and leaves each node's final counters in its state.
@@ -139,7 +142,7 @@ func (s faultSet) awaitSends(ctx context.Context, wait time.Duration) error {
 		err := n.refresh(ctx)
 		for err == nil && n.state.PendingSends > 0 {
 			if time.Now().After(until) {
-				return Failure{fmt.Errorf("%d sends are still in flight, so the result is not final: increase --wait", n.state.PendingSends)}
+				return exit.Failure{Err: fmt.Errorf("%d sends are still in flight, so the result is not final: increase --wait", n.state.PendingSends)}
 			}
 			time.Sleep(settlePause)
 			err = n.refresh(ctx)

@@ -15,7 +15,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // faultTestFlags are the flags that "faults test" and "faults test-consumer" share.
@@ -42,23 +44,23 @@ func (t *faultTestFlags) complete(c *cobra.Command, argv []string) error {
 	o := t.options
 	switch {
 	case len(argv) == 0:
-		return usagef("the %s is missing: put its command after --", t.role)
+		return exit.Usagef("the %s is missing: put its command after --", t.role)
 	case t.sent == "":
-		return usagef("--sent is required before the command: it names the file that lists the payloads to send")
+		return exit.Usagef("--sent is required before the command: it names the file that lists the payloads to send")
 	case o.Only != "" && !slices.Contains(t.cases, o.Only):
-		return usagef("--case must be one of %s", strings.Join(t.cases, ", "))
+		return exit.Usagef("--case must be one of %s", strings.Join(t.cases, ", "))
 	case o.Outage < time.Second || o.Outage > 30*time.Minute:
-		return usagef("--outage must be from 1s to 30m")
+		return exit.Usagef("--outage must be from 1s to 30m")
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil {
-		return usagef("the %s cannot be run: %v", t.role, err)
+		return exit.Usagef("the %s cannot be run: %v", t.role, err)
 	}
 	lines, err := readLines(c.InOrStdin(), t.sent)
 	if err != nil {
 		return err
 	}
 	if o.Lines = slices.DeleteFunc(lines, blank); len(o.Lines) == 0 {
-		return usagef("--sent has no lines, so there is nothing to send")
+		return exit.Usagef("--sent has no lines, so there is nothing to send")
 	}
 	if !c.Flags().Changed("seed") {
 		o.Seed = rand.Uint32N(1_000_000)
@@ -66,7 +68,7 @@ func (t *faultTestFlags) complete(c *cobra.Command, argv []string) error {
 	if o.Only != "" {
 		o.Output = c.ErrOrStderr()
 	}
-	o.Command, o.Warn = argv, func(text string) { notef(c.ErrOrStderr(), "warning: %s", cell(text)) }
+	o.Command, o.Warn = argv, func(text string) { term.Notef(c.ErrOrStderr(), "warning: %s", cell(text)) }
 	return nil
 }
 
@@ -75,7 +77,7 @@ func (t *faultTestFlags) runTest(c *cobra.Command, report *faulttest.Report, tes
 	hurry, abort := context.WithCancel(context.Background())
 	defer abort()
 	cleaned := make(chan struct{})
-	ctx, stop := untilSignalThen(c.Context(), func() {
+	ctx, stop := exit.UntilSignalThen(c.Context(), func() {
 		abort()
 		select {
 		case <-cleaned:
@@ -93,7 +95,7 @@ func (t *faultTestFlags) runTest(c *cobra.Command, report *faulttest.Report, tes
 	var unwritten error
 	t.options.Report = func(r faulttest.Result) error {
 		r.Repeat = t.repeatCommand(c, r.Case)
-		_, unwritten = io.WriteString(progress, visible(report.Add(r)))
+		_, unwritten = io.WriteString(progress, term.Visible(report.Add(r)))
 		return unwritten
 	}
 	err := test(ctx, hurry)
@@ -101,15 +103,15 @@ func (t *faultTestFlags) runTest(c *cobra.Command, report *faulttest.Report, tes
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case unwritten != nil:
-		return outputError(unwritten)
+		return exit.OutputError(unwritten)
 	case err != nil:
-		return Failure{err}
+		return exit.Failure{Err: err}
 	}
 	if err = report.Conclude(progress); err != nil {
-		err = Failure{err}
+		err = exit.Failure{Err: err}
 	}
 	if t.asJSON {
-		err = errors.Join(err, printJSON(c.OutOrStdout(), report))
+		err = errors.Join(err, term.PrintJSON(c.OutOrStdout(), report))
 	}
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func faultsCommand() *cobra.Command {
@@ -99,17 +101,17 @@ single and batch requests.`,
 	return r.command(c, func(c *cobra.Command, _ *client.Client, args []string) error {
 		switch {
 		case !(rule.Probability > 0 && rule.Probability <= 1):
-			return usagef("--probability must be above 0 and at most 1")
+			return exit.Usagef("--probability must be above 0 and at most 1")
 		case f.Changed(flagCount) && rule.Count == 0:
-			return usagef("--count must be at least 1")
+			return exit.Usagef("--count must be at least 1")
 		case f.Changed(flagDelay) != (args[0] == "delay"):
-			return usagef("the delay fault needs --delay, and no other fault accepts it")
+			return exit.Usagef("the delay fault needs --delay, and no other fault accepts it")
 		case f.Changed(flagFor) != (args[0] == "refuse"):
-			return usagef("the refuse fault needs --for, and no other fault accepts it")
+			return exit.Usagef("the refuse fault needs --for, and no other fault accepts it")
 		case f.Changed(flagDelay) && !wholeMillis(delay):
-			return usagef("--delay must be whole milliseconds, like 250ms or 3s")
+			return exit.Usagef("--delay must be whole milliseconds, like 250ms or 3s")
 		case f.Changed(flagFor) && !wholeMillis(shut):
-			return usagef("--for must be whole milliseconds, like 250ms or 10s")
+			return exit.Usagef("--for must be whole milliseconds, like 250ms or 10s")
 		}
 		rule.Fault, rule.Spool, rule.DelayMs, rule.ForMs = args[0], r.spool, delay.Milliseconds(), shut.Milliseconds()
 		if f.Changed(flagSeed) {
@@ -122,7 +124,7 @@ single and batch requests.`,
 		nodes := set.nodes
 		if rule.Fault == "refuse" && len(nodes) > 1 {
 			nodes = nodes[:1]
-			notef(c.ErrOrStderr(), "the rule closes only the port of %s, so that clients can fail over; to close another, list its address first", nodes[0].address)
+			term.Notef(c.ErrOrStderr(), "the rule closes only the port of %s, so that clients can fail over; to close another, list its address first", nodes[0].address)
 		}
 		added, err := set.add(c.Context(), rule, nodes)
 		if err != nil || r.json {
@@ -161,12 +163,12 @@ key stores the message twice.`,
 			}
 		}
 		if r.json {
-			return printJSON(c.OutOrStdout(), listingOf(set))
+			return term.PrintJSON(c.OutOrStdout(), listingOf(set))
 		}
 		rules := set.rules()
 		for _, rule := range rules {
 			if len(rule.Nodes) < len(set.nodes) {
-				notef(c.ErrOrStderr(), "rule %s (%s) applies only at %s", rule.ID, rule.Fault, strings.Join(rule.Nodes, ", "))
+				term.Notef(c.ErrOrStderr(), "rule %s (%s) applies only at %s", rule.ID, rule.Fault, strings.Join(rule.Nodes, ", "))
 			}
 		}
 		return printFaults(c, rules...)
@@ -208,7 +210,7 @@ func faultsClearCommand() *cobra.Command {
 		}
 		for i, id := range ids {
 			if err := set.remove(c.Context(), id); err != nil {
-				return afterSome(err, i, "rules removed")
+				return exit.AfterSome(err, i, "rules removed")
 			}
 		}
 		return nil

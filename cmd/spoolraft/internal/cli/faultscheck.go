@@ -12,7 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
 const (
@@ -24,7 +27,7 @@ const (
 func faultsCheckCommand() *cobra.Command {
 	var r remote
 	var sent string
-	var wait seconds = seconds(2 * time.Minute)
+	var wait term.Seconds = term.Seconds(2 * time.Minute)
 	var limit time.Duration
 	const flagLimit = "attempt-timeout"
 	c := &cobra.Command{
@@ -50,13 +53,13 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 		r.retryFor = longestRefusal
 		r.onRetry = func(e *client.Error) {
 			reported.Do(func() {
-				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: waiting for up to a minute, as a rule may have closed a port: %s\n", oneLine(e))
+				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: waiting for up to a minute, as a rule may have closed a port: %s\n", term.OneLine(e))
 			})
 		}
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if sent == "" {
-			return usagef("--sent is required: it names the file that lists the sent payloads")
+			return exit.Usagef("--sent is required: it names the file that lists the sent payloads")
 		}
 		want, err := readLines(c.InOrStdin(), sent)
 		if err != nil {
@@ -68,13 +71,13 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 		}
 		stored, err := faulttest.Payloads(c.Context(), api, args[0])
 		if err != nil {
-			return partly(err, "the fault rules were removed, but the queue could not be read")
+			return exit.Partly(err, "the fault rules were removed, but the queue could not be read")
 		}
 		v.Compare(want, stored)
 		waited := time.Duration(v.LongestWaitMs) * time.Millisecond
 		v.Passed = v.Injected > 0 && !v.Differs() && waited <= limit
 		if r.json {
-			err = printJSON(c.OutOrStdout(), v)
+			err = term.PrintJSON(c.OutOrStdout(), v)
 		} else {
 			err = printVerdict(c.OutOrStdout(), v)
 		}
@@ -82,11 +85,11 @@ the counts differ, if no fault was injected, or if the producer waited longer th
 		case err != nil:
 			return err
 		case v.Injected == 0:
-			return Failure{errors.New("no fault was injected, so nothing was tested: check that the rules match the requests")}
+			return exit.Failure{Err: errors.New("no fault was injected, so nothing was tested: check that the rules match the requests")}
 		case v.Differs():
-			return Failure{errors.New("the stored messages differ from the sent ones")}
+			return exit.Failure{Err: errors.New("the stored messages differ from the sent ones")}
 		case !v.Passed:
-			return Failure{fmt.Errorf("the program waited %v for a response, longer than --%s (%v): give each attempt a timeout, and retry when it expires", waited, flagLimit, limit)}
+			return exit.Failure{Err: fmt.Errorf("the program waited %v for a response, longer than --%s (%v): give each attempt a timeout, and retry when it expires", waited, flagLimit, limit)}
 		case waited > 0:
 			fmt.Fprintf(c.ErrOrStderr(), "spoolraft: the program waited out a delay of %v; to test its request timeout, inject a delay longer than --%s (%v)\n", waited, flagLimit, limit)
 		}
@@ -113,9 +116,9 @@ func (r *remote) endFaults(ctx context.Context, stderr io.Writer, wait time.Dura
 }
 
 func readLines(stdin io.Reader, name string) (lines []string, err error) {
-	text, err := readText(stdin, name)
+	text, err := textfile.ReadInput(stdin, name)
 	if err != nil {
-		return nil, Failure{err}
+		return nil, exit.Failure{Err: err}
 	}
 	for line := range strings.Lines(string(text.Data)) {
 		lines = append(lines, strings.TrimSuffix(line, "\n"))
@@ -134,10 +137,10 @@ func printVerdict(w io.Writer, v faulttest.Verdict) error {
 				fmt.Fprintf(&b, "%s: %d more\n", kind.what, len(kind.messages)-i)
 				break
 			}
-			fmt.Fprintf(&b, "%s: %s\n", kind.what, visible(m))
+			fmt.Fprintf(&b, "%s: %s\n", kind.what, term.Visible(m))
 		}
 	}
 	fmt.Fprintf(&b, "%d sent, %d stored; %d calls struck, of which %d had succeeded\n", v.Sent, v.Stored, v.Injected, v.HiddenSuccesses)
 	_, err := io.WriteString(w, b.String())
-	return outputError(err)
+	return exit.OutputError(err)
 }

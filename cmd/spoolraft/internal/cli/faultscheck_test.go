@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
@@ -119,7 +120,7 @@ func withClient(t *testing.T, api, queue string, orders []string) {
 
 func withCommands(t *testing.T, api, queue string, orders []string) {
 	for _, order := range orders {
-		if got := runAlone("", []string{"send", queue, order, "--dedup-key", orderNumber(order, 0), "--api", api, "--key", "k", "--timeout", "1s", "--retry-for", "1m"}); got.code != ExitDone {
+		if got := runAlone("", []string{"send", queue, order, "--dedup-key", orderNumber(order, 0), "--api", api, "--key", "k", "--timeout", "1s", "--retry-for", "1m"}); got.code != exit.Done {
 			t.Errorf("%s: %+v", order, got)
 		}
 	}
@@ -164,7 +165,7 @@ func TestVerdicts(t *testing.T) {
 					return runAlone(stdin, append(strings.Fields(line), "--api", api, "--key", "k"))
 				}
 				for _, line := range []string{"queue create " + queue + " --dedup-window 1h", "faults add " + fault} {
-					if got := command("", line); got.code != ExitDone {
+					if got := command("", line); got.code != exit.Done {
 						t.Fatalf("%s: %+v", line, got)
 					}
 				}
@@ -175,7 +176,7 @@ func TestVerdicts(t *testing.T) {
 				if err := json.Unmarshal([]byte(got.stdout), &v); err != nil || v.Injected == 0 {
 					t.Fatalf("%+v (%v)", got, err)
 				}
-				if v.Passed != tt.right || (got.code == ExitDone) != tt.right {
+				if v.Passed != tt.right || (got.code == exit.Done) != tt.right {
 					t.Errorf("exit code %d, %+v", got.code, v)
 				}
 			})

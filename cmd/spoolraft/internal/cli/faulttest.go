@@ -9,7 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 const (
@@ -70,7 +72,7 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	f.StringVar(&t.key, "key", "", "API key of the running cluster, with all scopes; prefer SPOOLER_KEY, which does not show in the process list")
 	f.StringVar(&t.spool, "spool", "default", "spool of the running cluster (env SPOOLER_SPOOL)")
 	f.StringVar(&t.sqs, "sqs", "", "`URL` of the running cluster's SQS API, at one of the nodes in --api")
-	t.timeout, t.retryFor = seconds(30*time.Second), longestRefusal
+	t.timeout, t.retryFor = term.Seconds(30*time.Second), longestRefusal
 	return c
 }
 
@@ -83,13 +85,13 @@ func (t *trialFlags) run(c *cobra.Command, argv []string) (err error) {
 	}
 	switch {
 	case !wholeMillis(t.test.AttemptTimeout) || t.test.AttemptTimeout > maxAttemptTimeout:
-		return usagef("--attempt-timeout must be whole milliseconds up to 80s, like 500ms or 10s")
+		return exit.Usagef("--attempt-timeout must be whole milliseconds up to 80s, like 500ms or 10s")
 	case t.test.HangAfter <= t.test.AttemptTimeout+faulttest.DelayMargin:
-		return usagef("--hang-after must be longer than the injected delay, which is %v", t.test.AttemptTimeout+faulttest.DelayMargin)
+		return exit.Usagef("--hang-after must be longer than the injected delay, which is %v", t.test.AttemptTimeout+faulttest.DelayMargin)
 	case !t.usesRunningCluster() && slices.ContainsFunc([]string{"key", "spool", "sqs"}, f.Changed):
-		return usagef("--key, --spool and --sqs describe a running cluster, so they need --api or --context")
+		return exit.Usagef("--key, --spool and --sqs describe a running cluster, so they need --api or --context")
 	case t.sqs != "" && !strings.HasPrefix(t.sqs, "http://") && !strings.HasPrefix(t.sqs, "https://"):
-		return usagef("--sqs must be a URL, like http://127.0.0.1:9324")
+		return exit.Usagef("--sqs must be a URL, like http://127.0.0.1:9324")
 	}
 	if err := t.shared.complete(c, argv); err != nil {
 		return err
@@ -124,10 +126,10 @@ func (t *trialFlags) connect(c *cobra.Command) (*faulttest.Target, error) {
 			return nil, set.at(n, err)
 		}
 		if n.state.NextID == "" {
-			return nil, Failure{fmt.Errorf("%s runs a release without faults test: upgrade it, or omit --api", n.address)}
+			return nil, exit.Failure{Err: fmt.Errorf("%s runs a release without faults test: upgrade it, or omit --api", n.address)}
 		}
 		if len(n.state.Items) > 0 {
-			notef(c.ErrOrStderr(), "warning: %s has other fault rules, which may change the results", n.address)
+			term.Notef(c.ErrOrStderr(), "warning: %s has other fault rules, which may change the results", n.address)
 		}
 		api, err := t.clientOf([]string{n.address})
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
 )
 
@@ -40,15 +41,15 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 		RunE: func(c *cobra.Command, argv []string) error {
 			switch {
 			case blank(test.Effects):
-				return usagef("--effects is required before the consumer: it is a shell command that prints one line for each effect")
+				return exit.Usagef("--effects is required before the consumer: it is a shell command that prints one line for each effect")
 			case test.HangAfter < time.Second:
-				return usagef("--hang-after must be at least 1s")
+				return exit.Usagef("--hang-after must be at least 1s")
 			}
 			if err := shared.complete(c, argv); err != nil {
 				return err
 			}
 			if err := test.CheckLines(); err != nil {
-				return usagef("%v", err)
+				return exit.Usagef("%v", err)
 			}
 			return shared.runTest(c, test.NewReport(), func(ctx, _ context.Context) error { return test.Run(ctx) })
 		},

@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/imports"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 var messageIDPattern = regexp.MustCompile(`^\d+-\d+$`)
@@ -44,9 +47,9 @@ how and when.`,
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return checkKey(c, &sent) }
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if (len(args) == 1) == (sent.Key+sent.KeyHash != "") {
-			return usagef("specify either a message ID or --dedup-key")
+			return exit.Usagef("specify either a message ID or --dedup-key")
 		}
-		hashKey(&sent)
+		imports.HashKey(&sent)
 		lookup := client.Lookup{Key: sent.Key, KeyHash: sent.KeyHash}
 		if len(args) == 1 {
 			lookup.ID = args[0]
@@ -88,24 +91,24 @@ const (
 
 func printFound(c *cobra.Command, found []client.Found, wide bool) error {
 	if len(found) == 0 {
-		return Failure{errors.New(noSuchMessage + ". To search for publishes, moved messages and the keys of channels too, add --trail")}
+		return exit.Failure{Err: errors.New(noSuchMessage + ". To search for publishes, moved messages and the keys of channels too, add --trail")}
 	}
 	if err := table(c.OutOrStdout(), foundRows(found, wide)); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(found, isGone) {
-		notef(c.ErrOrStderr(), "to learn what became of a message that is gone, add --trail")
+		term.Notef(c.ErrOrStderr(), "to learn what became of a message that is gone, add --trail")
 	}
 	return nil
 }
 
 func printTrail(c *cobra.Command, l client.Lookup, trail client.Trail, wide bool) error {
 	for _, p := range trail.Publishes {
-		notef(c.ErrOrStderr(), "%s", describePublish(p, trail.Items))
+		term.Notef(c.ErrOrStderr(), "%s", describePublish(p, trail.Items))
 	}
 	isPublish := len(trail.Publishes) > 0 || len(trail.LostCopies) > 0 || trail.OtherCopiesAcked
 	if isPublish {
-		notef(c.ErrOrStderr(), "%s", describeOtherCopies(trail))
+		term.Notef(c.ErrOrStderr(), "%s", describeOtherCopies(trail))
 	}
 	if len(trail.Items) > 0 {
 		if err := table(c.OutOrStdout(), foundRows(trail.Items, wide)); err != nil {
@@ -116,29 +119,29 @@ func printTrail(c *cobra.Command, l client.Lookup, trail client.Trail, wide bool
 	case err != nil || len(trail.Items) > 0:
 		return err
 	case isPublish:
-		return Failure{errors.New("no message to list")}
+		return exit.Failure{Err: errors.New("no message to list")}
 	case l.ID != "":
-		return Failure{errors.New("no such message in this spool: it is not stored, and the cluster has no record of how it ended")}
+		return exit.Failure{Err: errors.New("no such message in this spool: it is not stored, and the cluster has no record of how it ended")}
 	}
-	return Failure{errors.New(noSuchMessage + channelLimits)}
+	return exit.Failure{Err: errors.New(noSuchMessage + channelLimits)}
 }
 
 func foundRows(found []client.Found, wide bool) [][]string {
 	rows := [][]string{{"QUEUE", "ID", "STATE", "RETRIES", "CREATED", "VISIBLE", "LEASE ENDS", "FAILED", "EXPIRES", "HANDLE"}}
 	for _, m := range found {
 		rows = append(rows, []string{
-			m.Queue, m.ID, m.State, count(m.Retries), instant(m.CreatedAt, "-"), instant(m.VisibleAt, "-"), instant(m.LeaseExpiresAt, "-"),
-			failure(m.MessageInfo), instant(m.ExpiresAt, "-"), orDash(m.Handle),
+			m.Queue, m.ID, m.State, count(m.Retries), term.Instant(m.CreatedAt, "-"), term.Instant(m.VisibleAt, "-"), term.Instant(m.LeaseExpiresAt, "-"),
+			failure(m.MessageInfo), term.Instant(m.ExpiresAt, "-"), term.OrDash(m.Handle),
 		})
 	}
 	if slices.ContainsFunc(found, func(m client.Found) bool { return m.Priority > 0 }) {
-		addColumn(rows, "PRIORITY", func(i int) string { return orDash(priority(found[i].Priority)) })
+		addColumn(rows, "PRIORITY", func(i int) string { return term.OrDash(priority(found[i].Priority)) })
 	}
 	if wide {
 		addColumn(rows, "REASON", func(i int) string { return reason(found[i].MessageInfo) })
 	}
 	if slices.ContainsFunc(found, func(m client.Found) bool { return m.Ended != "" }) {
-		addColumn(rows, "ENDED", func(i int) string { return orDash(found[i].Ended) })
+		addColumn(rows, "ENDED", func(i int) string { return term.OrDash(found[i].Ended) })
 	}
 	return rows
 }
@@ -153,7 +156,7 @@ func printTimeline(stderr io.Writer, places []client.Found) error {
 	for _, m := range places {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", m.Queue, m.ID, describeStep(m))
 	}
-	return outputError(t.Flush())
+	return exit.OutputError(t.Flush())
 }
 
 func isGone(m client.Found) bool { return m.State == "gone" }
@@ -196,7 +199,7 @@ func describeStep(m client.Found) string {
 		return "gone, and the cluster no longer knows its route to " + describePlace(m.MovedTo)
 	}
 	text := cell(m.Ended)
-	switch from, to := instant(m.EndedBetween.From, ""), instant(m.EndedBetween.To, ""); {
+	switch from, to := term.Instant(m.EndedBetween.From, ""), term.Instant(m.EndedBetween.To, ""); {
 	case from != to:
 		text += " between " + from + " and " + to
 	case from != "":

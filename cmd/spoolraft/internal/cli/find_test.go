@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // The find command locates a message on a real node by its deduplication key, or by the key's hash. The
@@ -59,10 +60,10 @@ func TestFindPrintsATimeline(t *testing.T) {
 	if !strings.Contains(export, first.StableID) {
 		t.Errorf("peek printed %s", export)
 	}
-	s.exits(ExitDone, "", export, "send dead --batch")
+	s.exits(exit.Done, "", export, "send dead --batch")
 
 	timeline := regexp.MustCompile(`^\norders  2-1  dead-lettered at \S+ to dead 1-1\ndead    1-1  moved at \S+ to orders 2-2\norders  2-2  acked\n$`)
-	if got := s.exits(ExitDone, "", "", "find --dedup-key order-1 --trail"); !timeline.MatchString(got.stderr) {
+	if got := s.exits(exit.Done, "", "", "find --dedup-key order-1 --trail"); !timeline.MatchString(got.stderr) {
 		t.Errorf("the timeline is %q", got.stderr)
 	}
 	s.prints("find 2-1 --trail", "HANDLE ENDED orders 2-1 gone", "- dead-lettered dead 1-1 gone", "- acked")
@@ -70,14 +71,14 @@ func TestFindPrintsATimeline(t *testing.T) {
 	s.ok("topic create paid")
 	s.ok("topic subscribe paid orders")
 	s.ok("publish paid x --dedup-key payment-1")
-	s.exits(ExitDone, "copies still stored: 1", "", "find --dedup-key payment-1 --trail")
+	s.exits(exit.Done, "copies still stored: 1", "", "find --dedup-key payment-1 --trail")
 	s.ok("recv orders --ack")
-	s.exits(ExitFailed, "no copy is stored", "", "find --dedup-key payment-1 --trail")
-	s.exits(ExitFailed, "no copy was lost", "", "find --dedup-key payment-1 --trail")
+	s.exits(exit.Failed, "no copy is stored", "", "find --dedup-key payment-1 --trail")
+	s.exits(exit.Failed, "no copy was lost", "", "find --dedup-key payment-1 --trail")
 	s.ok("publish paid x --dedup-key payment-3")
 	s.ok("queue purge orders")
-	s.exits(ExitFailed, "orders  2-4  discarded at", "", "find --dedup-key payment-3 --trail")
-	s.exits(ExitFailed, "no such message", "", "find --dedup-key payment-2 --trail")
+	s.exits(exit.Failed, "orders  2-4  discarded at", "", "find --dedup-key payment-3 --trail")
+	s.exits(exit.Failed, "no such message", "", "find --dedup-key payment-2 --trail")
 }
 
 // Scripts act on the exit code and on every result, so moves and publishes count only with --trail.
@@ -103,7 +104,7 @@ func TestFindFollowsOnlyOnRequest(t *testing.T) {
 	for _, moved := range []string{"find 2-1", "find --dedup-key order-1"} {
 		lists(moved, 1)
 		lists(moved+" --trail", 2)
-		if got := s.exits(ExitDone, "add --trail", "", moved); strings.Contains(got.stdout, "dead") {
+		if got := s.exits(exit.Done, "add --trail", "", moved); strings.Contains(got.stdout, "dead") {
 			t.Errorf("%s prints %s", moved, got.stdout)
 		}
 	}
@@ -111,7 +112,7 @@ func TestFindFollowsOnlyOnRequest(t *testing.T) {
 	const published = "find --dedup-key payment-1"
 	lists(published, 0)
 	lists(published+" --trail", 1)
-	s.exits(ExitFailed, "no such message", "", published)
+	s.exits(exit.Failed, "no such message", "", published)
 	s.ok("recv orders --ack")
-	s.exits(ExitFailed, "no such message", "", published)
+	s.exits(exit.Failed, "no such message", "", published)
 }

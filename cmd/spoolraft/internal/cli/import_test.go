@@ -1,19 +1,15 @@
 package cli
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/textfile"
 )
 
 // TestSendMany imports lines and batches into a real node, in the formats that editors and
@@ -49,7 +45,7 @@ func TestSendMany(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := append([]string{"send", queue, "--api", api, "--key", "k"}, strings.Fields(tt.flags)...)
-		if got := runAlone(tt.input, args); got.code != ExitDone || got.stdout != tt.stdout {
+		if got := runAlone(tt.input, args); got.code != exit.Done || got.stdout != tt.stdout {
 			t.Errorf("%s of %.20q: %+v", tt.flags, tt.input, got)
 		}
 		stored, err := faulttest.Payloads(t.Context(), c, queue)
@@ -57,22 +53,22 @@ func TestSendMany(t *testing.T) {
 			t.Errorf("%s of %.20q stored %.80q (%v)", tt.flags, tt.input, stored, err)
 		}
 		if tt.again != "" {
-			if got := runAlone(tt.input, args); got.code != ExitDone || got.stdout != tt.again {
+			if got := runAlone(tt.input, args); got.code != exit.Done || got.stdout != tt.again {
 				t.Errorf("%s of %.20q again: %+v", tt.flags, tt.input, got)
 			}
 		}
 	}
 
-	// After a partial failure, the exit code must be ExitUnknown, because ExitRefused would mean that nothing
+	// After a partial failure, the exit code must be exit.Unknown, because exit.Refused would mean that nothing
 	// was stored.
 	large := strings.Repeat("x", 2_000_000)
 	for _, tt := range []struct {
 		queue, input, stderr string
 		code                 int
 	}{
-		{"nowhere", "a\nb\n", "queue_not_found", ExitRefused},
-		{"many-0", large + "\n", "payload_too_large", ExitRefused},
-		{"many-0", "a\n" + large + "\n", "1 of 2 messages are stored", ExitUnknown},
+		{"nowhere", "a\nb\n", "queue_not_found", exit.Refused},
+		{"many-0", large + "\n", "payload_too_large", exit.Refused},
+		{"many-0", "a\n" + large + "\n", "1 of 2 messages are stored", exit.Unknown},
 	} {
 		if got := runAlone(tt.input, []string{"send", tt.queue, "--lines", "--api", api, "--key", "k"}); got.code != tt.code || !strings.Contains(got.stderr, tt.stderr) {
 			t.Errorf("%s: %+v, want code %d and %q", tt.queue, got, tt.code, tt.stderr)
@@ -82,7 +78,7 @@ func TestSendMany(t *testing.T) {
 		"": "no items", `{"items": []}`: "no items", `{"items": [{"payload": "a", "key": "b"}]}`: `"key"`,
 		`{"items": [{"payload": "a"}, {}]}`: "item 2", batch + batch: "has more text",
 	} {
-		if got := runAlone(input, []string{"send", "many-0", "--batch", "--api", api, "--key", "k"}); got.code != ExitUsage || !strings.Contains(got.stderr, want) {
+		if got := runAlone(input, []string{"send", "many-0", "--batch", "--api", api, "--key", "k"}); got.code != exit.Usage || !strings.Contains(got.stderr, want) {
 			t.Errorf("%q: %+v, want %q", input, got, want)
 		}
 	}
@@ -101,10 +97,10 @@ func TestEditedImport(t *testing.T) {
 		"sorted":   {"a a b c", "a b a c"},
 		"repeated": {"a a b a c", "a b a c a"},
 	} {
-		for _, keyBy := range []string{keyByContent, keyByPosition} { // Earlier releases used line numbers as deduplication keys.
+		for _, keyBy := range []string{"content", "position"} { // Earlier releases used line numbers as deduplication keys.
 			s.ok("queue create --dedup-window 1h", queue+keyBy)
-			s.exits(ExitDone, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
-			s.exits(ExitDone, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)
+			s.exits(exit.Done, "", "a\nb\na\nc\n", "send --lines --dedup-key k --key-by", keyBy, queue+keyBy)
+			s.exits(exit.Done, "", strings.ReplaceAll(tt.second, " ", "\n"), "send --lines --dedup-key k", queue+keyBy)
 			s.holds(queue+keyBy, strings.Fields(tt.want)...)
 		}
 	}
@@ -114,9 +110,9 @@ func TestImportThatCannotBeComparedIsRejected(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q --dedup-window 1h")
-	s.exits(ExitDone, "", "a\nb\n", "send q --lines --dedup-key k --key-by position")
+	s.exits(exit.Done, "", "a\nb\n", "send q --lines --dedup-key k --key-by position")
 	s.ok("recv q --ack")
-	s.exits(ExitFailed, "--key-by position", "a\nb\nc\n", "send q --lines --dedup-key k")
+	s.exits(exit.Failed, "--key-by position", "a\nb\nc\n", "send q --lines --dedup-key k")
 	s.holds("q", "b")
 }
 
@@ -127,44 +123,9 @@ func TestImportRepeatedWithRaw(t *testing.T) {
 	s := newShell(t)
 	s.ok("queue create q --dedup-window 1h")
 	const input = "\ufeffa\r\nb\r\nM\xfcller\r\n"
-	s.exits(ExitUnknown, "--raw", input, "send q --lines --dedup-key k")
-	s.exits(ExitDone, "", input, "send q --lines --dedup-key k --raw")
+	s.exits(exit.Unknown, "--raw", input, "send q --lines --dedup-key k")
+	s.exits(exit.Done, "", input, "send q --lines --dedup-key k --raw")
 	s.holds("q", "a", "b", "M\xfcller\r")
-}
-
-// pipeOf is a reader that appears to be a pipe.
-type pipeOf struct {
-	io.Reader
-	pipe *os.File
-}
-
-func (p pipeOf) Stat() (os.FileInfo, error) { return p.pipe.Stat() }
-
-// Ctrl-C can kill the program that writes to the pipe in the middle of a line, before the import
-// sees the signal. The import must not send that partial line.
-func TestInterruptedPipeSendsNoPartialLine(t *testing.T) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	defer w.Close()
-	for signalAfter, want := range map[time.Duration]string{time.Millisecond: "whole,", time.Hour: "whole,half,"} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), signalAfter)
-			defer cancel()
-			got := ""
-			_ = new(importer).eachAvailable(ctx, input{Reader: pipeOf{strings.NewReader("whole\nhalf"), r}}, func(lines []textfile.Line) error {
-				for _, line := range lines {
-					got += string(line.Text) + ","
-				}
-				return nil
-			})
-			if got != want {
-				t.Errorf("with a signal after %v, the lines are %q", signalAfter, got)
-			}
-		})
-	}
 }
 
 func TestImportSaysWhatWasNotSent(t *testing.T) {
@@ -172,7 +133,7 @@ func TestImportSaysWhatWasNotSent(t *testing.T) {
 	s := newShell(t)
 	large, many := strings.Repeat("x", 2_000_000), strings.Repeat("y\n", batchItems+500)
 	s.ok("queue create plain")
-	s.exits(ExitUnknown, "line 3: not stored", "a\n\n"+large+"\n"+many, "send plain --lines")
+	s.exits(exit.Unknown, "line 3: not stored", "a\n\n"+large+"\n"+many, "send plain --lines")
 	if c := s.counts("plain"); c.Total != batchItems+501 {
 		t.Errorf("%d messages are stored", c.Total)
 	}
@@ -180,9 +141,9 @@ func TestImportSaysWhatWasNotSent(t *testing.T) {
 	// After a line of a group fails, no later line of that group may be stored.
 	s.ok("queue create grouped --dedup-window 1h")
 	const grouped = "send grouped --lines --group g --dedup-key k"
-	s.exits(ExitUnknown, "nothing after line", "a\n"+large+"\n"+many, grouped)
+	s.exits(exit.Unknown, "nothing after line", "a\n"+large+"\n"+many, grouped)
 	s.holds("grouped", "a")
-	s.exits(ExitDone, "", "a\nb\ny\n", grouped)
+	s.exits(exit.Done, "", "a\nb\ny\n", grouped)
 	s.holds("grouped", "a", "b", "y")
 }
 
@@ -209,13 +170,13 @@ func TestBadFilesSendNothing(t *testing.T) {
 		if err := os.WriteFile(path, []byte(tt.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := s.exits(ExitUsage, tt.cause, "", "send q --file", path, tt.flag); !strings.Contains(got.stderr, "input, line 2") {
+		if got := s.exits(exit.Usage, tt.cause, "", "send q --file", path, tt.flag); !strings.Contains(got.stderr, "input, line 2") {
 			t.Errorf("%q: no position in %q", tt.content, got.stderr)
 		}
 	}
 	s.holds("q")
-	s.exits(ExitDone, "only whitespace: 1", "a\n \t\n", "send q --lines")
-	s.exits(ExitDone, "", " \n\xfc\r\n", "send q --lines --raw")
+	s.exits(exit.Done, "only whitespace: 1", "a\n \t\n", "send q --lines")
+	s.exits(exit.Done, "", " \n\xfc\r\n", "send q --lines --raw")
 	s.holds("q", "a", " ", "\xfc\r")
 }
 
@@ -226,29 +187,12 @@ func TestExportCanBeImported(t *testing.T) {
 	s.ok("queue create to --dedup-window 1h")
 	want := []string{"two\nlines", "\x00\xff", "", "same", "same"}
 	for _, payload := range want {
-		s.exits(ExitDone, "", payload, "send from --group g --attribute a=b")
+		s.exits(exit.Done, "", payload, "send from --group g --attribute a=b")
 	}
 	s.ok("nack --reason once", s.lease("from"))
 	for _, export := range []string{"peek from --json --count 5", "recv from --json --count 5 --ack"} {
-		s.exits(ExitDone, "", s.ok(export), "send to --batch --dedup-key copy")
+		s.exits(exit.Done, "", s.ok(export), "send to --batch --dedup-key copy")
 		s.holds("to", want...)
 	}
 	s.prints("peek to", "Group g Attribute a=b")
-}
-
-// An import of long lines must put many lines into each request, as an import of a batch does.
-func TestLinesShareRequests(t *testing.T) {
-	im := importer{}
-	input := input{Reader: strings.NewReader(strings.Repeat(strings.Repeat("x", 4000)+"\n", 2000))}
-	synctest.Test(t, func(t *testing.T) {
-		requests, lines := 0, 0
-		err := im.eachAvailable(t.Context(), input, func(some []textfile.Line) error {
-			requests, lines = requests+1, lines+len(some)
-			synctest.Wait() // Simulate a request that takes longer than reading the input.
-			return nil
-		})
-		if err != nil || lines != 2000 || requests > 2 {
-			t.Errorf("%d lines in %d requests (%v)", lines, requests, err)
-		}
-	})
 }

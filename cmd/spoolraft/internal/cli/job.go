@@ -15,6 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -101,9 +103,9 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case needsTarget && j.To == "":
-			return usagef(`specify the destination with --to QUEUE, or use "spoolraft queue redrive" to return dead letters to their origin`)
+			return exit.Usagef(`specify the destination with --to QUEUE, or use "spoolraft queue redrive" to return dead letters to their origin`)
 		case f.Changed("per-second") && j.PerSecond < 1:
-			return usagef("--per-second must be at least 1")
+			return exit.Usagef("--per-second must be at least 1")
 		case recoversFailed:
 			j.RestartRetention = offerRestart(c, "a failed message", func(ctx context.Context) (now, at time.Time) {
 				q, _ := api.QueueCounts(ctx, args[0])
@@ -140,7 +142,7 @@ func jobCommand(j client.Job, c *cobra.Command) *cobra.Command {
 // awaitJob polls a job until it ends. If polling fails or is interrupted, the error says that the job has
 // started, so that the user does not assume that nothing changed.
 func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Job) (client.Job, error) {
-	ctx, stop := untilSignal(ctx)
+	ctx, stop := exit.UntilSignal(ctx)
 	defer stop()
 	for j.Running() {
 		sleep.For(ctx, jobPoll)
@@ -149,12 +151,12 @@ func awaitJob(ctx context.Context, api *client.Client, queue string, j client.Jo
 		case err == nil:
 			j = next
 		case ctx.Err() != nil:
-			return j, partly(context.Cause(ctx), `the job continues in the cluster ("spoolraft queue stop %s %s" stops it), but this command no longer waits`, queue, j.ID)
+			return j, exit.Partly(context.Cause(ctx), `the job continues in the cluster ("spoolraft queue stop %s %s" stops it), but this command no longer waits`, queue, j.ID)
 		case errors.Is(err, client.QueueNotFound):
-			return j, unfinished{fmt.Sprintf("job %s started for about %d messages, and queue %s has since been removed with its job records. "+
+			return j, exit.Unfinished{Text: fmt.Sprintf("job %s started for about %d messages, and queue %s has since been removed with its job records. "+
 				"If the queue was draining, it was removed because no message was left in it", j.ID, j.Expected, queue)}
 		default:
-			return j, unfinished{fmt.Sprintf("job %s started and continues in the cluster, but its progress could not be read (%s). Check it with: spoolraft queue jobs %s", j.ID, pollFailure(err), queue)}
+			return j, exit.Unfinished{Text: fmt.Sprintf("job %s started and continues in the cluster, but its progress could not be read (%s). Check it with: spoolraft queue jobs %s", j.ID, pollFailure(err), queue)}
 		}
 	}
 	return j, nil
@@ -178,11 +180,11 @@ func pollFailure(err error) string {
 func jobOutcome(j client.Job) error {
 	switch {
 	case j.Status == "stopped":
-		return unfinished{fmt.Sprintf("the job was stopped after %d messages", j.Done)}
+		return exit.Unfinished{Text: fmt.Sprintf("the job was stopped after %d messages", j.Done)}
 	case j.Status == "target_gone":
-		return unfinished{fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
+		return exit.Unfinished{Text: fmt.Sprintf("queue %s was deleted after %d messages had been moved to it; the others stay in the source queue", j.To, j.Done)}
 	case j.Skipped > 0 && !j.Running() && !runsNow(j):
-		return unfinished{fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
+		return exit.Unfinished{Text: fmt.Sprintf("the job moved %d messages and skipped %d, which stay in the source queue. "+
 			"A message is skipped if a consumer has leased it, if its origin is unknown, missing, draining or the source itself, "+
 			"or if an earlier message of its group stays behind", j.Done, j.Skipped)}
 	}
@@ -201,13 +203,13 @@ func printJobs(w io.Writer, jobs ...client.Job) error {
 		if runsNow(j) {
 			j.Action = "run-now"
 		}
-		rows = append(rows, []string{j.ID, j.Action, orDash(j.State), orDash(j.To), j.Status, count(j.Done), count(j.Expected), instant(j.OpenedAt, "-"), instant(j.EndedAt, "-")})
+		rows = append(rows, []string{j.ID, j.Action, term.OrDash(j.State), term.OrDash(j.To), j.Status, count(j.Done), count(j.Expected), term.Instant(j.OpenedAt, "-"), term.Instant(j.EndedAt, "-")})
 	}
 	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Skipped > 0 }) {
 		addColumn(rows, "SKIPPED", func(i int) string { return count(jobs[i].Skipped) })
 	}
 	if slices.ContainsFunc(jobs, func(j client.Job) bool { return j.Tenant != "" }) {
-		addColumn(rows, "TENANT", func(i int) string { return orDash(jobs[i].Tenant) })
+		addColumn(rows, "TENANT", func(i int) string { return term.OrDash(jobs[i].Tenant) })
 	}
 	return table(w, rows)
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func keyCommand() *cobra.Command {
@@ -66,7 +68,7 @@ their --keys file when it changes.`,
 		}
 		for _, spool := range spools { // A key may be created before its spool, so a missing spool causes only a warning.
 			if _, err := api.Spool(c.Context(), spool); errors.Is(err, client.SpoolNotFound) {
-				notef(c.ErrOrStderr(), "warning: the spool %s does not exist yet. --spools takes the names of spools, not queues; see spoolraft spool list", spool)
+				term.Notef(c.ErrOrStderr(), "warning: the spool %s does not exist yet. --spools takes the names of spools, not queues; see spoolraft spool list", spool)
 			}
 		}
 		return nil
@@ -74,7 +76,7 @@ their --keys file when it changes.`,
 	remotely := create.RunE
 	create.RunE = func(c *cobra.Command, args []string) error {
 		if len(scopes) == 0 {
-			return usagef("--scopes is required: use any of send, receive, read and admin")
+			return exit.Usagef("--scopes is required: use any of send, receive, read and admin")
 		}
 		if file == "" {
 			return remotely(c, args)
@@ -93,14 +95,14 @@ their --keys file when it changes.`,
 // printKey prints the secret API key and nothing else. With --json, it also prints the key's id and name.
 func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 	if r.json {
-		return printJSON(c.OutOrStdout(), struct {
+		return term.PrintJSON(c.OutOrStdout(), struct {
 			Key  string `json:"key"`
 			ID   string `json:"id"`
 			Name string `json:"name"`
 		}{key, made.ID, made.Name})
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), key)
-	return outputError(err)
+	return exit.OutputError(err)
 }
 
 // addToFile appends an API key to a key file. It rejects a key that would make the file invalid, because
@@ -108,12 +110,12 @@ func (r *remote) printKey(c *cobra.Command, key string, made client.Key) error {
 func addToFile(path string, k client.Key) error {
 	for _, word := range slices.Concat([]string{k.Name}, k.Scopes, k.Spools) {
 		if word == "" || strings.ContainsFunc(word, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
-			return usagef("%q must be printable ASCII characters without spaces and commas", word)
+			return exit.Usagef("%q must be printable ASCII characters without spaces and commas", word)
 		}
 	}
 	for _, s := range k.Scopes {
 		if !slices.Contains([]string{"send", "receive", "read", "admin", "backup"}, s) {
-			return usagef("there is no scope %q: --scopes accepts send, receive, read, admin and backup", s)
+			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, admin and backup", s)
 		}
 	}
 	line := fmt.Sprintf("sha256:%s scopes=%s", k.ID, strings.Join(k.Scopes, ","))
@@ -123,25 +125,22 @@ func addToFile(path string, k client.Key) error {
 	before, err := os.ReadFile(path)
 	switch {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return Failure{fmt.Errorf("the key was not added: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("the key was not added: %w", err)}
 	case bytes.IndexByte(before, 0) >= 0:
-		return Failure{fmt.Errorf("the key was not added: %s is in UTF-16. Save it in UTF-8 first", path)}
+		return exit.Failure{Err: fmt.Errorf("the key was not added: %s is in UTF-16. Save it in UTF-8 first", path)}
 	case len(before) > 0 && before[len(before)-1] != '\n': // Some editors omit the final newline.
 		line = "\n" + line
 	}
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
-		return Failure{fmt.Errorf("the key was not added: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("the key was not added: %w", err)}
 	}
 	_, err = fmt.Fprintf(f, "%s name=%s\n", line, k.Name)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return partly(err, "the key may be incomplete in %s; check its last line", path)
+		return exit.Partly(err, "the key may be incomplete in %s; check its last line", path)
 	}
 	return nil
 }
-
-// shortID is the number of characters of a key id that a listing shows.
-const shortID = 12
 
 func keyListCommand() *cobra.Command {
 	var r remote
@@ -166,7 +165,7 @@ func keyListCommand() *cobra.Command {
 			if !k.LastUsedAt.IsZero() {
 				used = k.LastUsedAt.Format(time.RFC3339)
 			}
-			rows = append(rows, []string{k.ID[:min(shortID, len(k.ID))], k.Name, strings.Join(k.Scopes, ","), spools, k.CreatedAt.Format(time.RFC3339), used})
+			rows = append(rows, []string{k.ID[:min(term.ShortID, len(k.ID))], k.Name, strings.Join(k.Scopes, ","), spools, k.CreatedAt.Format(time.RFC3339), used})
 		}
 		return table(c.OutOrStdout(), rows)
 	})
@@ -190,7 +189,7 @@ own credentials. The nodes need --sqs-keys.`,
 			return r.printResponse(c, err)
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", pair.AccessKeyID, pair.SecretAccessKey)
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }
 
@@ -223,16 +222,16 @@ still accepts the key for stale reads.`,
 		})
 		switch len(found) {
 		case 0:
-			return Failure{fmt.Errorf("the cluster has no API key %s, so nothing was changed; see spoolraft key list. "+
+			return exit.Failure{Err: fmt.Errorf("the cluster has no API key %s, so nothing was changed; see spoolraft key list. "+
 				"An ID needs at least %d digits. If the key is in the --keys file, remove its line on every node", args[0], minIDPrefix)}
 		case 1:
 		default:
-			return Failure{fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), args[0])}
+			return exit.Failure{Err: fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), args[0])}
 		}
 		if err := api.DeleteKey(c.Context(), found[0].ID); err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s was revoked.\n", found[0].Name)
-		return outputError(err)
+		return exit.OutputError(err)
 	})
 }

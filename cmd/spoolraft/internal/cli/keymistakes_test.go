@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // Revoking a key by name must never select another key whose id happens to begin with that name.
@@ -11,7 +13,7 @@ func TestRevokeDoesNotGuess(t *testing.T) {
 	list := reply{status: 200, body: `{"items":[{"id":"` + id + `","name":"web-shop","scopes":["send"]}]}`}
 	for arg, revokes := range map[string]bool{"db": false, "db12a": false, "web": false, "db12af": true, id: true, "web-shop": true} {
 		got, requests := run(t, "", []string{"key", "revoke", arg}, list, reply{status: 204})
-		if revokes != (len(requests) == 2) || revokes != (got.code == ExitDone) || revokes == strings.Contains(got.stderr, "--keys file") {
+		if revokes != (len(requests) == 2) || revokes != (got.code == exit.Done) || revokes == strings.Contains(got.stderr, "--keys file") {
 			t.Errorf("key revoke %s made %d requests: %+v", arg, len(requests), got)
 		}
 	}
@@ -20,7 +22,7 @@ func TestRevokeDoesNotGuess(t *testing.T) {
 func TestKeyCreateWarnsOfAMissingSpool(t *testing.T) {
 	got, _ := run(t, "", strings.Fields("key create shop --scopes send --spools team-a,orders"),
 		reply{status: 201, body: `{"name":"shop"}`}, reply{status: 200, body: spoolJSON}, reply{status: 404, body: `{"kind":"spool_not_found","message":"No."}`})
-	if got.code != ExitDone || !strings.HasPrefix(got.stdout, "srk_") || !strings.Contains(got.stderr, "spool orders does not exist") || strings.Contains(got.stderr, "team-a") {
+	if got.code != exit.Done || !strings.HasPrefix(got.stdout, "srk_") || !strings.Contains(got.stderr, "spool orders does not exist") || strings.Contains(got.stderr, "team-a") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -39,7 +41,7 @@ func TestAChangeOfPermissionsNamesTheUninformedNodes(t *testing.T) {
 		done := reply{status: 204, header: map[string]string{"Spooler-Uninformed-Nodes": nodes}}
 		for line, replies := range map[string][]reply{"key revoke web-shop": {list, done}, "channel delete hook": {done}} {
 			got, _ := run(t, "", strings.Fields(line), replies...)
-			if warned := strings.Contains(got.stderr, "learned of the change: "+nodes); got.code != ExitDone || warned != (nodes != "") {
+			if warned := strings.Contains(got.stderr, "learned of the change: "+nodes); got.code != exit.Done || warned != (nodes != "") {
 				t.Errorf("%s with the uninformed nodes %q: %+v", line, nodes, got)
 			}
 		}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // This file prints the notes that tell the user which messages a bulk read or move has left out.
@@ -36,7 +38,7 @@ func (r *receiver) noteLeftOut(ctx context.Context) {
 	q, err := r.first.QueueCounts(ctx, r.queue)
 	if err != nil { // The API key may lack the read scope.
 		if r.grouped && !r.ack {
-			notef(r.stderr, "messages may have been left out. %s", perGroupAdvice)
+			term.Notef(r.stderr, "messages may have been left out. %s", perGroupAdvice)
 		}
 		return
 	}
@@ -56,7 +58,7 @@ func (r *receiver) noteLeftOut(ctx context.Context) {
 	case q.Stats.Visible > 0 && q.Stats.Groups > q.Stats.ReadyGroups:
 		why = ". A leased, delayed or failed message blocks the rest of its ordered group"
 	}
-	notef(r.stderr, "received %d messages and left out %s%s", r.printed, left, why)
+	term.Notef(r.stderr, "received %d messages and left out %s%s", r.printed, left, why)
 }
 
 // noteOtherStates reports the messages that peek did not show because they are not visible.
@@ -72,7 +74,7 @@ func noteOtherStates(c *cobra.Command, api *client.Client, queue string, list cl
 		if list.Group != "" {
 			left += ", counting all groups"
 		}
-		notef(c.ErrOrStderr(), "left out messages in other states (%s); select them with --state", left)
+		term.Notef(c.ErrOrStderr(), "left out messages in other states (%s); select them with --state", left)
 	}
 }
 
@@ -91,7 +93,7 @@ func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j clie
 	}
 	page, err := api.Messages(c.Context(), queue, client.MessageList{Limit: maxPage})
 	if err != nil && !errors.Is(err, client.QueueNotFound) { // A missing queue is no problem, because a draining queue is removed once it is empty.
-		notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))
+		term.Notef(c.ErrOrStderr(), "any leased messages stay in %s, which could not be checked for them (%s)", queue, pollFailure(err))
 	}
 	left, atLeast := 0, ""
 	for _, m := range page.Items {
@@ -108,8 +110,8 @@ func reportPassedOver(c *cobra.Command, api *client.Client, queue string, j clie
 	text := fmt.Sprintf("the job moved %d messages and passed over %s%d that consumers had leased, which stay in %s. "+
 		"To move them, stop those consumers and start a new job", j.Done, atLeast, left, queue)
 	if j.ToOrigin {
-		return unfinished{text}
+		return exit.Unfinished{Text: text}
 	}
-	notef(c.ErrOrStderr(), "%s", text)
+	term.Notef(c.ErrOrStderr(), "%s", text)
 	return nil
 }

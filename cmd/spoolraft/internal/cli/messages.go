@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func messagesCommand() *cobra.Command {
@@ -46,16 +47,16 @@ func messagesCommand() *cobra.Command {
 		rows := [][]string{head}
 		for _, m := range page.Items {
 			row := []string{
-				m.ID, m.State, strconv.Itoa(m.Retries), instant(m.CreatedAt, "-"),
-				instant(m.VisibleAt, "-"), instant(m.LeaseExpiresAt, "-"), failure(m), instant(m.ExpiresAt, "-"),
+				m.ID, m.State, strconv.Itoa(m.Retries), term.Instant(m.CreatedAt, "-"),
+				term.Instant(m.VisibleAt, "-"), term.Instant(m.LeaseExpiresAt, "-"), failure(m), term.Instant(m.ExpiresAt, "-"),
 			}
 			if handles {
-				row = append(row, orDash(m.Handle))
+				row = append(row, term.OrDash(m.Handle))
 			}
 			rows = append(rows, row)
 		}
 		if slices.ContainsFunc(page.Items, func(m client.MessageInfo) bool { return m.Tenant != "" }) {
-			addColumn(rows, "TENANT", func(i int) string { return orDash(page.Items[i].Tenant) })
+			addColumn(rows, "TENANT", func(i int) string { return term.OrDash(page.Items[i].Tenant) })
 		}
 		if slices.ContainsFunc(page.Items, func(m client.MessageInfo) bool { return m.Priority > 0 }) {
 			addColumn(rows, "PRIORITY", func(i int) string { return strconv.Itoa(page.Items[i].Priority) })
@@ -75,16 +76,18 @@ const (
 
 // reason returns a message's latest failure reason. If the message has none in its current queue, reason
 // returns the one from the queue that the message was moved from.
-func reason(m client.MessageInfo) string { return orDash(cell(cmp.Or(m.Reason, m.MovedFrom.Reason))) }
+func reason(m client.MessageInfo) string {
+	return term.OrDash(cell(cmp.Or(m.Reason, m.MovedFrom.Reason)))
+}
 
 // failure describes when and how a message failed. If the message has not failed in its current queue,
 // failure describes the failure in the queue that the message was moved from.
 func failure(m client.MessageInfo) string {
 	switch from := m.MovedFrom; {
 	case !m.FailedAt.IsZero():
-		return instant(m.FailedAt, "") + " by " + m.FailedBy
+		return term.Instant(m.FailedAt, "") + " by " + m.FailedBy
 	case !from.FailedAt.IsZero():
-		return instant(from.FailedAt, "") + " by " + from.FailedBy + " in " + from.Queue
+		return term.Instant(from.FailedAt, "") + " by " + from.FailedBy + " in " + from.Queue
 	case from.Queue != "":
 		return "in " + from.Queue
 	}
@@ -111,10 +114,10 @@ func inspectCommand() *cobra.Command {
 
 func (r *remote) printInspected(w io.Writer, m client.Inspected) error {
 	if r.json {
-		return printJSON(w, deliveryJSON{
-			ID: m.ID, State: m.State, Retries: m.Retries, CreatedAt: instant(m.CreatedAt, ""), VisibleAt: instant(m.VisibleAt, ""),
-			ExpiresAt: instant(m.ExpiresAt, ""), LeaseExpiresAt: instant(m.LeaseExpiresAt, ""), Traceparent: m.Traceparent,
-			StableID: m.StableID, FirstID: m.FirstID, FirstCreatedAt: instant(m.FirstCreatedAt, ""),
+		return term.PrintJSON(w, deliveryJSON{
+			ID: m.ID, State: m.State, Retries: m.Retries, CreatedAt: term.Instant(m.CreatedAt, ""), VisibleAt: term.Instant(m.VisibleAt, ""),
+			ExpiresAt: term.Instant(m.ExpiresAt, ""), LeaseExpiresAt: term.Instant(m.LeaseExpiresAt, ""), Traceparent: m.Traceparent,
+			StableID: m.StableID, FirstID: m.FirstID, FirstCreatedAt: term.Instant(m.FirstCreatedAt, ""),
 		}.with(m.Metadata, m.Payload))
 	}
 	rows := [][]string{{"Message", m.ID}, {"State", m.State}, {"Retries", strconv.Itoa(m.Retries)}}
@@ -128,7 +131,7 @@ func (r *remote) printInspected(w io.Writer, m client.Inspected) error {
 func recoverCommand() *cobra.Command {
 	var (
 		r     remote
-		delay seconds
+		delay term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "recover HANDLE",

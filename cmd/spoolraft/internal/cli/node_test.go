@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -47,7 +48,7 @@ func (s shell) exits(code int, stderr, stdin, line string, further ...string) ou
 // ok runs a command that must succeed, and returns its output.
 func (s shell) ok(line string, further ...string) string {
 	s.t.Helper()
-	return s.exits(ExitDone, "", "", line, further...).stdout
+	return s.exits(exit.Done, "", "", line, further...).stdout
 }
 
 // prints runs a command whose output must contain each of want, ignoring the width of columns.

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/parallel"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 const maxPage = 1000
@@ -46,9 +47,9 @@ Exits with code 3 if there are none.`,
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case limit < 1:
-			return usagef("--count must be at least 1")
+			return exit.Usagef("--count must be at least 1")
 		case all && c.Flags().Changed("count"):
-			return usagef("use --all or --count, not both")
+			return exit.Usagef("use --all or --count, not both")
 		case all:
 			if limit = math.MaxInt; !c.Flags().Changed("state") {
 				list.State = ""
@@ -60,7 +61,7 @@ Exits with code 3 if there are none.`,
 		}
 		// Point out what was left out, unless the user evidently wanted only a sample.
 		if truncated && limit >= maxPage {
-			notef(c.ErrOrStderr(), "left out the messages after the first %d; --all reads them too", limit)
+			term.Notef(c.ErrOrStderr(), "left out the messages after the first %d; --all reads them too", limit)
 		}
 		if limit > 1 && (!truncated || limit >= maxPage) && !all && !c.Flags().Changed("state") {
 			noteOtherStates(c, api, args[0], list)
@@ -97,38 +98,11 @@ func (r *remote) peek(c *cobra.Command, api *client.Client, queue string, list c
 	return printed, more, nil
 }
 
-// parallelReads is how many read requests a command has in flight at most.
-const parallelReads = 8
-
-// inParallel calls read(i) concurrently for each i from 0 to n-1. After the first error, it starts no
-// further calls and returns that error.
-func inParallel(n int, read func(i int) error) error {
-	var (
-		next   atomic.Int64
-		failed atomic.Pointer[error]
-		all    sync.WaitGroup
-	)
-	for range min(n, parallelReads) {
-		all.Go(func() {
-			for i := int(next.Add(1)); i <= n && failed.Load() == nil; i = int(next.Add(1)) {
-				if err := read(i - 1); err != nil {
-					failed.CompareAndSwap(nil, &err)
-				}
-			}
-		})
-	}
-	all.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
 // inspectAll reads the listed messages. It skips those that have left the queue since the listing and,
 // unless anyState is set, those that have changed their state.
 func inspectAll(ctx context.Context, api *client.Client, listed []client.MessageInfo, anyState bool) ([]client.Inspected, error) {
 	found := make([]client.Inspected, len(listed))
-	err := inParallel(len(listed), func(i int) (err error) {
+	err := parallel.Read(len(listed), func(i int) (err error) {
 		for handle := listed[i].Handle; handle != ""; {
 			if found[i], err = api.Inspect(ctx, handle); !errors.Is(err, client.StaleToken) {
 				return err

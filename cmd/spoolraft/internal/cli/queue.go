@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func queueCommand() *cobra.Command {
@@ -131,7 +133,7 @@ func queueUpdateCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		settings := s.given(c.Flags())
 		if settings == (client.Settings{}) {
-			return usagef("nothing to change: give at least one setting")
+			return exit.Usagef("nothing to change: give at least one setting")
 		}
 		q, err := api.UpdateQueueByUID(c.Context(), args[0], uid, settings)
 		return r.printQueue(c, q, err)
@@ -158,7 +160,7 @@ queue rejects sends, but its messages can still be received and settled.`,
 	c.Flags().StringVar(&uid, "uid", "", "delete the queue only if it has this UID, which makes retries safe")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if force == drain {
-			return usagef("specify either --force to discard the messages or --drain to wait until the queue is empty")
+			return exit.Usagef("specify either --force to discard the messages or --drain to wait until the queue is empty")
 		}
 		if force {
 			return api.DeleteQueue(c.Context(), args[0], uid)
@@ -192,8 +194,8 @@ func queueListCommand() *cobra.Command {
 				messages, failed = count(q.Stats.Total), count(q.Stats.Failed)
 			}
 			rows = append(rows, []string{
-				q.Name, queueState(q.Queue), span(q.Settings.LeaseTimeoutSeconds), retries(q.Settings), span(q.Settings.DedupWindowSeconds),
-				span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), messages, failed,
+				q.Name, queueState(q.Queue), term.Span(q.Settings.LeaseTimeoutSeconds), retries(q.Settings), term.Span(q.Settings.DedupWindowSeconds),
+				term.Span(q.Settings.EffectiveRetentionSeconds), rate(q.Settings.RecvRateLimit), q.CreatedAt.Format(time.RFC3339), messages, failed,
 			})
 		}
 		more(c.ErrOrStderr(), page.Next)
@@ -214,10 +216,10 @@ func (r *remote) printQueue(c *cobra.Command, q client.Queue, err error, further
 		{"State", queueState(q)},
 		{"UID", q.UID},
 		{"Created", q.CreatedAt.Format(time.RFC3339)},
-		{"Lease timeout", span(q.Settings.LeaseTimeoutSeconds)},
+		{"Lease timeout", term.Span(q.Settings.LeaseTimeoutSeconds)},
 		{"Max retries", retries(q.Settings)},
-		{"Dedup window", span(q.Settings.DedupWindowSeconds)},
-		{"Retention", span(q.Settings.RetentionSeconds) + effective(q.Settings)},
+		{"Dedup window", term.Span(q.Settings.DedupWindowSeconds)},
+		{"Retention", term.Span(q.Settings.RetentionSeconds) + effective(q.Settings)},
 		{"Recv rate limit", rate(q.Settings.RecvRateLimit)},
 	}
 	rows = optional(rows, "Retry backoff", (*backoffFlag)(&q.Settings.RetryBackoff).String())
@@ -264,7 +266,7 @@ func effective(s client.AppliedSettings) string {
 	if s.EffectiveRetentionSeconds == s.RetentionSeconds {
 		return ""
 	}
-	return fmt.Sprintf(" (the spool allows %s)", span(s.EffectiveRetentionSeconds))
+	return fmt.Sprintf(" (the spool allows %s)", term.Span(s.EffectiveRetentionSeconds))
 }
 
 // listFlags holds the filter and paging flags of a listing.

@@ -13,6 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/imports"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
 
@@ -25,6 +28,8 @@ const (
 	repeatFor = 10 * time.Second
 	// emptyPause is how long "recv --follow --wait 0" pauses after an empty receive.
 	emptyPause = 250 * time.Millisecond
+	// batchItems is the most messages that one request carries.
+	batchItems = 1000
 	// releaseFor is how long a command that is ending tries to release its messages.
 	releaseFor = 3 * time.Second
 )
@@ -38,7 +43,7 @@ func hurried(api *client.Client) *client.Client {
 // receiver carries out the recv command.
 type receiver struct {
 	remote
-	wait, leaseFor        seconds
+	wait, leaseFor        term.Seconds
 	count, perGroup       int
 	ack, raw, follow      bool
 	separator, receiveKey string
@@ -52,7 +57,7 @@ type receiver struct {
 }
 
 func recvCommand() *cobra.Command {
-	r := receiver{wait: seconds(20 * time.Second)}
+	r := receiver{wait: term.Seconds(20 * time.Second)}
 	c := &cobra.Command{
 		Use:        "recv QUEUE",
 		Short:      "Receive messages",
@@ -112,48 +117,48 @@ interrupted, and waits for a cluster that is unreachable.
 func (r *receiver) check(c *cobra.Command) error {
 	switch {
 	case time.Duration(r.wait) > maxWait:
-		return usagef("--wait must be at most 60s")
+		return exit.Usagef("--wait must be at most 60s")
 	case r.count < 1:
-		return usagef("--count must be at least 1")
+		return exit.Usagef("--count must be at least 1")
 	case r.perGroup < 1 || r.perGroup > batchItems:
-		return usagef("--per-group must be 1 to 1000")
+		return exit.Usagef("--per-group must be 1 to 1000")
 	case r.perGroup > r.count && !r.follow:
-		return usagef("--per-group must not exceed --count, which limits the total")
+		return exit.Usagef("--per-group must not exceed --count, which limits the total")
 	case r.raw && (r.json || !r.ack):
-		return usagef("--raw prints no lease, so it requires --ack and cannot be combined with --json")
+		return exit.Usagef("--raw prints no lease, so it requires --ack and cannot be combined with --json")
 	case r.separator != "" && !r.raw:
-		return usagef("--separator is only for --raw")
+		return exit.Usagef("--separator is only for --raw")
 	case r.follow && c.Flags().Changed("count"):
-		return usagef("use --count or --follow, not both")
+		return exit.Usagef("use --count or --follow, not both")
 	case r.receiveKey != "" && (r.follow || r.count > batchItems):
-		return usagef("--receive-key identifies one request, so it excludes --follow and a --count above 1000")
-	case !fitsHeader(r.receiveKey):
-		return usagef("--receive-key must be 1 to 256 printable ASCII characters, without a space at either end")
+		return exit.Usagef("--receive-key identifies one request, so it excludes --follow and a --count above 1000")
+	case !imports.FitsHeader(r.receiveKey):
+		return exit.Usagef("--receive-key must be 1 to 256 printable ASCII characters, without a space at either end")
 	}
 	return nil
 }
 
 // run receives messages until it has enough or is interrupted. After a first signal, run stops waiting for
-// messages, and may spend up to stopGrace finishing the current message. After a second signal, it may
+// messages, and may spend up to exit.StopGrace finishing the current message. After a second signal, it may
 // spend only one second releasing that message.
 func (r *receiver) run(ctx context.Context) error {
 	forced, force := context.WithCancel(context.Background())
 	defer force()
 	ended, end := context.WithCancel(context.Background())
 	defer end()
-	ctx, stop := untilSignalThen(ctx, func() {
+	ctx, stop := exit.UntilSignalThen(ctx, func() {
 		force()
 		sleep.For(ended, time.Second)
 	})
 	defer stop()
-	finishing, cancel := outlive(ctx, stopGrace)
+	finishing, cancel := exit.Outlive(ctx, exit.StopGrace)
 	defer cancel()
 	context.AfterFunc(forced, cancel)
 
 	for ctx.Err() == nil && (r.follow || r.printed < r.count) {
 		deliveries, err := r.next(ctx)
 		if err != nil {
-			return afterSome(err, r.printed, "messages received")
+			return exit.AfterSome(err, r.printed, "messages received")
 		}
 		if err := r.handle(ctx, finishing, deliveries); err != nil {
 			return err
@@ -189,7 +194,7 @@ func (r *receiver) next(ctx context.Context) ([]*client.Delivery, error) {
 			if !r.answer.keyed.Load() {
 				return nil, advise(err, "A message may be leased. It is delivered again when its lease expires.")
 			}
-			notef(r.stderr, "retrying: %s", oneLine(err))
+			term.Notef(r.stderr, "retrying: %s", term.OneLine(err))
 			deliveries, err = r.request(ctx, r.patient, key)
 		}
 	}
@@ -259,7 +264,7 @@ func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.D
 	for len(deliveries) > 0 && ctx.Err() == nil {
 		d := deliveries[0]
 		if err := r.printUntil(finishing, d); err != nil {
-			return partly(err, "message %s was not printed in full", d.ID)
+			return exit.Partly(err, "message %s was not printed in full", d.ID)
 		}
 		deliveries = deliveries[1:]
 		r.printed++
@@ -268,7 +273,7 @@ func (r *receiver) handle(ctx, finishing context.Context, deliveries []*client.D
 			continue
 		}
 		if err := r.patient.Ack(finishing, d.Lease); err != nil {
-			return partly(err, "message %s was printed, but may be delivered again because its ack failed", d.ID)
+			return exit.Partly(err, "message %s was printed, but may be delivered again because its ack failed", d.ID)
 		}
 	}
 	return nil
@@ -293,19 +298,19 @@ func (r *receiver) print(d *client.Delivery, first bool) error {
 	switch {
 	case r.raw:
 		_, err := r.stdout.Write(append(d.Payload, separators.Replace(r.separator)...))
-		return outputError(err)
+		return exit.OutputError(err)
 	case r.json:
 		stableID, _ := d.StableID() // An older cluster sends none, and the field is then left out.
-		return printJSON(r.stdout, deliveryJSON{
-			ID: d.ID, Retries: d.Retries, CreatedAt: instant(d.CreatedAt, ""), Lease: d.Lease, LeaseExpiresAt: instant(d.LeaseExpiresAt, ""),
-			Traceparent: d.Traceparent, StableID: stableID, FirstID: d.FirstID, FirstCreatedAt: instant(d.FirstCreatedAt, ""),
+		return term.PrintJSON(r.stdout, deliveryJSON{
+			ID: d.ID, Retries: d.Retries, CreatedAt: term.Instant(d.CreatedAt, ""), Lease: d.Lease, LeaseExpiresAt: term.Instant(d.LeaseExpiresAt, ""),
+			Traceparent: d.Traceparent, StableID: stableID, FirstID: d.FirstID, FirstCreatedAt: term.Instant(d.FirstCreatedAt, ""),
 		}.with(d.Metadata, d.Payload))
 	case !first:
 		fmt.Fprintln(r.stdout)
 	}
 	rows := timed([][]string{{"Message", d.ID}, {"Retries", count(d.Retries)}}, "Created", d.CreatedAt)
 	if !r.ack {
-		rows = append(rows, []string{"Lease", d.Lease}, []string{"Lease ends", instant(d.LeaseExpiresAt, "never")})
+		rows = append(rows, []string{"Lease", d.Lease}, []string{"Lease ends", term.Instant(d.LeaseExpiresAt, "never")})
 	}
 	return printDelivery(r.stdout, rows, d.Traceparent, d.Metadata, d.Payload)
 }
@@ -322,7 +327,7 @@ func (r *receiver) release(deliveries []*client.Delivery) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()
 	if _, err := hurried(r.patient).SettleBatch(ctx, releases); err != nil {
-		notef(r.stderr, "could not release the unprinted messages, so they return to the queue when their leases expire: %s", oneLine(err))
+		term.Notef(r.stderr, "could not release the unprinted messages, so they return to the queue when their leases expire: %s", term.OneLine(err))
 	}
 }
 
@@ -332,6 +337,6 @@ func (r *receiver) abandon(key string) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseFor)
 	defer cancel()
 	if err := hurried(r.patient).AbandonReceive(ctx, r.queue, key); err != nil {
-		notef(r.stderr, "the last request may have leased messages, which return to the queue when their leases expire: %s", oneLine(err))
+		term.Notef(r.stderr, "the last request may have leased messages, which return to the queue when their leases expire: %s", term.OneLine(err))
 	}
 }

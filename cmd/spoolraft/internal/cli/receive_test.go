@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // recv --follow continues after an empty wait and a lost response, and exits successfully when
@@ -31,7 +32,7 @@ func TestFollow(t *testing.T) {
 	defer server.Close()
 	var stdout, stderr bytes.Buffer
 	code := Run(ctx, strings.Fields("recv jobs --follow --ack --raw --separator \\n --key k --api "+server.URL), strings.NewReader(""), &stdout, &stderr)
-	if code != ExitDone || stdout.String() != "one\ntwo\n" {
+	if code != exit.Done || stdout.String() != "one\ntwo\n" {
 		t.Errorf("exit code %d, printed %q, stderr %q", code, stdout.String(), stderr.String())
 	}
 }
@@ -52,13 +53,13 @@ func TestUnprintedMessagesAreReleased(t *testing.T) {
 		code            int
 		visible, leased int64
 	}{
-		{"broken", "--count 3 --ack --raw", false, ExitUnknown, 2, 0},
-		{"broken-batch", "--count 3 --per-group 3 --ack --raw", false, ExitUnknown, 2, 0},
-		{"broken-unsettled", "--count 3 --per-group 3 --receive-key k --json", false, ExitUnknown, 2, 1},
-		{"interrupted", "--follow --per-group 3 --ack --raw", true, ExitDone, 2, 0},
+		{"broken", "--count 3 --ack --raw", false, exit.Unknown, 2, 0},
+		{"broken-batch", "--count 3 --per-group 3 --ack --raw", false, exit.Unknown, 2, 0},
+		{"broken-unsettled", "--count 3 --per-group 3 --receive-key k --json", false, exit.Unknown, 2, 1},
+		{"interrupted", "--follow --per-group 3 --ack --raw", true, exit.Done, 2, 0},
 	} {
 		s.ok("queue create", tt.queue)
-		s.exits(ExitDone, "", "a\nb\nc\n", "send --lines --group g", tt.queue)
+		s.exits(exit.Done, "", "a\nb\nc\n", "send --lines --group g", tt.queue)
 		ctx, interrupt := context.WithCancel(t.Context())
 		writes := 0
 		stdout := writerFunc(func(p []byte) (int, error) {
@@ -101,7 +102,7 @@ func TestInterruptWhileTheResponseIsOnItsWay(t *testing.T) {
 	slow := httptest.NewServer(proxy)
 	defer slow.Close()
 	code := Run(ctx, strings.Fields("recv q --follow --key k --api "+slow.URL), nil, io.Discard, io.Discard)
-	if c := s.counts("q"); code != ExitNothing || c.Visible != 1 || c.ReleasedTotal != 1 {
+	if c := s.counts("q"); code != exit.Nothing || c.Visible != 1 || c.ReleasedTotal != 1 {
 		t.Errorf("exit code %d, %+v", code, c.Stats)
 	}
 }
@@ -143,7 +144,7 @@ func TestMessagesAreReleasedPastAHungNode(t *testing.T) {
 func TestReceiveStaysWithTheNodeThatResponds(t *testing.T) {
 	failing, healthy := &fake{t: t, replies: []reply{{drop: true}}}, &fake{t: t, replies: []reply{leased("x"), {status: 204}}}
 	got := runAlone("", strings.Fields("recv q --ack --key k --api "+newServer(t, failing)+","+newServer(t, healthy)))
-	if got.code != ExitDone || len(failing.requests()) != 1 {
+	if got.code != exit.Done || len(failing.requests()) != 1 {
 		t.Errorf("%+v after %d requests to the failing node", got, len(failing.requests()))
 	}
 }
@@ -161,7 +162,7 @@ func TestFollowPausesBetweenEmptyReceives(t *testing.T) {
 			receives++
 		}
 	}
-	if code != ExitNothing || receives > 1 {
+	if code != exit.Nothing || receives > 1 {
 		t.Errorf("exit code %d after %d receives", code, receives)
 	}
 }
@@ -170,12 +171,12 @@ func TestRecvWaitsOutARateLimit(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q --recv-rate-limit 100000:1")
-	s.exits(ExitDone, "", "a\nb\nc\nd\ne\nf\n", "send q --lines --group g")
+	s.exits(exit.Done, "", "a\nb\nc\nd\ne\nf\n", "send q --lines --group g")
 	if got := s.ok("recv q --count 3 --ack --raw") + s.ok("recv q --count 3 --per-group 3 --ack --raw"); got != "abcdef" {
 		t.Errorf("received %q", got)
 	}
 
 	s.ok("queue create slow --recv-rate-limit 3600000000:1")
-	s.exits(ExitDone, "", "a\nb\n", "send slow --lines")
-	s.exits(ExitUnknown, "rate_limited", "", "recv slow --count 2 --wait 60")
+	s.exits(exit.Done, "", "a\nb\n", "send slow --lines")
+	s.exits(exit.Unknown, "rate_limited", "", "recv slow --count 2 --wait 60")
 }

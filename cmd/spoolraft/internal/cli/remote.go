@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"path"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -22,6 +21,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/deadconn"
 )
 
@@ -32,7 +33,7 @@ type remote struct {
 	context string
 	spool   string
 	json    bool
-	timeout seconds
+	timeout term.Seconds
 	// wholeTimeout is set if the user chose the timeout. It then limits a whole request, and otherwise only a stall.
 	wholeTimeout time.Duration
 
@@ -70,12 +71,12 @@ func (r *remote) spoolless(c *cobra.Command, run func(*cobra.Command, *client.Cl
 	f.StringVar(&r.key, "key", "", "API key; prefer SPOOLER_KEY, which does not show in the process list")
 	f.StringVar(&r.context, "context", "", "saved context to use (see spoolraft context)")
 	f.BoolVar(&r.json, "json", false, "print JSON")
-	r.timeout = seconds(30 * time.Second)
+	r.timeout = term.Seconds(30 * time.Second)
 	f.Var(&r.timeout, "timeout", "timeout for one request, not counting a long poll; the default applies only while nothing is transferred")
 	args := c.Args
 	c.Args = func(c *cobra.Command, given []string) error {
 		if err := args(c, given); err != nil {
-			return usagef("wrong number of arguments (%d); usage: %s", len(given), c.UseLine())
+			return exit.Usagef("wrong number of arguments (%d); usage: %s", len(given), c.UseLine())
 		}
 		return nil
 	}
@@ -116,7 +117,7 @@ func (r *remote) client(f *pflag.FlagSet) (*client.Client, error) {
 func (r *remote) retry(d time.Duration, stderr io.Writer) {
 	r.retryFor, r.onRetry = d, func(e *client.Error) {
 		if e.Kind != client.RateLimited { // A rate limit is not a failure.
-			notef(stderr, "retrying: %s", oneLine(e))
+			term.Notef(stderr, "retrying: %s", term.OneLine(e))
 		}
 	}
 }
@@ -129,15 +130,15 @@ func splitAddresses(list string) []string {
 
 func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	if r.key == "" {
-		return nil, usagef("no API key: set SPOOLER_KEY or --key")
+		return nil, exit.Usagef("no API key: set SPOOLER_KEY or --key")
 	}
 	for _, c := range r.key {
 		if unicode.IsSpace(c) || !unicode.IsPrint(c) {
-			return nil, usagef("the API key contains the character %U, which was probably copied by accident; check SPOOLER_KEY or --key", c)
+			return nil, exit.Usagef("the API key contains the character %U, which was probably copied by accident; check SPOOLER_KEY or --key", c)
 		}
 	}
 	if r.timeout <= 0 {
-		return nil, usagef("--timeout must be at least 1s")
+		return nil, exit.Usagef("--timeout must be at least 1s")
 	}
 	api, err := client.New(client.Config{
 		Nodes: nodes, InOrder: true, Key: r.key, Spool: r.spool,
@@ -146,7 +147,7 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 		Transport: &r.answer,
 	})
 	if err != nil {
-		return nil, usageError{err.Error()}
+		return nil, exit.UsageError{Text: err.Error()}
 	}
 	return api, nil
 }
@@ -230,51 +231,5 @@ func (r *remote) printResponse(c *cobra.Command, err error) error {
 	if err != nil {
 		return err
 	}
-	return printJSON(c.OutOrStdout(), json.RawMessage(r.answer.body.Load().Bytes()))
+	return term.PrintJSON(c.OutOrStdout(), json.RawMessage(r.answer.body.Load().Bytes()))
 }
-
-// seconds is a duration flag in whole seconds, such as 90, 90s, 15m, 2h or 7d.
-type seconds time.Duration
-
-var errSeconds = errors.New("must be whole seconds, like 90, 90s, 15m, 2h or 7d")
-
-// Set parses the flag.
-func (s *seconds) Set(text string) error {
-	d, err := parseSeconds(text)
-	if err != nil || d < 0 || d%time.Second != 0 {
-		return errSeconds
-	}
-	*s = seconds(d)
-	return nil
-}
-
-func (s *seconds) whole() int { return int(time.Duration(*s) / time.Second) }
-
-func parseSeconds(text string) (time.Duration, error) {
-	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
-		return time.Duration(n) * time.Second, nil
-	}
-	if days, ok := cutSuffixNumber(text, 'd'); ok {
-		return time.Duration(days) * 24 * time.Hour, nil
-	}
-	return time.ParseDuration(text)
-}
-
-func cutSuffixNumber(text string, suffix byte) (uint64, bool) {
-	if text == "" || text[len(text)-1] != suffix {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(text[:len(text)-1], 10, 15)
-	return n, err == nil
-}
-
-// String formats the value, which help shows as the default.
-func (s *seconds) String() string {
-	if *s == 0 {
-		return "0"
-	}
-	return time.Duration(*s).String()
-}
-
-// Type returns the placeholder that help shows for the value.
-func (*seconds) Type() string { return "seconds" }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
@@ -46,7 +47,7 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	if err := os.WriteFile(file, backup.Bytes()[:backup.Len()-1], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := runAlone("", restore); got.code != ExitFailed || !strings.Contains(got.stderr, "cut short") {
+	if got := runAlone("", restore); got.code != exit.Failed || !strings.Contains(got.stderr, "cut short") {
 		t.Errorf("a truncated backup: %+v", got)
 	}
 	expectEmpty("a truncated backup")
@@ -56,7 +57,7 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if code := Run(ctx, restore, strings.NewReader(""), io.Discard, io.Discard); code != ExitFailed {
+	if code := Run(ctx, restore, strings.NewReader(""), io.Discard, io.Discard); code != exit.Failed {
 		t.Errorf("an interrupted restore exits with %d", code)
 	}
 	expectEmpty("an interruption")
@@ -79,7 +80,7 @@ func TestALargeBackupIsStoredOnce(t *testing.T) {
 	if err := os.Truncate(written[0], 1); err != nil {
 		t.Fatal(err)
 	}
-	if got := runAlone("", []string{"debug", "log", volume, "--replay"}); got.code != ExitFailed || !strings.Contains(got.stderr, written[0]) {
+	if got := runAlone("", []string{"debug", "log", volume, "--replay"}); got.code != exit.Failed || !strings.Contains(got.stderr, written[0]) {
 		t.Errorf("with a truncated payload file: %+v", got)
 	}
 }
@@ -105,14 +106,14 @@ func TestABackupThatLacksAPayload(t *testing.T) {
 	answer := wholeBackup(t)
 	answer.body = backup.String()
 	got, _ := run(t, "", []string{"backup", dir, "--keep", "1"}, answer)
-	if got.code != ExitUnknown || !strings.Contains(got.stderr, named) || !storage.Exists(older) {
+	if got.code != exit.Unknown || !strings.Contains(got.stderr, named) || !storage.Exists(older) {
 		t.Errorf("backup: %+v; the older backup is kept: %v", got, storage.Exists(older))
 	}
 	file, _, _ := strings.Cut(got.stdout, ": ")
-	if got, _ := run(t, "", []string{"backup", dir, "--keep", "1", "--allow-missing-payloads"}, answer); got.code != ExitDone || !strings.Contains(got.stderr, named) || !storage.Exists(older) {
+	if got, _ := run(t, "", []string{"backup", dir, "--keep", "1", "--allow-missing-payloads"}, answer); got.code != exit.Done || !strings.Contains(got.stderr, named) || !storage.Exists(older) {
 		t.Errorf("backup --allow-missing-payloads: %+v", got)
 	}
-	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != ExitFailed || !strings.Contains(got.stderr, "lacks the payloads of 2") || len(requests) > 0 {
+	if got, requests := run(t, "", []string{"backup", "confirm", dir}, reply{status: 204}); got.code != exit.Failed || !strings.Contains(got.stderr, "lacks the payloads of 2") || len(requests) > 0 {
 		t.Errorf("confirm: %+v after %d requests", got, len(requests))
 	}
 	if got := runAlone("", []string{"backup", "verify", file, "--json"}); got.code != 0 || !strings.Contains(got.stderr, named) || !strings.Contains(got.stdout, "lostPayloads") {
@@ -123,16 +124,5 @@ func TestABackupThatLacksAPayload(t *testing.T) {
 	}
 	if got := runAlone("", []string{"cluster", "recover", "--data", data}); !strings.Contains(got.stdout, "1 queues, 1 messages") {
 		t.Errorf("the restored directory: %+v", got)
-	}
-}
-
-func TestProgressLine(t *testing.T) {
-	var piped, terminal bytes.Buffer
-	for _, line := range []*progressLine{newProgressLine(&piped), {to: &terminal}} {
-		line.show("reading the backup", 1, 4)
-		line.clear()
-	}
-	if want := eraseLine + "reading the backup: 25%" + eraseLine; piped.Len() > 0 || terminal.String() != want {
-		t.Errorf("a pipe gets %q and a terminal %q", &piped, &terminal)
 	}
 }

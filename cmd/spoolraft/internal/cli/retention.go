@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 const (
@@ -41,9 +42,9 @@ func offerRestart(c *cobra.Command, what string, expiry func(context.Context) (n
 		return false
 	}
 	stderr := c.ErrOrStderr()
-	notef(stderr, "warning: %s expires in %s and is then deleted, even if it is being retried", what, max(at.Sub(now), 0).Round(time.Second))
-	if !isTerminalWriter(stderr) || !isTerminal(c.InOrStdin()) {
-		notef(stderr, "this recovery keeps the expiry time. To keep the message longer, raise the retention now with "+
+	term.Notef(stderr, "warning: %s expires in %s and is then deleted, even if it is being retried", what, max(at.Sub(now), 0).Round(time.Second))
+	if !term.IsTerminalWriter(stderr) || !term.IsTerminal(c.InOrStdin()) {
+		term.Notef(stderr, "this recovery keeps the expiry time. To keep the message longer, raise the retention now with "+
 			"\"spoolraft queue update QUEUE --retention DURATION\". Next time, recover with --%s", flagRestartRetention)
 		return false
 	}
@@ -59,7 +60,7 @@ func warnOfPartialRestart(c *cobra.Command, api *client.Client) {
 	ctx, cancel := context.WithTimeout(c.Context(), time.Duration(attemptTimeout))
 	defer cancel()
 	if features, _ := api.Features(ctx); !slices.Contains(features, "expiry") {
-		notef(c.ErrOrStderr(), "warning: the cluster does not report that every node is upgraded, so retention restarts only for recovered messages. "+
+		term.Notef(c.ErrOrStderr(), "warning: the cluster does not report that every node is upgraded, so retention restarts only for recovered messages. "+
 			"Later messages of their ordered groups keep their expiry times. To keep those longer, run \"spoolraft queue update QUEUE --retention DURATION\"")
 	}
 }

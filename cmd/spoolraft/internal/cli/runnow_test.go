@@ -3,6 +3,8 @@ package cli
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestRunNow(t *testing.T) {
@@ -23,7 +25,7 @@ func TestRunNow(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.ok("messages q --handle --json")), &page); err != nil {
 		t.Fatal(err)
 	}
-	s.exits(ExitRefused, "leased", "", "run-now "+page.Items[0].Handle)
+	s.exits(exit.Refused, "leased", "", "run-now "+page.Items[0].Handle)
 	s.ok("run-now " + page.Items[1].Handle)
 	if got := s.messages("recv q --count 3 --wait 0"); len(got) != 1 || *got[0].Payload != "tomorrow" {
 		t.Errorf("after one message was run, a receive gets %+v", got)

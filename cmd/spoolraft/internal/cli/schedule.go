@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/httpapi"
 )
 
@@ -46,7 +48,7 @@ func schedulePutCommand() *cobra.Command {
 		m            client.Message
 		file         string
 		attributes   []string
-		every, delay seconds
+		every, delay term.Seconds
 	)
 	c := &cobra.Command{
 		Use:        "put SCHEDULE [PAYLOAD]",
@@ -77,9 +79,9 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) (err error) {
 		switch {
 		case (s.Cron == "") == (every == 0):
-			return usagef("give either --cron, or --every with at least 1s")
+			return exit.Usagef("give either --cron, or --every with at least 1s")
 		case (s.Queue == "") == (s.Topic == ""):
-			return usagef("give either --queue or --topic")
+			return exit.Usagef("give either --queue or --topic")
 		}
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
@@ -94,13 +96,13 @@ read only with --file -. See docs/guides/recurring-jobs.md.`,
 			if s.Payload, err = readPayload(source, args[1:], file); err != nil {
 				return err
 			}
-		} else if isPipe(c.InOrStdin()) {
+		} else if term.IsPipe(c.InOrStdin()) {
 			fmt.Fprintln(c.ErrOrStderr(), "The payload is empty. To read it from standard input, add --file -.")
 		}
-		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.whole(), delay.whole(), m.Attributes, m.Group, m.Tenant
+		s.EverySeconds, s.DelaySeconds, s.Attributes, s.Group, s.Tenant = every.Whole(), delay.Whole(), m.Attributes, m.Group, m.Tenant
 		body, _ := json.Marshal(s) // All of its types encode.
 		if _, err := httpapi.ParseSchedule(string(body)); err != nil {
-			return usagef("nothing was changed: %s", scheduleFlagNames.Replace(err.Error()))
+			return exit.Usagef("nothing was changed: %s", scheduleFlagNames.Replace(err.Error()))
 		}
 		stored, err := api.PutSchedule(c.Context(), args[0], s)
 		return r.printSchedule(c, stored, err)
@@ -170,7 +172,7 @@ func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) e
 		rows = append(rows, []string{"Attribute", cell(name + "=" + s.Attributes[name])})
 	}
 	if s.DelaySeconds > 0 {
-		rows = append(rows, []string{"Delay", span(s.DelaySeconds)})
+		rows = append(rows, []string{"Delay", term.Span(s.DelaySeconds)})
 	}
 	rows = append(rows, []string{"Last tick", tickText(s.LastTick, s.TimeZone)})
 	label := "Next ticks"
@@ -183,7 +185,7 @@ func (r *remote) printSchedule(c *cobra.Command, s client.Schedule, err error) e
 func describeSchedule(s client.Schedule) (when, target, state string) {
 	when, target, state = s.Cron+" in "+s.TimeZone, "queue "+s.Queue, s.State
 	if s.Cron == "" {
-		when = "every " + span(s.EverySeconds)
+		when = "every " + term.Span(s.EverySeconds)
 	}
 	if s.Topic != "" {
 		target = "topic " + s.Topic

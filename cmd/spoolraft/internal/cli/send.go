@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,6 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/imports"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/internal/duetime"
@@ -68,14 +70,13 @@ that the deduplication window is the topic's. See docs/guides/topics.md.`,
 
 // destination holds what differs between sending to a queue and publishing to a topic.
 type destination struct {
-	isTopic   bool
-	send      func(*client.Client, context.Context, string, client.Message) (client.Sent, error)
-	sendBatch func(*client.Client, context.Context, string, []client.Message) ([]client.Result, error)
+	isTopic bool
+	send    func(*client.Client, context.Context, string, client.Message) (client.Sent, error)
 }
 
 var (
-	toQueue = destination{false, (*client.Client).Send, (*client.Client).SendBatch}
-	toTopic = destination{true, (*client.Client).Publish, (*client.Client).PublishBatch}
+	toQueue = destination{false, (*client.Client).Send}
+	toTopic = destination{true, (*client.Client).Publish}
 )
 
 // sendingCommand gives c the flags and behavior that send and publish share.
@@ -84,16 +85,16 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		r          remote
 		m          client.Message
 		file       string
-		many       importFlags
+		many       imports.Flags
 		attributes []string
-		delay      seconds
+		delay      term.Seconds
 		deliverAt  string
-		retryFor   = seconds(repeatFor)
+		retryFor   = term.Seconds(repeatFor)
 	)
 	c.Args = cobra.RangeArgs(1, 2)
 	f := c.Flags()
 	f.StringVar(&file, "file", "", "file to read; - is standard input")
-	many.add(f)
+	many.Add(f)
 	f.Var(&delay, "delay", "time before the message becomes visible")
 	f.StringVar(&deliverAt, "deliver-at", "", "`time` at which the message becomes visible, with an offset, such as 2027-03-01T09:00:00+01:00")
 	f.IntVar(&m.Priority, "priority", 0, priorityUsage)
@@ -107,13 +108,13 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 	}
 	f.Var(&retryFor, "retry-for", "how long to retry a send that has a deduplication key (0: no retries)")
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if (m.Key+m.KeyHash != "" || many.batch) && retryFor > 0 {
+		if (m.Key+m.KeyHash != "" || many.Batch()) && retryFor > 0 {
 			r.retryFor = time.Duration(retryFor)
-			if !many.lines && !many.batch && !c.Flags().Changed("timeout") {
+			if !many.Many() && !c.Flags().Changed("timeout") {
 				r.timeout = attemptTimeout
 			}
 			r.onRetry = func(e *client.Error) {
-				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: sending again with the same key: %s\n", oneLine(e))
+				fmt.Fprintf(c.ErrOrStderr(), "spoolraft: sending again with the same key: %s\n", term.OneLine(e))
 			}
 		}
 		return checkKey(c, &m)
@@ -126,21 +127,21 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 		if err := setMetadata(&m, attributes); err != nil {
 			return err
 		}
-		if err := many.check(args, m, r.json); err != nil {
+		if err := many.Check(args, m, r.json); err != nil {
 			return err
 		}
 		if c.Flags().Changed("key") && m.Key+m.KeyHash == "" && mistakenForDedupKey(r.key) {
-			notef(c.ErrOrStderr(), "--key sets the API key and does not deduplicate; to store a message only once, use --dedup-key")
+			term.Notef(c.ErrOrStderr(), "--key sets the API key and does not deduplicate; to store a message only once, use --dedup-key")
 		}
-		if many.lines || many.batch {
-			return r.runImport(c, api, to, args[0], file, many, m)
+		if many.Many() {
+			return imports.Run(c, api, imports.Target{Name: args[0], IsTopic: to.isTopic}, file, many, m, r.json)
 		}
 		payload, err := readPayload(c.InOrStdin(), args[1:], file)
 		if err != nil {
 			return err
 		}
 		m.Payload = payload
-		hashKey(&m)
+		imports.HashKey(&m)
 		sent, err := to.send(api, c.Context(), args[0], m)
 		if m.Delay > fsm.MaxDelaySeconds*time.Second {
 			err = reword(err, http.StatusBadRequest, "", "nothing was sent, because --delay can be a week at most. To wait longer, use --deliver-at")
@@ -160,10 +161,10 @@ func setDeliverAt(m *client.Message, text string) (err error) {
 		return nil
 	}
 	if m.Delay > 0 {
-		return usagef("nothing was sent: use --delay or --deliver-at, not both")
+		return exit.Usagef("nothing was sent: use --delay or --deliver-at, not both")
 	}
 	if m.DeliverAt, err = duetime.Parse(text); err != nil {
-		return usagef("nothing was sent: --deliver-at %v", err)
+		return exit.Usagef("nothing was sent: --deliver-at %v", err)
 	}
 	return nil
 }
@@ -185,22 +186,22 @@ func setMetadata(m *client.Message, attributes []string) error {
 	for _, attribute := range attributes {
 		name, value, ok := strings.Cut(attribute, "=")
 		if !ok || !utf8.ValidString(attribute) {
-			return usagef("--attribute must be NAME=VALUE in UTF-8, not %q", attribute)
+			return exit.Usagef("--attribute must be NAME=VALUE in UTF-8, not %q", attribute)
 		}
 		if _, repeated := m.Attributes[name]; repeated {
-			return usagef("--attribute %q is given twice", name)
+			return exit.Usagef("--attribute %q is given twice", name)
 		}
 		m.Attributes[name] = value
 	}
 	text, _ := json.Marshal(item) // Strings and numbers always encode.
 	if err := httpapi.CheckSendItem(text); err != nil {
-		return usagef("nothing was sent: %v", err)
+		return exit.Usagef("nothing was sent: %v", err)
 	}
 	return nil
 }
 
 // attemptTimeout limits a stall unless --timeout is given, so that a hung server leaves time for retries.
-const attemptTimeout = seconds(5 * time.Second)
+const attemptTimeout = term.Seconds(5 * time.Second)
 
 // adviseSend tells the user whether it is safe to repeat a send whose outcome is unknown.
 func adviseSend(err error, keyed bool) error {
@@ -210,18 +211,9 @@ func adviseSend(err error, keyed bool) error {
 	return advise(err, "The message may be stored. Sending it again may store it twice. Use --dedup-key to make retries safe.")
 }
 
-// sentJSON is the JSON output for a stored message.
-type sentJSON struct {
-	ID        string `json:"id"`
-	Duplicate bool   `json:"duplicate"`
-	Handle    string `json:"handle,omitempty"`
-	Attempts  int    `json:"attempts"`
-	Copies    *int   `json:"copies,omitempty"`
-}
-
 func (r *remote) printSent(c *cobra.Command, to destination, sent client.Sent) error {
 	if r.json {
-		return printJSON(c.OutOrStdout(), sentJSON(sent))
+		return term.PrintJSON(c.OutOrStdout(), imports.SentJSON(sent))
 	}
 	what := "sent"
 	switch {
@@ -246,25 +238,6 @@ var (
 	hash     = regexp.MustCompile(`^[0-9A-Fa-f]{32}$`)
 )
 
-// hashKey replaces m.Key with its hash if the key cannot be sent in an HTTP header. The server treats a
-// key and its hash as the same key.
-func hashKey(m *client.Message) {
-	if m.Key != "" && !fitsHeader(m.Key) {
-		m.Key, m.KeyHash = "", keyHash(m.Key)
-	}
-}
-
-// fitsHeader reports whether the API accepts a key as text: up to 256 printable ASCII
-// characters without a space at either end.
-func fitsHeader(key string) bool {
-	return len(key) <= 256 && strings.Trim(key, " ") == key && !strings.ContainsFunc(key, func(r rune) bool { return r < ' ' || r > '~' })
-}
-
-func keyHash(key string) string {
-	id := idOf([]byte(key))
-	return hex.EncodeToString(id[:])
-}
-
 // mistakenForDedupKey reports whether the user probably meant the value of --key, which is the API key, as
 // a deduplication key. If SPOOLER_KEY is set, any value that differs from it is suspect. If SPOOLER_KEY is
 // not set, a value is suspect if it looks like "order-9".
@@ -279,11 +252,11 @@ func checkKey(c *cobra.Command, m *client.Message) error {
 	key, hashed := c.Flags().Changed("dedup-key"), c.Flags().Changed("dedup-hash")
 	switch {
 	case key && hashed:
-		return usagef("use --dedup-key or --dedup-hash, not both")
+		return exit.Usagef("use --dedup-key or --dedup-hash, not both")
 	case key && strings.TrimSpace(m.Key) != m.Key, key && m.Key == "":
-		return usagef("--dedup-key must not be empty, or start or end with a space")
+		return exit.Usagef("--dedup-key must not be empty, or start or end with a space")
 	case hashed && !hash.MatchString(m.KeyHash):
-		return usagef("--dedup-hash must be 32 hex digits")
+		return exit.Usagef("--dedup-hash must be 32 hex digits")
 	default:
 		return nil
 	}
@@ -292,30 +265,21 @@ func checkKey(c *cobra.Command, m *client.Message) error {
 func readPayload(stdin io.Reader, args []string, file string) ([]byte, error) {
 	switch {
 	case len(args) > 0 && file != "":
-		return nil, usagef("give the payload as an argument or with --file, not both")
+		return nil, exit.Usagef("give the payload as an argument or with --file, not both")
 	case len(args) > 0:
 		return []byte(args[0]), nil
 	case file != "" && file != "-":
 		payload, err := os.ReadFile(file)
 		if err != nil {
-			return nil, Failure{fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
+			return nil, exit.Failure{Err: fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
 		}
 		return payload, nil
-	case file == "" && isTerminal(stdin):
-		return nil, usagef("no payload: give it as an argument, with --file, or on standard input")
+	case file == "" && term.IsTerminal(stdin):
+		return nil, exit.Usagef("no payload: give it as an argument, with --file, or on standard input")
 	}
 	payload, err := io.ReadAll(stdin)
 	if err != nil {
-		return nil, Failure{fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
+		return nil, exit.Failure{Err: fmt.Errorf("the payload could not be read, so nothing was sent: %w", err)}
 	}
 	return payload, nil
-}
-
-func isTerminal(r io.Reader) bool {
-	f, ok := r.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func inMonths(months int) string {
@@ -26,11 +28,11 @@ func TestMistakenTimesAndPrioritiesSendNothing(t *testing.T) {
 		"--deliver-at 2027-02-30T09:00+01":             "its day is out of range",
 		"--keep-times":                                 "requires --batch",
 	} {
-		s.exits(ExitUsage, says, "", "send q x "+flags)
+		s.exits(exit.Usage, says, "", "send q x "+flags)
 	}
-	s.exits(ExitRefused, "use --deliver-at", "", "send q x --delay 30d")
-	s.exits(ExitUsage, "in each item", `{"payload": "x"}`, "send q --batch --priority 1")
-	s.exits(ExitUsage, "--priority", "", "schedule put s --every 1h --queue q --priority 10")
+	s.exits(exit.Refused, "use --deliver-at", "", "send q x --delay 30d")
+	s.exits(exit.Usage, "in each item", `{"payload": "x"}`, "send q --batch --priority 1")
+	s.exits(exit.Usage, "--priority", "", "schedule put s --every 1h --queue q --priority 10")
 	s.holds("q")
 }
 
@@ -44,7 +46,7 @@ func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
 	s.ok("nack --delay 1h " + s.messages("recv q")[0].Lease)
 	due := inMonths(13)
 	s.ok("send q reminder --priority 2 --deliver-at " + due)
-	s.exits(ExitDone, "", "reset\n", "send q --lines --priority 5")
+	s.exits(exit.Done, "", "reset\n", "send q --lines --priority 5")
 	s.prints("messages q", "PRIORITY")
 	export := s.ok("peek q --all --json")
 
@@ -60,12 +62,12 @@ func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
 		{"usual", "", "delayed messages (1)", "failed 0 visible false; reminder 2 delayed true; "},
 		{"early", "--drop-times", "", "failed 0 visible false; reminder 2 visible false; "},
 	} {
-		s.exits(ExitDone, test.warning, respelled, "send "+test.queue+" --batch "+test.flag)
+		s.exits(exit.Done, test.warning, respelled, "send "+test.queue+" --batch "+test.flag)
 		if got, want := describe(test.queue), test.want+"reset 5 visible false; "; got != want {
 			t.Errorf("with %q, the copies are %q, want %q", test.flag, got, want)
 		}
 	}
-	s.exits(ExitUsage, "no offset", strings.Replace(export, due, strings.TrimSuffix(due, "Z"), 1), "send usual --batch")
+	s.exits(exit.Usage, "no offset", strings.Replace(export, due, strings.TrimSuffix(due, "Z"), 1), "send usual --batch")
 	s.prints("recv q", "Priority 5")
 	s.prints("schedule put s --every 1h --queue q --priority 3", "Priority 3")
 }
@@ -77,8 +79,8 @@ func TestImportKeysIncludeTheDeliveryTime(t *testing.T) {
 	s.ok("queue create q --dedup-window 1h")
 	first, second := inMonths(1), inMonths(2)
 	item := func(at string) string { return `{"payload": "pay", "deliverAt": "` + at + `"}` }
-	s.exits(ExitDone, "", item(second), "send q --batch --dedup-key import")
-	s.exits(ExitDone, "", item(first)+item(second), "send q --batch --dedup-key import")
+	s.exits(exit.Done, "", item(second), "send q --batch --dedup-key import")
+	s.exits(exit.Done, "", item(first)+item(second), "send q --batch --dedup-key import")
 	if got := s.messages("peek q --all"); len(got) != 2 || got[0].VisibleAt != second || got[1].VisibleAt != first {
 		t.Errorf("the queue holds %+v", got)
 	}

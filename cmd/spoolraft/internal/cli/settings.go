@@ -10,11 +10,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // settingFlags holds the flags for a queue's settings.
 type settingFlags struct {
-	lease, window, retention seconds
+	lease, window, retention term.Seconds
 	maxRetries, perTenant    int
 	rate                     rateFlag
 	backoff                  backoffFlag
@@ -55,9 +56,9 @@ func (s *settingFlags) add(f *pflag.FlagSet) {
 // given returns the settings whose flags were given.
 func (s *settingFlags) given(f *pflag.FlagSet) client.Settings {
 	p := client.Settings{
-		LeaseTimeoutSeconds: ifChanged(f, flagLease, s.lease.whole()),
-		DedupWindowSeconds:  ifChanged(f, flagWindow, s.window.whole()),
-		RetentionSeconds:    ifChanged(f, flagRetention, s.retention.whole()),
+		LeaseTimeoutSeconds: ifChanged(f, flagLease, s.lease.Whole()),
+		DedupWindowSeconds:  ifChanged(f, flagWindow, s.window.Whole()),
+		RetentionSeconds:    ifChanged(f, flagRetention, s.retention.Whole()),
 		MaxRetries:          ifChanged(f, flagRetries, s.maxRetries),
 		UnlimitedRetries:    ifChanged(f, flagUnlimited, s.unlimited),
 		RecvRateLimit:       ifChanged(f, flagRate, client.RateLimit(s.rate)),
@@ -124,12 +125,12 @@ func (b *backoffFlag) Set(text string) error {
 		*b = backoffFlag{}
 		return nil
 	}
-	var initial, most seconds
+	var initial, most term.Seconds
 	from, to, _ := strings.Cut(text, ":")
 	if initial.Set(from) != nil || most.Set(to) != nil || initial == 0 || most < initial {
 		return errors.New("must be off, or INITIAL:MAX in whole seconds with 1s <= INITIAL <= MAX, such as 1s:5m")
 	}
-	*b = backoffFlag{InitialSeconds: initial.whole(), MaxSeconds: most.whole()}
+	*b = backoffFlag{InitialSeconds: initial.Whole(), MaxSeconds: most.Whole()}
 	return nil
 }
 
@@ -138,7 +139,7 @@ func (b *backoffFlag) String() string {
 	if *b == (backoffFlag{}) {
 		return ""
 	}
-	return span(b.InitialSeconds) + ":" + span(b.MaxSeconds)
+	return term.Span(b.InitialSeconds) + ":" + term.Span(b.MaxSeconds)
 }
 
 // Type returns the placeholder that help shows for the value.

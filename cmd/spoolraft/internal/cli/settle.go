@@ -6,6 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // settleCommands returns the CLI commands whose argument is a lease token.
@@ -41,9 +43,9 @@ func (s *settlement) command(op client.Op, c *cobra.Command, prepare func()) *co
 		}
 		switch {
 		case (len(args) == 1) == (s.handle != ""):
-			return usagef("specify either a lease or --handle")
+			return exit.Usagef("specify either a lease or --handle")
 		case s.handle != "" && s.repeatable:
-			return usagef("--repeatable requires a lease, not --handle")
+			return exit.Usagef("--repeatable requires a lease, not --handle")
 		case s.handle != "":
 			return advise(s.byHandle(c, api), "Repeat the command. If it then reports stale_token, this attempt succeeded or the message has changed.")
 		}
@@ -70,7 +72,7 @@ func ackCommand() *cobra.Command {
 func nackCommand() *cobra.Command {
 	var (
 		s     settlement
-		delay seconds
+		delay term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "nack LEASE",
@@ -105,7 +107,7 @@ is one. Otherwise it stays until it is recovered, discarded or expired.`,
 func releaseCommand() *cobra.Command {
 	var (
 		s     settlement
-		delay seconds
+		delay term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "release LEASE | --handle HANDLE",
@@ -138,9 +140,9 @@ const flagLeaseFor = "lease"
 
 // checkLease rejects --lease 0. In a queue's settings, 0 means that leases never expire, but a single
 // request cannot ask for such a lease.
-func checkLease(c *cobra.Command, leaseFor seconds) error {
+func checkLease(c *cobra.Command, leaseFor term.Seconds) error {
 	if c.Flags().Changed(flagLeaseFor) && leaseFor == 0 {
-		return usagef("--%s must be at least 1s", flagLeaseFor)
+		return exit.Usagef("--%s must be at least 1s", flagLeaseFor)
 	}
 	return nil
 }
@@ -148,7 +150,7 @@ func checkLease(c *cobra.Command, leaseFor seconds) error {
 func renewCommand() *cobra.Command {
 	var (
 		r        remote
-		leaseFor seconds
+		leaseFor term.Seconds
 	)
 	c := &cobra.Command{
 		Use:   "renew LEASE",
@@ -170,10 +172,10 @@ can also shorten it. The lease token stays the same.`,
 			return advise(err, "The lease may have been extended. It is safe to repeat the command.")
 		}
 		if r.json {
-			return printJSON(c.OutOrStdout(), struct {
+			return term.PrintJSON(c.OutOrStdout(), struct {
 				LeaseExpiresAt string `json:"leaseExpiresAt,omitempty"`
-			}{instant(expiresAt, "")})
+			}{term.Instant(expiresAt, "")})
 		}
-		return table(c.OutOrStdout(), [][]string{{"Lease ends", instant(expiresAt, "never")}})
+		return table(c.OutOrStdout(), [][]string{{"Lease ends", term.Instant(expiresAt, "never")}})
 	})
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func spoolCommand() *cobra.Command {
@@ -89,7 +91,7 @@ kept until their retention ends.`,
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		given := s.given(c.Flags())
 		if given == (client.SpoolSettings{}) {
-			return usagef("nothing to change: give at least one quota, or --suspend")
+			return exit.Usagef("nothing to change: give at least one quota, or --suspend")
 		}
 		changed, err := api.UpdateSpool(c.Context(), args[0], given)
 		return r.printSpool(c, changed, err)
@@ -186,13 +188,13 @@ func retentionQuota(s client.Spool) string {
 	if s.MaxRetentionSeconds == 0 {
 		return "any"
 	}
-	return span(s.MaxRetentionSeconds)
+	return term.Span(s.MaxRetentionSeconds)
 }
 
 // quotaFlags holds the flags for a spool's settings.
 type quotaFlags struct {
 	messages, dataBytes, dedupKeys, queues int64
-	retention                              seconds
+	retention                              term.Seconds
 	suspend                                bool
 }
 

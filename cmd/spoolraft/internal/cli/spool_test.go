@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestASuspendedSpoolIsDeletedWithItsContents(t *testing.T) {
@@ -17,10 +19,10 @@ func TestASuspendedSpoolIsDeletedWithItsContents(t *testing.T) {
 		}
 	}
 	for _, spool := range []string{"default", "shop"} {
-		s.exits(ExitRefused, "suspend the spool first", "", "spool delete --force", spool)
+		s.exits(exit.Refused, "suspend the spool first", "", "spool delete --force", spool)
 		s.ok("spool update --suspend", spool)
 	}
-	s.exits(ExitRefused, "--force", "", "spool delete shop")
+	s.exits(exit.Refused, "--force", "", "spool delete shop")
 	s.ok("spool delete --force shop")
 	s.ok("spool delete --force default")
 	s.prints("spool get default", "suspended")

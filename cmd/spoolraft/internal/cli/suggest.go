@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 const wrongLetters = 2 // the largest edit distance at which a name is suggested
@@ -43,7 +44,7 @@ func noCommand(c *cobra.Command, args []string) error {
 			}
 		}
 	}
-	return usagef("unknown command %q for %q%s", args[0], c.CommandPath(), didYouMean(meant))
+	return exit.Usagef("unknown command %q for %q%s", args[0], c.CommandPath(), didYouMean(meant))
 }
 
 // noFlag adds suggestions to the error for an unknown flag.
@@ -58,7 +59,7 @@ func noFlag(c *cobra.Command, err error) error {
 			meant = append(meant, "--"+f.Name)
 		}
 	})
-	return usagef("%s%s", err, didYouMean(meant))
+	return exit.Usagef("%s%s", err, didYouMean(meant))
 }
 
 // noQueue adds similar queue names to a queue_not_found error, if the API key may list queues.

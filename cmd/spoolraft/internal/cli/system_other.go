@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"io"
 	"os"
 	"syscall"
 
@@ -26,15 +25,4 @@ func terminalWidth(f *os.File) int {
 func hasScreen(f *os.File) bool {
 	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	return err == nil
-}
-
-// readerIsGone reports whether w is a pipe whose other end is closed.
-func readerIsGone(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok || !isPipe(f) {
-		return false
-	}
-	fds := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLOUT}}
-	_, err := unix.Poll(fds, 0)
-	return err == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"io"
 	"os"
 
 	"golang.org/x/sys/windows"
@@ -18,6 +17,3 @@ func terminalWidth(f *os.File) int {
 }
 
 func hasScreen(f *os.File) bool { return terminalWidth(f) > 0 }
-
-// readerIsGone always reports false, because on Windows only a write can detect that a pipe is closed.
-func readerIsGone(io.Writer) bool { return false }

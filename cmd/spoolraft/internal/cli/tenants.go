@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func queueTenantsCommand() *cobra.Command {
@@ -30,7 +32,7 @@ Messages without a tenant are not listed.`,
 	c.Flags().BoolVar(&byName, "by-name", false, "sort by name, which lets --after page through all tenants")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		if l.After != "" && !byName {
-			return usagef("--after requires --by-name")
+			return exit.Usagef("--after requires --by-name")
 		}
 		page, err := api.Tenants(c.Context(), args[0], client.TenantList{Limit: l.Limit, After: l.After, ByBacklog: !byName})
 		if err != nil || r.json {
@@ -38,7 +40,7 @@ Messages without a tenant are not listed.`,
 		}
 		rows := [][]string{{"TENANT", "WAITING", "PENDING", "FAILED", "LIMITED", "WAITING SINCE"}}
 		for _, t := range page.Items {
-			rows = append(rows, []string{t.Name, count(t.Waiting), count(t.Pending), count(t.Failed), yesNo(t.Limited), instant(t.WaitingSince, "-")})
+			rows = append(rows, []string{t.Name, count(t.Waiting), count(t.Pending), count(t.Failed), yesNo(t.Limited), term.Instant(t.WaitingSince, "-")})
 		}
 		switch {
 		case page.Next != "": // Quote the name for a shell, because senders can put any characters into tenant names.
@@ -54,7 +56,7 @@ Messages without a tenant are not listed.`,
 // moved that tenant's messages, because such a job skips leased ones.
 func noteTenantLeases(c *cobra.Command, api *client.Client, queue string) {
 	if q, err := api.QueueCounts(c.Context(), queue); err != nil || q.Stats.Pending > 0 {
-		notef(c.ErrOrStderr(), "any leased messages of the tenant stay in %s. Check with: spoolraft queue tenants %[1]s", queue)
+		term.Notef(c.ErrOrStderr(), "any leased messages of the tenant stay in %s. Check with: spoolraft queue tenants %[1]s", queue)
 	}
 }
 

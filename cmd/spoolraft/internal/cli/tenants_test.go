@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestTenantCommands(t *testing.T) {
@@ -15,29 +16,29 @@ func TestTenantCommands(t *testing.T) {
 	s := newShell(t)
 	s.prints("queue create q --tenant-concurrency 1", "Tenant limit 1 in flight")
 	s.ok("queue create parked")
-	s.exits(ExitDone, "", "z1\nz2\nz3\n", "send q --lines --tenant zeta")
+	s.exits(exit.Done, "", "z1\nz2\nz3\n", "send q --lines --tenant zeta")
 	s.ok("send q a1 --tenant a'$x")
 	s.ok("send q none")
-	s.exits(ExitUsage, "tenant", "", "send q x --tenant a --group g")
-	s.exits(ExitUsage, "set them in each item", "", "send q --batch --tenant a")
+	s.exits(exit.Usage, "tenant", "", "send q x --tenant a --group g")
+	s.exits(exit.Usage, "set them in each item", "", "send q --batch --tenant a")
 
 	if out := s.ok("queue tenants q"); !strings.HasPrefix(strings.Split(out, "\n")[1], "zeta") {
 		t.Errorf("the largest backlog is not first:\n%s", out)
 	}
-	s.exits(ExitDone, "--by-name", "", "queue tenants q --limit 1")
-	s.exits(ExitDone, `--after 'a'\''$x'`, "", "queue tenants q --by-name --limit 1")
+	s.exits(exit.Done, "--by-name", "", "queue tenants q --limit 1")
+	s.exits(exit.Done, `--after 'a'\''$x'`, "", "queue tenants q --by-name --limit 1")
 	s.prints("recv q", "Tenant zeta")
 	s.prints("queue tenants q --by-name --after b", "zeta 2 1 0 yes")
 	s.prints("queue get q", "Tenants 2")
 
-	s.exits(ExitUsage, "must not be empty", "", "queue purge q --tenant", "")
-	s.exits(ExitDone, "any leased messages of the tenant stay in q", "", "queue move q --to parked --tenant zeta")
+	s.exits(exit.Usage, "must not be empty", "", "queue purge q --tenant", "")
+	s.exits(exit.Done, "any leased messages of the tenant stay in q", "", "queue move q --to parked --tenant zeta")
 	s.holds("parked", "z2", "z3")
 	s.prints("queue purge q --tenant zeta", "TENANT", "zeta")
 	s.holds("q", "a1", "none")
 
 	s.ok("send q second")
-	s.exits(ExitDone, "at most 1 messages of each tenant", "", "recv q --count 3 --wait 0")
+	s.exits(exit.Done, "at most 1 messages of each tenant", "", "recv q --count 3 --wait 0")
 }
 
 // An import derives a line's deduplication key from its content and from how often that content has
@@ -49,7 +50,7 @@ func TestImportKeysIncludeTheTenant(t *testing.T) {
 	s := newShell(t)
 	s.ok("queue create q --dedup-window 1h")
 	for _, tenant := range []string{"a", "b", "b"} {
-		s.exits(ExitDone, "", `{"payload": "x", "tenant": "`+tenant+`"}`, "send q --batch --dedup-key import")
+		s.exits(exit.Done, "", `{"payload": "x", "tenant": "`+tenant+`"}`, "send q --batch --dedup-key import")
 	}
 	if got := s.messages("peek q --count 9"); len(got) != 2 || got[0].Tenant != "a" || got[1].Tenant != "b" {
 		t.Errorf("the queue holds %+v", got)
@@ -71,7 +72,7 @@ func TestWorkPassesTenantAndTopic(t *testing.T) {
 	go func() { ended <- Run(ctx, args, nil, &out, io.Discard) }()
 	s.await("q", func(c client.Counts) bool { return c.AckedTotal == 1 })
 	stop()
-	if code, want := <-ended, "$HOME t "+id+"\n"; code != ExitDone || out.String() != want {
+	if code, want := <-ended, "$HOME t "+id+"\n"; code != exit.Done || out.String() != want {
 		t.Errorf("exit code %d and output %q, want %q", code, &out, want)
 	}
 }
@@ -83,8 +84,8 @@ func TestAnOlderImportToATopicIsNotDoubled(t *testing.T) {
 		s.ok(line)
 	}
 	const publish = "publish t --lines --dedup-key monday --tenant a"
-	s.exits(ExitDone, "", "x\ny\n", publish+" --shared-keys")
-	s.exits(ExitDone, "its own --dedup-key", "x\ny\nx\n", publish)
+	s.exits(exit.Done, "", "x\ny\n", publish+" --shared-keys")
+	s.exits(exit.Done, "its own --dedup-key", "x\ny\nx\n", publish)
 	s.holds("q", "x", "y", "x")
 }
 
@@ -94,15 +95,15 @@ func TestTenantsImportTheSameLines(t *testing.T) {
 		s := newShell(t)
 		s.ok("queue create q --dedup-window 1h")
 		send := "send q --lines --dedup-key monday" + keyBy + " --tenant "
-		s.exits(ExitDone, "", "x\ny\n", send+"a --shared-keys") // An older release got this far.
+		s.exits(exit.Done, "", "x\ny\n", send+"a --shared-keys") // An older release got this far.
 		for _, tenant := range []string{"a", "b", "c", "a", "b"} {
-			s.exits(ExitDone, "", "x\ny\nx\n", send+tenant)
+			s.exits(exit.Done, "", "x\ny\nx\n", send+tenant)
 			if got := s.messages("peek q --all --tenant " + tenant); len(got) != 3 {
 				t.Errorf("%s%s has stored %+v", send, tenant, got)
 			}
 		}
 		s.ok("queue purge q")
-		s.exits(ExitDone, "count as already there", "x\ny\nx\n", send+"a")
+		s.exits(exit.Done, "count as already there", "x\ny\nx\n", send+"a")
 		s.holds("q")
 	}
 }
@@ -112,11 +113,11 @@ func TestOneTenantIsExportedWithoutLeases(t *testing.T) {
 	s := newShell(t)
 	s.ok("queue create q --tenant-concurrency 1")
 	for _, tenant := range []string{"a", "b&c"} {
-		s.exits(ExitDone, "", strings.Repeat("x\n", maxPage+2), "send q --lines --tenant "+tenant)
+		s.exits(exit.Done, "", strings.Repeat("x\n", maxPage+2), "send q --lines --tenant "+tenant)
 	}
 	s.ok("recv q --count 2")
 	s.prints("messages q --tenant b&c --limit 1", "TENANT", "b&c", "pending")
-	s.exits(ExitUsage, "must not be empty", "", "peek q --tenant", "")
+	s.exits(exit.Usage, "must not be empty", "", "peek q --tenant", "")
 	got := s.messages("peek q --all --tenant b&c")
 	if len(got) != maxPage+2 || got[0].Tenant != "b&c" {
 		t.Errorf("the export has %d messages", len(got))

@@ -10,6 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // A table that is too wide for the terminal is printed as lists.
@@ -74,7 +76,7 @@ func TestRecoveryOffersToRestartRetention(t *testing.T) {
 			t.Fatal(err)
 		}
 		code := Run(t.Context(), s.args("queue recover", queue), terminal, io.Discard, terminal)
-		if after := s.only(queue); code != ExitDone || after.State != "visible" || after.ExpiresAt.After(before.ExpiresAt) != (answer == "\n") {
+		if after := s.only(queue); code != exit.Done || after.State != "visible" || after.ExpiresAt.After(before.ExpiresAt) != (answer == "\n") {
 			t.Errorf("%q: exit code %d, and %+v became %+v", answer, code, before, after)
 		}
 	}
@@ -88,8 +90,8 @@ func TestImportShowsProgress(t *testing.T) {
 	batch := strings.NewReader(strings.Repeat(`{"payload": "x"}`, 2*batchItems))
 	code := Run(t.Context(), s.args("send q --batch"), batch, io.Discard, terminal)
 	terminal.Close()
-	const want = "1000 of 2000 sent (50%) " + eraseLine + "2000 of 2000 sent (100%) " + eraseLine
-	if got, _ := io.ReadAll(screen); code != ExitDone || string(got) != want {
+	const want = "1000 of 2000 sent (50%) " + term.EraseLine + "2000 of 2000 sent (100%) " + term.EraseLine
+	if got, _ := io.ReadAll(screen); code != exit.Done || string(got) != want {
 		t.Errorf("exit code %d, and the terminal shows %q", code, got)
 	}
 }
@@ -100,7 +102,7 @@ func TestABackupIsNotWrittenToATerminal(t *testing.T) {
 	_, terminal := openTerminal(t, 0)
 	t.Setenv("SPOOLER_API", newServer(t, &fake{t: t, replies: []reply{wholeBackup(t)}}))
 	t.Setenv("SPOOLER_KEY", "secret")
-	if code := Run(t.Context(), []string{"backup", "-"}, nil, terminal, terminal); code != ExitUsage {
+	if code := Run(t.Context(), []string{"backup", "-"}, nil, terminal, terminal); code != exit.Usage {
 		t.Errorf("exit code %d", code)
 	}
 }

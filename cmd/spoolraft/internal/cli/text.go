@@ -2,45 +2,18 @@ package cli
 
 import (
 	"errors"
-	"io"
-	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
-
-// visible escapes control characters and invalid UTF-8 in untrusted text, so that a terminal
-// does not interpret them.
-func visible(text string) string {
-	var b strings.Builder
-	for i, r := range text {
-		switch {
-		case r == utf8.RuneError && text[i] != "\uFFFD"[0]:
-			b.WriteString(`\x` + strconv.FormatUint(uint64(text[i]), 16))
-		case r == '\n', r == '\t', unicode.IsPrint(r):
-			b.WriteRune(r)
-		default:
-			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
-		}
-	}
-	return b.String()
-}
-
-// shown escapes untrusted text if w is a terminal, and otherwise returns it unchanged.
-func shown(w io.Writer, text string) string {
-	if isTerminalWriter(w) {
-		return visible(text)
-	}
-	return text
-}
 
 var layout = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 
 // cell escapes a user's text so that it cannot add rows or columns to a table, even in a pipe.
-func cell(text string) string { return layout.Replace(visible(text)) }
+func cell(text string) string { return layout.Replace(term.Visible(text)) }
 
 // decimal wraps an integer flag so that a leading zero does not select octal: 010 is ten.
 type decimal struct{ pflag.Value }

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func topicCommand() *cobra.Command {
@@ -34,7 +36,7 @@ func topicCommand() *cobra.Command {
 
 // topicFlags holds the flags for a topic's settings.
 type topicFlags struct {
-	window       seconds
+	window       term.Seconds
 	requireMatch bool
 }
 
@@ -48,7 +50,7 @@ func (t *topicFlags) add(f *pflag.FlagSet) {
 // given returns the settings whose flags were given.
 func (t *topicFlags) given(f *pflag.FlagSet) client.TopicSettings {
 	return client.TopicSettings{
-		DedupWindowSeconds: ifChanged(f, flagWindow, t.window.whole()),
+		DedupWindowSeconds: ifChanged(f, flagWindow, t.window.Whole()),
 		RequireMatch:       ifChanged(f, flagRequireMatch, t.requireMatch),
 	}
 }
@@ -110,7 +112,7 @@ func topicUpdateCommand() *cobra.Command {
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		settings := s.given(c.Flags())
 		if settings == (client.TopicSettings{}) {
-			return usagef("nothing to change: give at least one setting")
+			return exit.Usagef("nothing to change: give at least one setting")
 		}
 		t, err := api.UpdateTopic(c.Context(), args[0], uid, settings)
 		return r.printTopic(c, t, err)
@@ -155,7 +157,7 @@ func topicListCommand() *cobra.Command {
 		rows := [][]string{{"NAME", "SUBSCRIPTIONS", "WINDOW", "REQUIRE MATCH", "PUBLISHED", "UNROUTED"}}
 		for _, t := range page.Items {
 			rows = append(rows, []string{
-				t.Name, count(t.SubscriptionCount), span(t.Settings.DedupWindowSeconds), yesNo(t.Settings.RequireMatch),
+				t.Name, count(t.SubscriptionCount), term.Span(t.Settings.DedupWindowSeconds), yesNo(t.Settings.RequireMatch),
 				count(t.Stats.PublishedTotal), count(t.Stats.UnroutedTotal),
 			})
 		}
@@ -188,15 +190,15 @@ See docs/guides/topics.md for the syntax of filters.`,
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case filter == "" && o.FilterOn != "":
-			return usagef("--filter-on requires --filter")
+			return exit.Usagef("--filter-on requires --filter")
 		case filter != "" && (!json.Valid([]byte(filter)) || !strings.HasPrefix(strings.TrimSpace(filter), "{")):
 			// This also rejects null. jq prints null for a missing value, and the API would treat it as no filter.
-			return usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
+			return exit.Usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
 		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
 		for _, warning := range s.Warnings {
-			notef(c.ErrOrStderr(), "warning: %s", warning)
+			term.Notef(c.ErrOrStderr(), "warning: %s", warning)
 		}
 		if err != nil || r.json {
 			return r.printResponse(c, err)
@@ -263,7 +265,7 @@ func (r *remote) printTopic(c *cobra.Command, t client.Topic, err error) error {
 		{"Name", t.Name},
 		{"UID", t.UID},
 		{"Created", t.CreatedAt.Format(time.RFC3339)},
-		{"Dedup window", span(t.Settings.DedupWindowSeconds)},
+		{"Dedup window", term.Span(t.Settings.DedupWindowSeconds)},
 		{"Require match", yesNo(t.Settings.RequireMatch)},
 		{"Published", fmt.Sprintf("%d, of which %d reached no queue", t.Stats.PublishedTotal, t.Stats.UnroutedTotal)},
 	})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 func TestTopicCommands(t *testing.T) {
@@ -13,25 +14,25 @@ func TestTopicCommands(t *testing.T) {
 	s.ok("queue create all")
 	s.ok("queue create large")
 	s.prints("topic create orders --dedup-window 1h", "Dedup window 1h", "Require match no")
-	s.exits(ExitRefused, "run: spoolraft topic update orders", "", "topic create orders")
+	s.exits(exit.Refused, "run: spoolraft topic update orders", "", "topic create orders")
 	s.prints("publish orders early", "published to 0 queues")
 	s.ok("topic subscribe orders all")
 	const filter = `{"total":[{"numeric":[">=",100]}]}`
 	s.prints("topic subscribe orders large --filter-on payload --filter "+filter, "large active 0 0 0 plain payload "+filter)
 
 	// None of these mistakes may replace the filter.
-	s.exits(ExitUsage, "must be a JSON object", "", "topic subscribe orders large --filter {total:[1]}")
-	s.exits(ExitUsage, "must be a JSON object", "", "topic subscribe orders large --filter null")
-	s.exits(ExitUsage, "must not be empty", "", "topic subscribe orders large --filter", "")
-	s.exits(ExitUsage, "requires --filter", "", "topic subscribe orders large --filter-on payload")
-	s.exits(ExitRefused, "numerc", "", `topic subscribe orders large --filter {"total":[{"numerc":1}]}`)
+	s.exits(exit.Usage, "must be a JSON object", "", "topic subscribe orders large --filter {total:[1]}")
+	s.exits(exit.Usage, "must be a JSON object", "", "topic subscribe orders large --filter null")
+	s.exits(exit.Usage, "must not be empty", "", "topic subscribe orders large --filter", "")
+	s.exits(exit.Usage, "requires --filter", "", "topic subscribe orders large --filter-on payload")
+	s.exits(exit.Refused, "numerc", "", `topic subscribe orders large --filter {"total":[{"numerc":1}]}`)
 
 	s.prints(`publish orders {"total":100} --dedup-key a`, "published to 2 queues")
 	s.prints(`publish orders {"total":100} --dedup-key a`, "already there")
 	if out := s.ok("publish orders --json", ""); !strings.Contains(out, `"copies":1`) {
 		t.Errorf("publishing an empty payload printed %q", out)
 	}
-	s.exits(ExitUsage, "unknown flag: --handle", "", "publish orders x --handle")
+	s.exits(exit.Usage, "unknown flag: --handle", "", "publish orders x --handle")
 	s.holds("all", `{"total":100}`, "")
 	s.holds("large", `{"total":100}`)
 	s.prints("topic get orders", "Published 3, of which 1 reached no queue", "large active 1 1 0")
@@ -42,9 +43,9 @@ func TestTopicCommands(t *testing.T) {
 
 	s.ok("topic unsubscribe orders all")
 	s.prints("topic update orders --require-match", "Require match yes")
-	s.exits(ExitRefused, "no_subscription", "", "publish orders small")
+	s.exits(exit.Refused, "no_subscription", "", "publish orders small")
 	s.ok("topic delete orders")
-	s.exits(ExitRefused, "topic_not_found", "", "topic get orders")
+	s.exits(exit.Refused, "topic_not_found", "", "topic get orders")
 }
 
 func TestPublishRetriesAndImports(t *testing.T) {
@@ -54,10 +55,10 @@ func TestPublishRetriesAndImports(t *testing.T) {
 		s.ok(line)
 	}
 	s.prints("faults add drop --operation publish --topic t --count 2", "topic:t")
-	s.exits(ExitUnknown, "Use --dedup-key", "", "publish t unkeyed")
-	s.exits(ExitDone, "sending again with the same key", "", "publish t keyed --dedup-key k")
-	s.exits(ExitDone, "", "a\n", "publish t --lines --dedup-key import")
-	s.exits(ExitDone, "", "b\na\n", "publish t --lines --dedup-key import")
+	s.exits(exit.Unknown, "Use --dedup-key", "", "publish t unkeyed")
+	s.exits(exit.Done, "sending again with the same key", "", "publish t keyed --dedup-key k")
+	s.exits(exit.Done, "", "a\n", "publish t --lines --dedup-key import")
+	s.exits(exit.Done, "", "b\na\n", "publish t --lines --dedup-key import")
 	s.holds("q", "unkeyed", "keyed", "a", "b")
 
 	first := s.messages("peek q")[0]
@@ -65,7 +66,7 @@ func TestPublishRetriesAndImports(t *testing.T) {
 		t.Errorf("peek printed %+v", first)
 	}
 	s.prints("peek q", "Topic t Publish ID "+first.PublishID)
-	s.exits(ExitDone, "", s.ok("peek q --json"), "send other --batch")
+	s.exits(exit.Done, "", s.ok("peek q --json"), "send other --batch")
 	s.holds("other", "unkeyed")
 }
 
@@ -83,7 +84,7 @@ func TestBenchPublishes(t *testing.T) {
 	for _, mode := range []string{"send", "send-batch"} {
 		before := s.counts("a").Total
 		got := runAlone("", []string{"bench", mode, "--publish", "--queues=a,b", "--nodes", s.url, "--key=k", "--clients=1", "--batch=3", "--rate=20", "--warmup=0s", "--duration=100ms"})
-		if a, b := s.counts("a").Total, s.counts("b").Total; got.code != ExitDone || !strings.Contains(got.stdout, "copies/s") || a == before || a != b {
+		if a, b := s.counts("a").Total, s.counts("b").Total; got.code != exit.Done || !strings.Contains(got.stdout, "copies/s") || a == before || a != b {
 			t.Errorf("%s stored %d and %d copies: %+v", mode, a, b, got)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 // buildInfo describes how this binary was built.
@@ -40,7 +42,7 @@ func readBuildInfo() buildInfo {
 }
 
 func (b buildInfo) print(w io.Writer) error {
-	return table(w, [][]string{{"spoolraft", b.Version}, {"commit", orDash(b.Commit)}, {"go", b.Go}})
+	return table(w, [][]string{{"spoolraft", b.Version}, {"commit", term.OrDash(b.Commit)}, {"go", b.Go}})
 }
 
 func versionCommand() *cobra.Command {
@@ -53,7 +55,7 @@ func versionCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			b := readBuildInfo()
 			if asJSON {
-				return printJSON(c.OutOrStdout(), b)
+				return term.PrintJSON(c.OutOrStdout(), b)
 			}
 			return b.print(c.OutOrStdout())
 		},

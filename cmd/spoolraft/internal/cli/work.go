@@ -1,57 +1,36 @@
 package cli
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
+	"os"
 	"os/exec"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/push"
-	"github.com/spoolraft/spoolraft/internal/sleep"
-	"github.com/spoolraft/spoolraft/internal/throttle"
-)
-
-const (
-	// abortFor is how long the worker has to release its messages after a second signal. It is long enough for
-	// a receive in flight to finish, so that the worker can also release the messages that this receive
-	// leases.
-	abortFor = 3 * time.Second
-	// stopJobWithin is how long the consumer waits for a canceled command to stop before it ends the message's
-	// lease anyway. The message must not return to the queue while the command's processes are still running.
-	// The limit is therefore far longer than stopping those processes takes, even on an overloaded machine.
-	stopJobWithin = time.Minute
-	// sharedSignalWait is how long the worker waits after a stop signal has ended one of its commands, to see
-	// whether the worker gets that signal too. A supervisor may be signaling both processes.
-	sharedSignalWait = 500 * time.Millisecond
-	// outageLogEvery is the minimum interval between log lines about failed requests.
-	outageLogEvery = 10 * time.Second
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/worker"
 )
 
 type workFlags struct {
 	remote
 	concurrency  int
-	commandLimit seconds
-	drain        seconds
-	lease        seconds
-	linger       seconds
+	commandLimit term.Seconds
+	drain        term.Seconds
+	lease        term.Seconds
+	linger       term.Seconds
 	url          string
 	headers      []string
 
-	log            *slog.Logger
-	outages        throttle.Log
-	serviceOutages throttle.Log
-	started        atomic.Int64 // how many commands or requests
+	worker worker.Worker
 }
 
 func workCommand() *cobra.Command {
-	w := &workFlags{drain: seconds(client.DefaultDrainFor), linger: seconds(5 * time.Second)}
+	w := &workFlags{drain: term.Seconds(client.DefaultDrainFor), linger: term.Seconds(5 * time.Second)}
 	c := &cobra.Command{
 		Use:        "work QUEUE (-- COMMAND [ARG...] | --url URL)",
 		Short:      "Run a command or call an HTTP service for each message",
@@ -107,8 +86,8 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
 	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited")
 	c.PreRun = func(*cobra.Command, []string) {
-		w.timeout, w.retryFor = seconds(client.DefaultTimeout), client.DefaultRetryFor
-		w.onRetry = func(e *client.Error) { w.noteOutage(e) }
+		w.timeout, w.retryFor = term.Seconds(client.DefaultTimeout), client.DefaultRetryFor
+		w.onRetry = w.worker.NoteRetry
 	}
 	w.command(c, w.run)
 	// Users expect --timeout to limit how long their command runs. For "spoolraft work", the flag therefore
@@ -125,7 +104,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	var err error
 	switch {
 	case w.concurrency < 1:
-		err = usagef("--concurrency must be at least 1")
+		err = exit.Usagef("--concurrency must be at least 1")
 	case c.Flags().Changed("url"):
 		service, err = w.newService(c, args)
 	default:
@@ -135,123 +114,53 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 		return err
 	}
 
-	aborted, abort := context.WithCancel(context.WithoutCancel(c.Context()))
-	defer abort()
-	finished := make(chan struct{})
-	signaled, stop := untilSignalThen(c.Context(), func() {
-		abort()
-		select {
-		case <-finished:
-		case <-time.After(abortFor):
-		}
-	})
-	defer stop()
-	receiving, giveUp := context.WithCancelCause(signaled)
-	defer giveUp(nil)
-
-	log := newBackgroundLog(c.ErrOrStderr())
-	defer log.close()
-	w.log = slog.New(slog.NewTextHandler(log, nil))
-	if w.json {
-		w.log = slog.New(slog.NewJSONHandler(log, nil))
+	w.worker.Config = worker.Config{
+		Spool: w.spool, Queue: args[0], Command: args[1:], Service: service, Concurrency: w.concurrency,
+		Lease: time.Duration(w.lease), Drain: time.Duration(w.drain), Timeout: time.Duration(w.commandLimit),
+		Linger: time.Duration(w.linger), LingerIsSet: c.Flags().Changed("linger"),
+		Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr(), JSON: w.json,
 	}
-
-	consumer := client.Consumer{
-		Client: api, Queue: args[0], Workers: w.concurrency,
-		LeaseFor:        time.Duration(w.lease),
-		DrainFor:        max(time.Duration(w.drain), time.Nanosecond), // Zero would select the default.
-		AbandonAfter:    stopJobWithin,
-		OnError:         w.noteOutage,
-		OnDeliveryError: w.noteFailure,
-	}
-	jobs, done := "commands", "commands run"
-	if service != nil {
-		jobs, done = "requests", "requests made"
-		consumer.Handle = w.postTo(signaled, aborted, service, api)
-	} else {
-		job := workJob{
-			argv: args[1:], spool: w.spool, queue: args[0], stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(),
-			linger: time.Duration(w.linger), lingerIsSet: c.Flags().Changed("linger"), log: w.log, aborted: aborted,
-		}
-		consumer.Handle, consumer.Timeout = w.runJob(signaled, job, api, giveUp), time.Duration(w.commandLimit)
-	}
-	w.log.Info("waiting for messages", "spool", w.spool, "queue", args[0], "concurrency", w.concurrency)
-	defer context.AfterFunc(signaled, func() {
-		w.log.Info("stopping after the running " + jobs + " finish; signal again to stop them now")
-	})()
-	err = consumer.Run(receiving)
-	close(finished)
-	if aborted.Err() != nil {
-		return context.Cause(signaled)
-	}
-	if failure, ok := errors.AsType[Failure](context.Cause(receiving)); ok {
-		err = failure
-	}
-	return afterSome(err, int(w.started.Load()), done)
+	return w.worker.Run(c.Context(), api)
 }
 
 // prepareCommand checks the arguments of "spoolraft work -- COMMAND", and prepares this process for children.
 func (w *workFlags) prepareCommand(c *cobra.Command, args []string) error {
 	switch {
 	case len(args) == 1:
-		return usagef("name a command or a service, as in: spoolraft work QUEUE -- COMMAND, or: spoolraft work QUEUE --url URL")
+		return exit.Usagef("name a command or a service, as in: spoolraft work QUEUE -- COMMAND, or: spoolraft work QUEUE --url URL")
 	case c.ArgsLenAtDash() != 1:
-		return usagef("put -- between the queue and the command, as in: spoolraft work QUEUE -- COMMAND")
+		return exit.Usagef("put -- between the queue and the command, as in: spoolraft work QUEUE -- COMMAND")
 	case len(w.headers) > 0:
-		return usagef("--header requires --url")
+		return exit.Usagef("--header requires --url")
 	}
 	if _, err := exec.LookPath(args[1]); err != nil {
-		return usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
+		return exit.Usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
 	}
 	if err := proctree.RunAsInit(); err != nil {
-		return Failure{fmt.Errorf("the worker cannot run as process 1; start it with an init process, such as docker run --init: %w", err)}
+		return exit.Failure{Err: fmt.Errorf("the worker cannot run as process 1; start it with an init process, such as docker run --init: %w", err)}
 	}
 	return nil
 }
 
-// runJob returns the handler of "spoolraft work -- COMMAND". It calls giveUp if no message can succeed.
-func (w *workFlags) runJob(signaled context.Context, job workJob, api *client.Client, giveUp func(error)) func(context.Context, *client.Delivery) error {
-	return func(ctx context.Context, d *client.Delivery) error {
-		err := job.run(ctx, d)
-		if failure, ok := errors.AsType[Failure](err); ok {
-			if errors.Is(err, errOutputClosed) {
-				w.started.Add(1)
-			}
-			giveUp(failure)
-			return releaseDelivery(ctx, api, d)
-		}
-		w.started.Add(1)
-		// Some supervisors signal every process of a service, so wait briefly to see whether the worker gets the
-		// signal too. If it does, the message is released below.
-		if errors.Is(err, errStopSignal) {
-			sleep.For(signaled, sharedSignalWait)
-		}
-		if errors.Is(err, errAborted) || errors.Is(err, errStopSignal) && signaled.Err() != nil {
-			return releaseDelivery(ctx, api, d)
-		}
-		return err
-	}
-}
+// defaultPostTimeout keeps a service that never responds from holding messages forever.
+const defaultPostTimeout = 5 * time.Minute
 
-func (w *workFlags) noteFailure(d *client.Delivery, err error) {
-	w.log.Warn("processing failed", "id", d.ID, "retries", d.Retries, "error", err.Error())
-}
-
-func releaseDelivery(ctx context.Context, api *client.Client, d *client.Delivery) error {
-	if err := hurried(api).Release(ctx, d.Lease, 0); err != nil {
-		return fmt.Errorf("the message was not processed and could not be released: %w", err)
+// newService checks the arguments of "spoolraft work --url".
+func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.Service, err error) {
+	if len(args) > 1 || c.Flags().Changed("linger") {
+		return nil, exit.Usagef("--url cannot be combined with a command or --linger")
 	}
-	return client.ErrSettled
-}
-
-// noteOutage logs err. If err is only a failed request, it is logged only if no other failed request was
-// logged within outageLogEvery. Rate limit errors are never logged.
-func (w *workFlags) noteOutage(err error) {
-	if _, ofRequest := err.(*client.Error); !ofRequest {
-		w.log.Warn(err.Error())
-		return
+	config := push.Config{URL: w.url, Headers: w.headers, Timeout: defaultPostTimeout, Concurrency: w.concurrency, Spool: w.spool, Queue: args[0]}
+	if c.Flags().Changed("timeout") {
+		config.Timeout = time.Duration(w.commandLimit)
 	}
-	if !errors.Is(err, client.RateLimited) && w.outages.Allow(outageLogEvery) {
-		w.log.Warn("a request to the cluster failed", "error", err.Error())
+	if secrets, set := os.LookupEnv(push.SecretVariable); set {
+		if config.Keys, err = push.ParseSecrets(secrets); err != nil {
+			return nil, exit.UsageError{Text: err.Error()}
+		}
 	}
+	if service, err = push.New(config); err != nil {
+		return nil, exit.UsageError{Text: err.Error()}
+	}
+	return service, nil
 }

@@ -4,13 +4,10 @@ import (
 	"context"
 	"io"
 	"os"
-	"slices"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 // In "spoolraft work q -- cat | head -n 1", the worker must stop once head has exited. Otherwise every
@@ -19,7 +16,7 @@ func TestWorkEndsWhenItsOutputIsClosed(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q --max-retries 0")
-	s.exits(ExitDone, "", "a\nb\n", "send q --lines")
+	s.exits(exit.Done, "", "a\nb\n", "send q --lines")
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -32,18 +29,8 @@ func TestWorkEndsWhenItsOutputIsClosed(t *testing.T) {
 	go func() { code <- Run(ctx, append(s.args("work q"), "--", "cat"), nil, w, io.Discard) }()
 	s.await("q", func(c client.Counts) bool { return c.ReleasedTotal+c.FailedTotal > 0 })
 	stop()
-	if got, c := <-code, s.counts("q"); got != ExitUnknown || c.Visible != 2 {
+	if got, c := <-code, s.counts("q"); got != exit.Unknown || c.Visible != 2 {
 		t.Errorf("exit code %d, %+v", got, c.Stats)
-	}
-}
-
-func TestOnlyAChosenLingerReachesTheTimeout(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-	defer cancel()
-	for _, set := range []bool{false, true} {
-		if got := (workJob{linger: 2 * time.Hour, lingerIsSet: set}).lingerWithin(ctx); got > time.Hour/2 != set {
-			t.Errorf("with --linger set %v, the worker waits for %v", set, got)
-		}
 	}
 }
 
@@ -51,7 +38,7 @@ func TestWorkDoesNotWaitForAStalledLog(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.ok("queue create q --max-retries 0")
-	s.exits(ExitDone, "", "a\nb\n", "send q --lines")
+	s.exits(exit.Done, "", "a\nb\n", "send q --lines")
 	_, stalled := io.Pipe()
 	defer stalled.Close()
 	ctx, stop := context.WithCancel(t.Context())
@@ -60,40 +47,7 @@ func TestWorkDoesNotWaitForAStalledLog(t *testing.T) {
 	go func() { code <- Run(ctx, append(s.args("work q"), "--", "false"), nil, io.Discard, stalled) }()
 	s.await("q", func(c client.Counts) bool { return c.Failed == 2 })
 	stop()
-	if got := <-code; got != ExitDone {
+	if got := <-code; got != exit.Done {
 		t.Errorf("exit code %d", got)
-	}
-}
-
-// After a second stop signal, the worker has only [abortFor] to release its message. That must be enough
-// even if one node hangs.
-func TestWorkReleasesPastAHungNode(t *testing.T) {
-	t.Parallel()
-	s := newShell(t)
-	s.ok("queue create q")
-	s.ok("send q x")
-	d := &client.Delivery{Lease: s.lease("q")}
-	var hung atomic.Bool
-	hung.Store(true)
-	api, err := client.New(client.Config{Nodes: []string{s.hanging(&hung), s.url}, InOrder: true, Key: "k"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), abortFor)
-	defer cancel()
-	_ = releaseDelivery(ctx, api, d)
-	s.await("q", func(c client.Counts) bool { return c.ReleasedTotal == 1 })
-}
-
-// A worker may be the command of another worker, whose message has another stable id.
-func TestACommandNeverInheritsAStableID(t *testing.T) {
-	t.Setenv("SPOOLER_STABLE_ID", "outer")
-	for id, want := range map[string][]string{"": nil, "own": {"SPOOLER_STABLE_ID=own"}} {
-		var d client.Delivery
-		d.SetStableID(id)
-		got := slices.DeleteFunc(environWithStableID(&d), func(v string) bool { return !strings.HasPrefix(v, "SPOOLER_STABLE_ID=") })
-		if !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
 	}
 }

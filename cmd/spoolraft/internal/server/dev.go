@@ -22,6 +22,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
@@ -112,12 +113,12 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 	}
 	listeners, err := config.listenAll()
 	if err != nil {
-		return cli.Failure{Err: err}
+		return exit.Failure{Err: err}
 	}
 	data, remove, err := config.directory()
 	if err != nil {
 		closeAll(listeners)
-		return cli.Failure{Err: err}
+		return exit.Failure{Err: err}
 	}
 	defer remove()
 	logger := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -141,7 +142,7 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 		err = waitAny(ctx, nodes, stderr)
 	}
 	if err = errors.Join(err, stopAll(nodes)); err != nil {
-		return cli.Failure{Err: err}
+		return exit.Failure{Err: err}
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 )
 
 const healthcheckTimeout = 3 * time.Second
@@ -43,7 +43,7 @@ func healthcheckCommand() *cobra.Command {
 			return err
 		}
 		if err := askReady(url + "/readyz"); err != nil {
-			return cli.Failure{Err: err}
+			return exit.Failure{Err: err}
 		}
 		return nil
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/spoolraft/spoolraft/channel/redis"
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/console"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
@@ -213,7 +213,7 @@ func exitError(err error) error {
 	if errors.Is(err, storage.ErrRemoved) {
 		return removal{err}
 	}
-	return cli.Failure{Err: err}
+	return exit.Failure{Err: err}
 }
 
 // removal is the error of a node that is no longer a member of its cluster.
@@ -223,7 +223,7 @@ func (r removal) Error() string { return r.err.Error() }
 func (r removal) Unwrap() error { return r.err }
 
 // ExitCode returns a dedicated code, so that a supervisor can avoid restarting the node.
-func (removal) ExitCode() int { return cli.ExitRemoved }
+func (removal) ExitCode() int { return exit.Removed }
 
 // listen opens a TCP listener. Its errors name the flag that sets the address.
 func listen(address, flag string) (net.Listener, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
@@ -97,7 +98,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	api.Keys, api.SQSKeys = secrets.keys, secrets.sqs
 	apiListeners, err := config.listen(secrets)
 	if err != nil {
-		return cli.Failure{Err: err}
+		return exit.Failure{Err: err}
 	}
 	if most := api.MaxConnections; most < config.MaxConnections {
 		logger.Info("lowered the connection limit below --max-connections to fit the memory budget or the open file limit", "connections", most)
@@ -155,7 +156,7 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	case failed != nil:
 		return exitError(failed)
 	case left != nil:
-		return cli.Failure{Err: left}
+		return exit.Failure{Err: left}
 	}
 	logger.Info("stopped")
 	return nil

@@ -1,0 +1,48 @@
+package term
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// OneLine formats an error as one escaped line without a final period.
+func OneLine(err error) string {
+	return Visible(strings.TrimSuffix(strings.Join(strings.Fields(err.Error()), " "), "."))
+}
+
+// Span formats seconds in the largest unit that divides them evenly.
+func Span(n int) string {
+	d := time.Duration(n) * time.Second
+	switch {
+	case n == 0:
+		return "0"
+	case d%(24*time.Hour) == 0:
+		return strconv.Itoa(n/86_400) + "d"
+	case d%time.Hour == 0:
+		return strconv.Itoa(n/3_600) + "h"
+	case d%time.Minute == 0:
+		return strconv.Itoa(n/60) + "m"
+	default:
+		return strconv.Itoa(n) + "s"
+	}
+}
+
+// OrDash returns s, or a dash if it is empty.
+func OrDash(s string) string {
+	if s == "" {
+		return "-"
+	}
+	return s
+}
+
+// Instant formats t as the API does. If t is zero, it returns the given placeholder.
+func Instant(t time.Time, none string) string {
+	if t.IsZero() {
+		return none
+	}
+	return t.Format("2006-01-02T15:04:05.999Z07:00")
+}
+
+// ShortID is the number of characters of a key id that a listing shows.
+const ShortID = 12

@@ -1,0 +1,56 @@
+package term
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+)
+
+// EraseLine clears a progress line on a terminal.
+const EraseLine = "\r\x1b[K"
+
+// Notef prints a warning or a progress note.
+func Notef(stderr io.Writer, format string, args ...any) {
+	fmt.Fprintf(stderr, "spoolraft: "+format+"\n", args...)
+}
+
+// PrintJSON prints v on one line.
+func PrintJSON(w io.Writer, v any) error {
+	line, err := json.Marshal(v)
+	if err != nil {
+		return exit.Failure{Err: err}
+	}
+	_, err = fmt.Fprintln(w, Shown(w, string(line)))
+	return exit.OutputError(err)
+}
+
+// Visible escapes control characters and invalid UTF-8 in untrusted text, so that a terminal
+// does not interpret them.
+func Visible(text string) string {
+	var b strings.Builder
+	for i, r := range text {
+		switch {
+		case r == utf8.RuneError && text[i] != "\uFFFD"[0]:
+			b.WriteString(`\x` + strconv.FormatUint(uint64(text[i]), 16))
+		case r == '\n', r == '\t', unicode.IsPrint(r):
+			b.WriteRune(r)
+		default:
+			b.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		}
+	}
+	return b.String()
+}
+
+// Shown escapes untrusted text if w is a terminal, and otherwise returns it unchanged.
+func Shown(w io.Writer, text string) string {
+	if IsTerminalWriter(w) {
+		return Visible(text)
+	}
+	return text
+}

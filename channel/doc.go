@@ -13,4 +13,36 @@
 // All stores give the same guarantees, which package storetest verifies.
 //
 // This package is a part of the server. It stays compatible, but applications should use package client.
+//
+// # Map of the files
+//
+// The configuration:
+//
+//	config.go, parse.go      a channel's fields and limits, and the parser
+//	connector.go             where keys are stored
+//	ingress.go               the Kafka topics that a channel consumes
+//	secrets.go               references to environment variables
+//
+// A delivery, which enters in channel.go:
+//
+//	guards.go                the limits on rate and concurrency
+//	signature.go             webhook signatures, of known providers (providers.go) or in general (hmac.go)
+//	key.go                   its idempotency key; tenant.go and group.go find its tenant and group
+//	member.go                paths to a member of a JSON body, such as $.data.id
+//	claimed.go               claiming the key, running the workflow and settling the key
+//	atonce.go                the same in one log entry, if the workflow only stores a message
+//	workflow.go              the steps; forward.go and answer.go select the headers and the response to pass on
+//	permit.go                stopping when the channel is changed or deleted
+//	refusal.go, trace.go     errors; trace contexts
+//	reading.go               storing a Kafka partition's records together with the read position
+//
+// The stores of keys:
+//
+//	store.go                 the interface, implemented by memory.go, replicated.go and package redis
+//	holder.go                what is stored with a key about the delivery that claimed it
+//	lookup.go, handover.go   keys that are in another store, because the channel has switched
+//	trial.go                 testing that a store works
+//
+// Package host runs a node's channels, and package kafka consumes topics. transport.go has the interfaces of such
+// outside systems, and deprecated.go keeps released names. The HTTP handlers are in package httpapi.
 package channel

@@ -15,4 +15,40 @@
 // DESIGN.md gives the reasons and the rejected alternatives.
 //
 // Applications should use package client. This package is for programs that embed a node.
+//
+// # Map of the files
+//
+// A request passes these files in order:
+//
+//	server.go, routes.go              the server's configuration, and the table of operations
+//	request.go, deadline.go           the checks that every request passes, and its time limit
+//	auth.go, keys.go, permit.go       API keys and scopes, and a key that changes during a request
+//	headers.go, query.go, body.go     the parts of a request; metadata.go has a message's attributes and reason
+//	memory.go, receivebudget.go       the memory for bodies, and for the responses to receives
+//	broker.go                         what a handler asks of the node
+//	response.go, errors.go            successes and errors; leader.go adds whether this node leads
+//
+// The handlers are named after their subjects:
+//
+//	send.go, receive.go, settle.go    single messages; batch*.go has the -batch endpoints
+//	wait.go, park.go                  long polls
+//	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing
+//	listing.go, find.go, tenants.go   listings and searches; history.go has past statistics
+//	jobs.go                           bulk jobs
+//	topic*.go, schedule*.go           topics and subscriptions; schedules
+//	channel*.go                       channels, their deliveries, and connectors
+//	spool*.go, keyhandlers.go         spools; stored API keys
+//	cluster*.go, backup.go            membership and upgrades; backups
+//	health.go, features.go            probes; what all nodes support
+//	sqs*.go, faultrules.go            the ways into the packages internal/sqs and faults
+//
+// These observe requests:
+//
+//	accesslog.go, auditlog.go         logs, with their limits (loglimit.go) and the client's address (proxies.go)
+//	metrics*.go, trace.go             metrics and spans; profiling.go serves Go's profiles
+//
+// Under internal, package input parses values, format writes them, batch has the encodings of batches, and apikey
+// stores keys. Package plain is a fast path that calls the same handlers. deprecated.go keeps released names.
+//
+// A new endpoint needs a row in routes.go, a handler, and an operation in openapi.yaml.
 package httpapi

@@ -115,3 +115,16 @@ func TestSlowLinkIsKept(t *testing.T) {
 		})
 	}
 }
+
+func TestNewConnectionAwaitsABusyService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, true, func(base *http.Transport) *Transport {
+			base.TLSHandshakeTimeout = 10 * time.Second
+			return ForServices(base)
+		})
+		s.mustPost(1, 12*time.Second)
+		s.frozen.Store(math.MaxInt64)
+		time.AfterFunc(time.Minute, func() { s.frozen.Store(0) })
+		s.mustPost(1, 0)
+	})
+}

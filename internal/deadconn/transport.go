@@ -18,6 +18,8 @@ const (
 	minPoolAge = time.Second
 	// idleTimeout ends the connections of a replaced pool if the transport sets no limit.
 	idleTimeout = 90 * time.Second
+	// busyHandshakeTimeout lets a request wait for a busy service on a new connection, as it would have on the old one.
+	busyHandshakeTimeout = 10 * time.Minute
 )
 
 // Transport is an [http.RoundTripper] that leaves dead connections.
@@ -115,6 +117,9 @@ func (t *Transport) replace(host string, old *pool) {
 	}
 	next := &pool{old.Clone(), time.Now()}
 	next.IdleConnTimeout = cmp.Or(next.IdleConnTimeout, idleTimeout)
+	if t.patient && next.TLSHandshakeTimeout > 0 {
+		next.TLSHandshakeTimeout = busyHandshakeTimeout
+	}
 	if config := next.TLSClientConfig; config != nil && slices.Contains(config.NextProtos, "h2") {
 		next.ForceAttemptHTTP2 = true // The clone would otherwise offer HTTP/2 without speaking it.
 	}

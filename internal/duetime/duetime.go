@@ -24,15 +24,19 @@ var (
 	errUnreadable = errors.New(expected)
 	errNoOffset   = errors.New(expected + ". This one has no offset from UTC, so its time zone is unknown")
 
-	// dateAndClock matches ISO 8601 and its relatives. Its last group is the rest, which should be the offset.
-	dateAndClock = regexp.MustCompile(`^(\d{4})[-/]?(\d\d)[-/]?(\d\d)(?:[T ](\d\d):?(\d\d)(?::?(\d\d(?:[.,]\d+)?))? ?(.*))?$`)
-	// Go and Java print the zone's name after the offset.
-	numericOffset = regexp.MustCompile(`^([+-]\d\d)(?::?(\d\d))?(?: [A-Z]{3,5}| [+-]\d+|\[[^]]+])?$`)
+	// isoForm matches ISO 8601 and its relatives. Its last group is the rest, which should be the offset.
+	isoForm = regexp.MustCompile(`^(\d{8}|\d{4}[-/]\d\d?[-/]\d\d?)(?:[T ](\d\d:?|\d:)(\d\d)(?::?(\d\d(?:[.,]\d+)?))? ?(.*))?$`)
+	// wordForm has the same groups, for the dates of mail, HTTP and JavaScript, which name their month.
+	wordForm = regexp.MustCompile(`^(?:[A-Z]{3},? )?((?:\d\d? [A-Z]{3}|[A-Z]{3} \d\d?) \d{4})(?: (\d\d?:)(\d\d)(?::(\d\d))? ?(.*))?$`)
+	// The date command prints the year last.
+	yearLast = regexp.MustCompile(`^([A-Z]{3} [A-Z]{3} \d\d?) (.+) (\d{4})$`)
+	// Go, Java and JavaScript print the zone's name after the offset, and Go also its monotonic clock.
+	numericOffset = regexp.MustCompile(`^(?:UTC|GMT)?([+-])(?:(\d\d)(\d\d)|(\d\d?)(?::(\d\d))?)(?: [A-Z]{3,5}| [+-]\d+|\[[^]]+]| \(.+\))?(?: M=\S+)?$`)
 	zeroOffset    = regexp.MustCompile(`^(?:Z|UTC|GMT)(?:\[[^]]+])?$`)
 	// An abbreviation such as CST stands for several offsets.
 	noOffset = regexp.MustCompile(`^[A-Z_/]*$`)
 
-	mailAndHTTPLayouts = []string{"Mon, 2 Jan 2006 15:04:05 -0700", "Mon, 2 Jan 2006 15:04:05 GMT"}
+	dateLayouts = []string{"2006-1-2", "2006/1/2", "20060102", "2 Jan 2006", "Jan 2 2006"}
 )
 
 // Parse reads a time that states its offset from UTC, and applies [Check] to it.
@@ -47,22 +51,26 @@ func Parse(text string) (time.Time, error) {
 }
 
 func parseOtherSpelling(text string) (time.Time, error) {
-	parts := dateAndClock.FindStringSubmatch(text)
+	parts := isoForm.FindStringSubmatch(text)
 	if parts == nil {
-		return parseAs(text, mailAndHTTPLayouts...)
+		parts = wordForm.FindStringSubmatch(yearLast.ReplaceAllString(text, "$1 $3 $2"))
 	}
-	offset, err := standardOffset(parts[7])
-	if err != nil {
+	if parts == nil {
+		return time.Time{}, errUnreadable
+	}
+	date, dateErr := parseAs(parts[1], dateLayouts...)
+	offset, offsetErr := standardOffset(parts[5])
+	if err := cmp.Or(dateErr, offsetErr); err != nil {
 		return time.Time{}, err
 	}
-	date, clock := strings.Join(parts[1:4], "-"), parts[4]+":"+parts[5]+":"+cmp.Or(parts[6], "00")
-	return parseAs(date+"T"+clock+offset, time.RFC3339)
+	clock := fmt.Sprintf("%02s:%s:%02s", strings.TrimSuffix(parts[2], ":"), parts[3], parts[4])
+	return parseAs(date.Format(time.DateOnly)+"T"+clock+offset, time.RFC3339)
 }
 
 func standardOffset(text string) (string, error) {
 	switch parts := numericOffset.FindStringSubmatch(text); {
 	case parts != nil:
-		return parts[1] + ":" + cmp.Or(parts[2], "00"), nil
+		return fmt.Sprintf("%s%02s:%02s", parts[1], parts[2]+parts[4], parts[3]+parts[5]), nil
 	case zeroOffset.MatchString(text):
 		return "Z", nil
 	case noOffset.MatchString(text):

@@ -163,7 +163,6 @@ func stopBackingUp(t *testing.T, nodes []*parts.Node, _ server) {
 	must(t, clientOf(t, nodes...).ConfirmBackup(t.Context()))
 }
 
-// refuseMessages delivers a message twice, a second apart, and acks neither delivery.
 // loopOnAnUrgentMessage fails an urgent message without a delay, which keeps the other message waiting.
 func loopOnAnUrgentMessage(t *testing.T, nodes []*parts.Node, _ server) {
 	c := clientOf(t, nodes...)
@@ -180,6 +179,7 @@ func loopOnAnUrgentMessage(t *testing.T, nodes []*parts.Node, _ server) {
 	}
 }
 
+// refuseMessages delivers a message twice, a second apart, and acks neither delivery.
 func refuseMessages(t *testing.T, nodes []*parts.Node, _ server) {
 	c := clientOf(t, nodes...)
 	_, err := c.CreateQueue(t.Context(), "orders", client.Settings{})

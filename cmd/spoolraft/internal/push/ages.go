@@ -18,6 +18,8 @@ const (
 type ages struct {
 	started time.Time // when the worker started
 	pruned  time.Time
+	latest  time.Time // the latest failure
+	resumed time.Time // the latest failure that followed a pause, in which nothing can have been held up
 	byID    map[string]sighting
 }
 
@@ -26,6 +28,10 @@ type sighting struct{ due, last time.Time }
 // of returns the age of a message that has just failed, in a run that began at runStart.
 func (a *ages) of(d *client.Delivery, runStart time.Time) time.Duration {
 	a.prune()
+	if time.Since(a.latest) > 2*maxDelay {
+		a.resumed = time.Now()
+	}
+	a.latest = time.Now()
 	sinceSend := max(time.Since(d.CreatedAt), 0)
 	s, known := a.byID[d.ID]
 	// Short-lived workers must not keep a message young for ever.
@@ -36,6 +42,8 @@ func (a *ages) of(d *client.Delivery, runStart time.Time) time.Duration {
 		return sinceSend
 	case mayBeInherited:
 		s.due = d.CreatedAt
+	case a.resumed.After(runStart):
+		s.due = a.resumed
 	default:
 		s.due = runStart
 	}

@@ -49,6 +49,9 @@ func (p *policy) decide(d *client.Delivery, status int, retryAfter time.Duration
 	if isAnswer(status) {
 		p.everAnswered, p.messages = true, nil
 		p.ages.forget(d)
+		if d.Priority > 0 { // Urgent messages make progress, so they need no line.
+			p.urgentEnd = time.Time{}
+		}
 		if status == http.StatusUnprocessableEntity {
 			return client.OpFail, 0
 		}
@@ -65,12 +68,16 @@ func (p *policy) decide(d *client.Delivery, status int, retryAfter time.Duration
 	if !free && (singledOut || lasted.Seconds() >= p.patienceSeconds(d.Retries, status)) {
 		return client.OpNack, retryAfter
 	}
-	delay = cmp.Or(retryAfter, min(max(age/ageShare, minDelay), maxDelay))
+	delay = cmp.Or(retryAfter, delayAt(age))
 	if d.Priority > 0 {
-		delay = max(delay, p.urgentTurn(min(time.Since(d.CreatedAt)/ageShare, longestDelay)))
+		// The messages of an old backlog may spread over the usual longest delay before they have aged here.
+		limit := max(age/ageShare, cmp.Or(retryAfter, delayAt(time.Since(d.CreatedAt))))
+		delay = max(delay, p.urgentTurn(min(limit, longestDelay)))
 	}
 	return client.OpRelease, delay
 }
+
+func delayAt(age time.Duration) time.Duration { return min(max(age/ageShare, minDelay), maxDelay) }
 
 // urgentTurn returns how long a message with a priority waits behind the others that were postponed, up to limit.
 // Such messages return to the front of the queue, so enough of them would otherwise take every request.

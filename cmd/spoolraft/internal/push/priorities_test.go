@@ -2,6 +2,7 @@ package push
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,4 +92,25 @@ func TestAReminderAgesFromItsFirstFailure(t *testing.T) {
 			t.Errorf("the worker still remembers %v", worker.ages.byID)
 		}
 	})
+}
+
+func TestOldRemindersDoNotWaitLongAfterAShortRefusal(t *testing.T) {
+	for retryAfter, longest := range map[time.Duration]time.Duration{0: maxDelay, time.Second: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			var p policy
+			p.decide(&client.Delivery{ID: "yesterday"}, 503, 0)
+			time.Sleep(24 * time.Hour)
+			d := &client.Delivery{CreatedAt: time.Now().AddDate(0, -1, 0), Metadata: client.Metadata{Priority: 5}}
+			for n := range 10_000 {
+				d.ID = strconv.Itoa(n)
+				if _, delay := p.decide(d, 429, retryAfter); delay > longest {
+					t.Fatalf("reminder %d waits for %v", n, delay)
+				}
+			}
+			p.decide(d, 200, 0)
+			if _, delay := p.decide(d, 429, retryAfter); delay != minDelay {
+				t.Errorf("after a success, a reminder waits for %v", delay)
+			}
+		})
+	}
 }

@@ -16,7 +16,7 @@ const (
 
 	// A queue's tables are trees, and in a small queue their leaves stay mostly empty. To cover that unused
 	// memory, each queue is charged queueBytes, plus startBytes for each of its first startMessages messages.
-	queueBytes    = 2560
+	queueBytes    = 3072
 	startBytes    = 128
 	startMessages = 16
 )

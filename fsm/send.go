@@ -17,28 +17,6 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 	return r
 }
 
-// prefetchCommands is the number of commands whose keys are prefetched together. It is roughly how many
-// memory loads a processor can have in flight.
-const prefetchCommands = 32
-
-// prefetchKeys loads the index entries of the commands' deduplication keys into the processor's
-// cache. Looking up one key at a time would wait for memory once per send.
-func (m *Machine) prefetchKeys(commands []Command) {
-	var q *queue
-	for i := range commands {
-		c := &commands[i]
-		if c.Op != OpSend || !c.Keyed {
-			continue
-		}
-		if q == nil || q.name != c.Queue || q.spool != c.Spool {
-			q, _ = m.peekDestination(c, m.nowMs)
-		}
-		if q != nil {
-			q.claims.positions.prefetch(c.Key)
-		}
-	}
-}
-
 // accept checks everything that can reject a send. Callers may rely on the order of the checks:
 //   - The queue or topic exists.
 //   - If the send has a key, deduplication is enabled and the key is new.

@@ -95,7 +95,7 @@ var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
 // TestMachineIsPure also forbids the state machine to import them, except for internal/compress, internal/decode and internal/mac.
-var libraries = []string{"internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/mac", "internal/scratch", "internal/sleep", "internal/throttle", "internal/vfs"}
+var libraries = []string{"internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/mac", "internal/scratch", "internal/sleep", "internal/throttle", "internal/vfs"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {
@@ -177,6 +177,7 @@ var onlyIn = []struct{ path, in, reason string }{
 	{module + "/client", "cmd", "the server calls no server, and the harness judges with a client of its own"},
 	{"github.com/anishathalye/porcupine", "jepsen", "the checkers belong to the harness"},
 	{module + "/fsm/model", "cluster/internal/sim", "the model is what tests compare the machine with"},
+	{module + "/internal/worklimit", "fsm cluster/internal/sim", "the limits on an entry's work are rules of the log"},
 	{"unsafe", "httpapi cluster internal/compress internal/filter cmd/spoolraft/internal/proctree", "a payload is taken from a body or a log entry, compressed and validated as JSON, without a copy, and a Windows system call takes a pointer"},
 	{"github.com/klauspost/", "internal/compress", "the stored format of payloads is decided in one place"},
 	{"github.com/twmb/", "channel/kafka", "what an offset means is decided in one place"},
@@ -213,8 +214,9 @@ var pure = []string{
 	"maps", "math", "math/bits", "regexp", "slices", "sort", "strconv", "strings", "time", "unicode/utf8",
 	"github.com/tidwall/btree", module + "/internal/decode",
 	module + "/fsm/internal/ascending", module + "/fsm/internal/table", module + "/fsm/internal/tree",
-	module + "/internal/compress", // Applying a command only expands payloads, which has one possible result.
-	module + "/internal/mac",      // It reuses hashers, but the sum depends only on the arguments.
+	module + "/internal/compress",  // Applying a command only expands payloads, which has one possible result.
+	module + "/internal/worklimit", // Only the simulator changes it.
+	module + "/internal/mac",       // It reuses hashers, but the sum depends only on the arguments.
 }
 
 // inMachine reports whether the package is part of the state machine.

@@ -71,6 +71,32 @@ func (t *Trie[V]) Get(key Hash) (value V, ok bool) {
 	return value, false
 }
 
+// Prefetch loads the nodes of up to 32 keys into the processor's cache. It descends for all keys together, so that
+// their waits for memory overlap. The result only keeps the compiler from dropping the reads.
+//
+//go:noinline
+func (t *Trie[V]) Prefetch(keys []Hash) (read byte) {
+	var nodes [32]*trieNode[V]
+	keys = keys[:min(len(keys), len(nodes))]
+	for i := range keys {
+		nodes[i] = t.root
+	}
+	for depth, descends := uint(0), true; descends; depth++ {
+		descends = false
+		for i := range keys {
+			switch n := nodes[i]; {
+			case n == nil:
+			case n.isLeaf():
+				read += n.tags[0] + n.entries[len(n.entries)-1].key[0]
+				nodes[i] = nil
+			default:
+				nodes[i], descends = n.children[digit(&keys[i], depth)], true
+			}
+		}
+	}
+	return read
+}
+
 // Set adds a key, or replaces its value.
 func (t *Trie[V]) Set(key Hash, value V) {
 	link := &t.root

@@ -26,12 +26,13 @@ const noSweep = -1 << 30
 // subject is a state machine under test. Its limit on how much expired state each batch cleans up
 // (sweepLimit) still applies after the machine is restored.
 type subject struct {
-	name       string
-	m          *fsm.Machine
-	sweepLimit int  // 0 for the default
-	quiet      bool // if set, the test takes no images (point-in-time copies) of the machine
-	wired      bool // if set, all commands and results are encoded and decoded
-	lean       int  // if positive, [moveOut] moves payloads to files after each batch, with lean as nth
+	name         string
+	m            *fsm.Machine
+	sweepLimit   int  // 0 for the default
+	catchUpLimit int  // 0 for the default
+	quiet        bool // if set, the test takes no images (point-in-time copies) of the machine
+	wired        bool // if set, all commands and results are encoded and decoded
+	lean         int  // if positive, [moveOut] moves payloads to files after each batch, with lean as nth
 }
 
 func newSubject(name string, sweepLimit int) *subject {
@@ -45,6 +46,27 @@ func (s *subject) take(m *fsm.Machine) {
 	if s.sweepLimit != 0 {
 		fsm.SetSweepLimit(m, s.sweepLimit)
 	}
+	if s.catchUpLimit != 0 {
+		fsm.SetCatchUpLimit(m, s.catchUpLimit)
+	}
+}
+
+// applyPatiently repeats each command for as long as the machine puts it off, as a node does.
+func (s *subject) applyPatiently(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
+	if s.catchUpLimit == 0 || len(b.Commands) == 0 {
+		return s.m.Apply(index, b)
+	}
+	var results []fsm.Result
+	for attempts := 0; len(results) < len(b.Commands); attempts++ {
+		next := b.Commands[len(results):][:1]
+		if r := s.m.Apply(index, fsm.Batch{NowMs: b.NowMs, Commands: next})[0]; r.Code != fsm.CodeCatchingUp {
+			results = append(results, r)
+			fsm.FinishRaisesUnderLeases(s.m)
+		} else if attempts > 100_000 {
+			t.Fatalf("%s never gets to %s", s.name, show(next[0]))
+		}
+	}
+	return results
 }
 
 // apply applies a batch and returns its results. If s.wired is set, both are encoded and
@@ -59,7 +81,7 @@ func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
 			t.Fatalf("a batch that was encoded is %v", err)
 		}
 	}
-	results := s.m.Apply(index, b)
+	results := s.applyPatiently(t, index, b)
 	for i := range results {
 		if err := results[i].Load(); err != nil {
 			t.Fatal(err)
@@ -125,6 +147,9 @@ func newTrial(t *rapid.T) *trial {
 	}
 	r.twin.quiet, r.twin.wired = true, true
 	r.subjects = []*subject{r.main, r.twin, newSubject("machine that never sweeps", noSweep), newSubject("machine that hardly sweeps", -3)}
+	slow := r.subjects[2]
+	slow.catchUpLimit = oneOf(t, "catch-up limit", 0, 1, 1, 2)
+	slow.take(slow.m)
 	lean := newSubject("machine with payloads elsewhere", 0)
 	lean.lean = oneOf(t, "lean", 2, 1000)
 	r.subjects = append(r.subjects, lean)

@@ -95,7 +95,7 @@ platforms) ## Builds for macOS and Windows
   GOOS=windows go vet ./durable ./cmd/spoolraft/internal/...
   ;;
 simulate) ## New simulator seeds for SOAK (5m)
-  go run ./cluster/internal/sim/simulate -time "${SOAK:-5m}" "$@" ;;
+  go run ./cluster/internal/sim/simulate -source fsm -time "${SOAK:-5m}" "$@" ;;
 planted-fsm) ## Planted bugs that the state machine's tests must find
   go run ./fsm/internal/planted "$@" ;;
 planted) ## Planted bugs that the fault harness or the simulator must find

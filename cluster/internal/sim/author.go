@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/internal/worklimit"
 )
 
 var exploredQueues = []string{"a", "b", strings.Repeat("c", fsm.MaxNameBytes)}
@@ -54,6 +55,14 @@ func (a *author) seconds(limit uint32) uint32 {
 // sometimes returns the value once in n times, and otherwise the zero value.
 func sometimes[T any](a *author, n int, value T) (zero T) {
 	if a.oneIn(n) {
+		return value
+	}
+	return zero
+}
+
+// since returns the value if the log has the given version, and otherwise the zero value.
+func since[T any](a *author, v fsm.Version, value T) (zero T) {
+	if a.reference.rules() >= v {
 		return value
 	}
 	return zero
@@ -174,6 +183,7 @@ func (a *author) send() fsm.Command {
 	c := a.message(fsm.OpSend)
 	if c.Keyed = a.oneIn(2); c.Keyed {
 		c.Key, c.Attempt = a.key(), sometimes(a, 5, oneOf[uint8](a.dice, 1, 2, fsm.MaxAttempt))
+		c.Scope = since(a, fsm.KeyScopes, sometimes(a, 3, &fsm.KeyScope{OtherKey: a.key(), Unmarked: a.oneIn(2), Revision: uint64(a.below(2))}))
 	}
 	return c
 }
@@ -192,6 +202,10 @@ func (a *author) receive() fsm.Command {
 	if !a.oneIn(4) {
 		c.Op, c.Count, c.MaxBytes = fsm.OpReceiveMany, oneOf[uint32](a.dice, 1, 3, 8, fsm.MaxReceiveCount), uint32(a.below(oneOf(a.dice, 500, fsm.MaxPayloadBytes)))
 		c.PerGroup, c.NoFailedState = uint32(a.below(4)), a.oneIn(8)
+	}
+	if since(a, fsm.AbandonedLeases, a.oneIn(2)) {
+		c.AddressHash, c.WaitedMs = uint32(a.below(3)), oneOf[uint32](a.dice, 0, 1500, 20_000)
+		c.MayAbandon = c.ReceiveKey != fsm.Fingerprint{} && a.oneIn(2)
 	}
 	if c.HasLease = a.oneIn(3); c.HasLease {
 		c.LeaseSeconds = a.seconds(0)
@@ -223,6 +237,9 @@ func (a *author) settle() fsm.Command {
 		c.Reason, c.DelaySeconds, c.HasDelay = reason, delay, delay > 0 || a.oneIn(4)
 	case fsm.OpRelease:
 		c.DelaySeconds = delay
+		if c.KeepRetention = since(a, fsm.Refusals, a.oneIn(2)); c.KeepRetention {
+			c.Reason = reason
+		}
 	case fsm.OpFail:
 		c.Reason = reason
 	case fsm.OpRenew:
@@ -265,6 +282,9 @@ func (a *author) manage() fsm.Command {
 		c.CapFields, c.Caps = fsm.CapField(1+a.below(63)), fsm.Caps{
 			MaxMessages: sometimes(a, 5, used.Total+3), MaxDataBytes: sometimes(a, 5, used.DataBytes+500), MaxDedupKeys: sometimes(a, 5, used.DedupKeys+1),
 			MaxRetentionSeconds: sometimes(a, 3, uint32(2+a.below(8))), // A queue's own retention cannot be that short.
+		}
+		if worklimit.Tiny > 0 { // The model cannot follow a lease that ends during a pending raise. The tests of fsm cover raises.
+			c.Caps.MaxRetentionSeconds = 0
 		}
 	}
 	return c
@@ -315,7 +335,7 @@ func (a *author) topic(op fsm.Op) fsm.Command {
 func (a *author) channel() fsm.Command {
 	c := fsm.Command{Op: oneOf(a.dice, fsm.OpClaim, fsm.OpClaim, fsm.OpSettleClaim, fsm.OpReleaseClaim, fsm.OpClaimAndSend, fsm.OpMoveMark, fsm.OpMarkAndSend)}
 	switch {
-	case a.peek(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: a.spool}).Code != fsm.CodeOK:
+	case a.peek(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: a.spool}).Code != fsm.CodeOK, a.oneIn(6):
 		return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ChannelDocument, Name: a.spool, Payload: fmt.Sprintf(`{"n":%d}`, a.payloads)}
 	case a.oneIn(40):
 		return fsm.Command{Op: fsm.OpDeleteDocument, Kind: fsm.ChannelDocument, Name: a.spool}
@@ -324,6 +344,10 @@ func (a *author) channel() fsm.Command {
 	}
 	c.Name, c.Key, c.Owner = a.spool, fsm.Fingerprint{byte(a.below(3))}, fsm.Owner{byte(1 + a.below(2))}
 	c.WindowSeconds, c.LapseMs, c.MaxKeys = a.seconds(fsm.MaxClaimWindowSeconds), 1000*a.seconds(60), uint32(2+a.below(4))
+	c.Source = fsm.Fingerprint{byte(a.below(2))}
+	if c.Op == fsm.OpSettleClaim {
+		c.SettledAs = sometimes(a, 2, fsm.Owner{9})
+	}
 	if c.Op == fsm.OpMarkAndSend || c.Op == fsm.OpMoveMark && a.oneIn(2) {
 		c.Generation, c.After = a.reference.now().Mark(c.Name, c.Source)
 		c.Offset = c.After + uint64(a.below(3))

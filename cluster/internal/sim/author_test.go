@@ -33,7 +33,7 @@ func followAuthor(t *testing.T, rules fsm.Version, seed uint64) {
 		f.model.Apply(fsm.Batch{NowMs: nowMs})
 		for _, c := range commands {
 			clear(f.requests)
-			f.begin([]fsm.Command{c})
+			f.begin([]fsm.Command{c}, false)
 			f.compare(&c, &f.machine.Apply(f.machine.AppliedIndex()+1, fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}})[0])
 		}
 	}

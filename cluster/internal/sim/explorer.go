@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/permit"
 )
 
 // explorerPrefix begins the name of each explorer's spool.
@@ -17,10 +18,11 @@ const explorerPrefix = "explored-"
 // itself, because the [reference] knows the right response to any request.
 type explorer struct {
 	author
-	run    *run
-	last   *process      // the process that served the last request
-	recent []fsm.Command // commands to repeat
-	wait   *openWait
+	run            *run
+	last           *process      // the process that served the last request
+	recent         []fsm.Command // commands to repeat
+	wait           *openWait
+	channelVersion uint64 // as of the last renewal of the permit
 }
 
 func (r *run) newExplorer(name string, stream uint64) *explorer {
@@ -37,6 +39,9 @@ func (e *explorer) explore() {
 	e.call(e.patience(12), commands...)
 	e.checkWait()
 	receive := e.receive()
+	if e.oneIn(4) {
+		e.probe(receive.Queue)
+	}
 	if out := e.call(e.patience(4), receive); len(out) > 0 && out[0].Err == nil && out[0].Result.Code == fsm.CodeEmpty && e.wait == nil {
 		e.beginWait(receive.Queue)
 	}
@@ -57,7 +62,8 @@ func (e *explorer) call(timeout time.Duration, commands ...fsm.Command) (outs []
 	if e.last = e.run.anyProcess(); e.last == nil {
 		return nil
 	}
-	call := e.reference.begin(commands)
+	permitted := e.oneIn(2)
+	call := e.reference.begin(commands, permitted)
 	if len(call) == 0 {
 		return nil
 	}
@@ -67,6 +73,9 @@ func (e *explorer) call(timeout time.Duration, commands ...fsm.Command) (outs []
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	if permitted {
+		ctx = permit.With(ctx, e)
+	}
 	w := e.run.during(func() {
 		switch outs = make([]fsm.Outcome, 1); {
 		case len(commands) > 1:
@@ -84,6 +93,42 @@ func (e *explorer) call(timeout time.Duration, commands ...fsm.Command) (outs []
 		e.reference.end(q, outs[i], w)
 	}
 	return outs
+}
+
+// Permit implements [permit.Holder]. It goes stale whenever the explorer changes its channel.
+func (e *explorer) Permit() fsm.Permit {
+	return fsm.PermitOf(fsm.ChannelDocument, e.spool, e.channelVersion)
+}
+
+// Renew implements [permit.Holder].
+func (e *explorer) Renew(context.Context) error {
+	e.channelVersion = 0
+	for _, d := range e.peek(fsm.Query{Kind: fsm.QueryDocument, Document: fsm.ChannelDocument, Name: e.spool}).Documents {
+		e.channelVersion = d.Version
+	}
+	if e.oneIn(4) {
+		return permit.Withdrawn{}
+	}
+	return nil
+}
+
+// probe requires that a final response to an idle consumer's question was true at some moment.
+func (e *explorer) probe(queue string) {
+	p, receive := e.run.anyProcess(), fsm.Command{Op: fsm.OpReceive, Spool: e.spool, Queue: queue}
+	if p == nil {
+		return
+	}
+	var r fsm.Result
+	var final bool
+	var err error
+	ctx, cancel := context.WithTimeout(context.Background(), e.patience(12))
+	defer cancel()
+	w := e.run.during(func() { r, final, err = p.Probe(ctx, receive) })
+	if err != nil || !final || !p.alive() {
+		return
+	}
+	e.reference.reached.note(finalProbe)
+	e.reference.end(&request{command: receive}, fsm.Outcome{Result: r}, w)
 }
 
 // read has the answer to a query checked, and reports whether there was one.

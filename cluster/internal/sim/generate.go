@@ -40,6 +40,7 @@ func Generate(seed uint64) Schedule {
 	if !damagesPayloads {
 		g.Publishers = oneOf(newDice(seed, 3), 0, 0, 1, 2)
 		g.TenantWorkers = oneOf(newDice(seed, 4), 0, 0, 2, 3)
+		g.TinyWork = oneOf(newDice(seed, 17), 0, 0, 1, 2)
 		g.explore()
 	}
 	if g.Voters > 1 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/fsm/model"
+	"github.com/spoolraft/spoolraft/internal/worklimit"
 )
 
 // reference replays the committed log in a state machine that has no faults, and in the reference model.
@@ -24,6 +25,8 @@ type reference struct {
 	scarce atomic.Bool  // A node may have been short of disk or memory, so the leader may refuse or reduce commands.
 	ended  atomic.Bool  // The cluster was rebuilt, and the reference does not follow the new one.
 	stepMs atomic.Int64 // how far most clocks were set ahead, until log time is right again
+
+	reached reach
 
 	mu        sync.Mutex
 	machine   *fsm.Machine
@@ -79,15 +82,18 @@ func (r *run) replay(e *raft.Log) uint64 {
 	if err != nil {
 		f.violate(ruleModel, "entry %d cannot be decoded: %v", e.Index, err)
 	}
+	for i := range b.Commands {
+		f.reached.command(&b.Commands[i])
+	}
+	f.checkResume(e, b.Unbundled(), term)
+	results, before := f.apply(e.Index, b), f.replayed
 	b = b.Unbundled()
-	f.checkResume(e, b, term)
-	results, before := f.machine.Apply(e.Index, b), f.replayed
 	if ahead := f.machine.NowMs() - time.Now().UnixMilli(); ahead > f.slackMs() {
 		f.violate(ruleTime, "entry %d is %d ms ahead of the true time", e.Index, ahead)
 	}
 	f.model.Apply(fsm.Batch{NowMs: b.NowMs})
 	for i := range b.Commands {
-		if modeled(&b.Commands[i]) {
+		if f.reached.result(results[i].Code); modeled(&b.Commands[i]) {
 			f.compare(b.Commands[i].Expanded(), &results[i])
 		}
 	}
@@ -98,6 +104,29 @@ func (r *run) replay(e *raft.Log) uint64 {
 	}
 	f.hashes[e.Index] = f.machine.Hash()
 	return f.hashes[e.Index]
+}
+
+// apply returns a result for each command of the unbundled batch. It also checks that bundles equal their commands,
+// except with tiny limits, where a bundle is put off as a whole.
+func (f *reference) apply(index uint64, b fsm.Batch) (results []fsm.Result) {
+	if worklimit.Tiny == 0 {
+		return f.machine.Apply(index, b.Unbundled())
+	}
+	for i, r := range f.machine.Apply(index, b) {
+		switch c := &b.Commands[i]; {
+		case c.Bundle == nil:
+			results = append(results, r)
+		case r.Code != fsm.CodeOK:
+			results = append(results, slices.Repeat([]fsm.Result{r}, c.Len())...)
+		default:
+			outs := make([]fsm.Outcome, c.Len())
+			check(r.Unbundle(outs))
+			for _, out := range outs {
+				results = append(results, out.Result)
+			}
+		}
+	}
+	return results
 }
 
 // checkResume requires that a leader restarts the deduplication windows of an entry that it has committed
@@ -121,6 +150,9 @@ func (f *reference) compare(c *fsm.Command, got *fsm.Result) {
 		c = f.logged(q, c, got)
 	} else if c.Token != (fsm.Token{}) {
 		f.violate(ruleRequests, "%s is in the log, but no client has asked for it", show(c))
+	}
+	if got.Code == fsm.CodeCatchingUp { // The model has no overdue expiries. Later results show whether nothing has changed.
+		return
 	}
 	want := f.model.Apply(fsm.Batch{Commands: []fsm.Command{*c}})[0]
 	if got.Queue != nil && want.Queue != nil && want.Queue.UID == "" { // The model does not generate uids.

@@ -16,9 +16,10 @@ import (
 
 // request is one attempt at one command.
 type request struct {
-	command fsm.Command
-	begun   time.Time
-	call    []*request // all requests that were made together with this one, in order
+	command   fsm.Command
+	begun     time.Time
+	permitted bool       // whether it was made under a permit
+	call      []*request // all requests that were made together with this one, in order
 
 	ended   bool        // The client has a response that is not "unknown".
 	result  *fsm.Result // the result in the log, or nil
@@ -42,19 +43,20 @@ func identity(c *fsm.Command) uint64 {
 		return identity(&sends[0]) + 1
 	}
 	bare := *c
+	bare.Permit = fsm.Permit{}
 	bare.Route, bare.Reason, bare.Count, bare.NoFailedState, bare.Payload = nil, "", 0, false, c.Payload[:min(len(c.Payload), 32)]
 	return maphash.Bytes(identitySeed, fsm.AppendCommands(nil, []fsm.Command{bare}))
 }
 
 // begin registers the commands of a call. It leaves out any command that the log could not tell from an
 // earlier one that may still arrive.
-func (f *reference) begin(commands []fsm.Command) (call []*request) {
+func (f *reference) begin(commands []fsm.Command, permitted bool) (call []*request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, c := range commands {
 		id := identity(&c)
 		if earlier := f.requests[id]; earlier == nil || earlier.ended || earlier.tookEffect() {
-			f.requests[id] = &request{command: c, begun: time.Now()}
+			f.requests[id] = &request{command: c, begun: time.Now(), permitted: permitted}
 			call = append(call, f.requests[id])
 		}
 	}
@@ -82,11 +84,13 @@ func (f *reference) logged(q *request, c *fsm.Command, result *fsm.Result) *fsm.
 		f.violate(ruleRequests, "%s is applied a second time, or after its final response", show(c))
 	case q.tookEffect() && slices.ContainsFunc(later, (*request).tookEffect):
 		f.violate(ruleOrder, "%s takes effect after a later command of its batch", show(c))
+	case q.permitted && c.Permit == fsm.Permit{} && f.machine.Rules() >= fsm.Permits:
+		f.violate(ruleRequests, "%s has lost its permit", show(c))
 	case f.model.NowMs() < q.begun.UnixMilli()-f.slackMs():
 		f.violate(ruleTime, "%s was sent at %d ms, but has the log time %d ms", show(c), q.begun.UnixMilli(), f.model.NowMs())
 	}
 	own := q.command
-	own.Route = c.Route
+	own.Route, own.Permit = c.Route, c.Permit
 	q.reduced = f.scarce.Load() && (c.Reason != own.Reason || c.Count != own.Count || c.NoFailedState != own.NoFailedState || len(c.Sends()) < len(own.Sends()))
 	if q.reduced {
 		return c
@@ -104,6 +108,7 @@ func (f *reference) logged(q *request, c *fsm.Command, result *fsm.Result) *fsm.
 func (f *reference) end(q *request, out fsm.Outcome, w *window) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.reached.result(out.Result.Code)
 	if partial, ok := errors.AsType[fsm.PartialError](out.Err); ok {
 		out.Err = partial.Rest
 	}

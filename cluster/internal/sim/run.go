@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
+	"github.com/spoolraft/spoolraft/internal/worklimit"
 )
 
 // rule names a guarantee that the simulation checks.
@@ -55,6 +56,7 @@ type Report struct {
 	Simulated    time.Duration
 	Acknowledged int            // the number of messages that the cluster confirmed as stored
 	Events       map[string]int // counts each event that a step waited for, and each kind of injected damage
+	Reached      []string       // the operations, options and results that occurred; see [Unreached]
 
 	CPU time.Duration `json:"-"`
 	Log string        `json:"-"` // the log of the schedule and all nodes, if a rule was broken
@@ -108,6 +110,7 @@ type violation struct {
 // simulate follows a schedule. It must run in a synctest bubble. It leaves the nodes running, so
 // the process has to end afterwards. It calls tick once per simulated second.
 func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick func()) Report {
+	worklimit.Tiny = s.TinyWork
 	r := &run{
 		Setup: s.Setup, dir: dir, mayMount: mayMount, logFile: logFile, log: slog.New(slog.NewTextHandler(logFile, nil)).With("node", "SCHEDULE"),
 		dice: newDice(s.Seed, 1), net: simnet.New(newDice(s.Seed, 2).source, s.Link), hub: discovery.NewHub(),
@@ -138,6 +141,7 @@ func simulate(s Schedule, dir string, mayMount bool, logFile io.Writer, tick fun
 		r.report.Rule, r.report.Violation = string(v.rule), v.text
 	}
 	r.report.Simulated, r.report.Acknowledged = time.Since(begun), r.ledger.acknowledgedCount()+r.fanout.acknowledgedCount()
+	r.report.Reached = r.reference.reached.names()
 	return r.report
 }
 

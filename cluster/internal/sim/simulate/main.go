@@ -32,12 +32,13 @@ type search struct {
 	started, finished, failed, acked int
 	simulated, cpu                   time.Duration
 	events                           map[string]int
+	reached                          map[string]bool
 	err                              error
 }
 
 func main() {
 	sim.Serve()
-	s := &search{schedule: sim.Generate, events: map[string]int{}}
+	s := &search{schedule: sim.Generate, events: map[string]int{}, reached: map[string]bool{}}
 	flag.Uint64Var(&s.next, "seed", 1+rand.Uint64N(1e12), "the first seed; the default is random")
 	flag.IntVar(&s.limit, "runs", 0, "stop after so many runs")
 	duration := flag.Duration("time", 5*time.Minute, "start no run after so long")
@@ -45,6 +46,7 @@ func main() {
 	file := flag.String("schedule", "", "repeat the schedule in this file with each seed, instead of generating one")
 	flag.BoolVar(&s.keepGoing, "keep-going", false, "continue after a failure, and print only one line for each")
 	flag.StringVar(&s.out, "out", "out/simulate", "the directory for the schedule and the log of each failed run")
+	source := flag.String("source", "", "the directory of package fsm, to report what no generated run has reached")
 	flag.Parse()
 	s.end = time.Now().Add(*duration)
 	if *file != "" {
@@ -61,12 +63,30 @@ func main() {
 	workers.Wait()
 	fmt.Printf("%d runs from seed %d, %d failed: %.2f simulated hours in %.1f CPU seconds, %d messages acknowledged, faults on %v\n",
 		s.finished, first, s.failed, s.simulated.Hours(), s.cpu.Seconds(), s.acked, s.events)
+	if *source != "" && *file == "" && s.err == nil {
+		s.reportReach(*source)
+	}
 	if s.err != nil {
 		fmt.Fprintln(os.Stderr, s.err)
 		os.Exit(2)
 	}
 	if s.failed > 0 {
 		os.Exit(1)
+	}
+}
+
+// longSearch is the number of runs that must reach every operation, option and result.
+const longSearch = 300
+
+func (s *search) reportReach(source string) {
+	var missed []string
+	if missed, s.err = sim.Unreached(source, s.reached); len(missed) == 0 {
+		return
+	}
+	fmt.Println("never reached:", missed)
+	if s.finished >= longSearch {
+		fmt.Println("FAILED: let author.go draw these, or give the reason in reach.go")
+		s.failed++
 	}
 }
 
@@ -119,6 +139,9 @@ func (s *search) record(schedule sim.Schedule, r sim.Report, err error) {
 	s.simulated, s.cpu, s.acked = s.simulated+r.Simulated, s.cpu+r.CPU, s.acked+r.Acknowledged
 	for event, n := range r.Events {
 		s.events[event] += n
+	}
+	for _, name := range r.Reached {
+		s.reached[name] = true
 	}
 	if r.Rule == "" {
 		return

@@ -147,6 +147,7 @@ func (b Batch) Unbundled() Batch {
 		}
 		for item := range c.Unbundle() {
 			commands = append(commands, *item)
+			commands[len(commands)-1].Permit = c.Permit
 		}
 	}
 	return Batch{b.NowMs, commands}

@@ -112,3 +112,12 @@ func TestADeletedSpoolGetsNoSchedule(t *testing.T) {
 	r.ok(fsm.Command{Op: fsm.OpCreateSpool, Spool: "other"})
 	r.ok(put)
 }
+
+func TestUnbundledCommandsKeepTheirPermit(t *testing.T) {
+	one := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}
+	bundle := mustBundle(one, one)
+	bundle.Permit = fsm.PermitOf(fsm.ChannelDocument, "c", 1)
+	if got := (fsm.Batch{Commands: []fsm.Command{bundle}}).Unbundled().Commands; len(got) != 2 || got[1].Permit != bundle.Permit {
+		t.Errorf("got %s", show(got))
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,12 +33,13 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		return inputError(err)
 	}
 	var entries []entry
-	early := 0 // exported messages whose copies are due before their originals
+	var kept []int // the entries that keep the time of an exported message
+	early := 0     // exported messages whose copies are due before their originals
 	err = parseBatch(text, func(item batchItem, line int) {
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
 		if item.stillWaits() && !im.dropTimes {
 			if im.keepTimes || !item.hasFailed() {
-				e.DeliverAt = item.VisibleAt.Time
+				e.DeliverAt, kept = item.VisibleAt.Time, append(kept, len(entries))
 			} else {
 				early++
 			}
@@ -55,6 +57,13 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	if err != nil {
 		return inputError(err)
 	}
+	if len(kept) > 0 && im.lacksDeliveryTimes(ctx) {
+		for _, i := range kept {
+			if err := entries[i].turnTimeIntoDelay(); err != nil {
+				return err
+			}
+		}
+	}
 	if early > 0 {
 		term.Notef(im.report.stderr, "warning: the export has delayed messages (%d) in a backoff, whose copies are visible at once. With --keep-times, they wait until their times", early)
 	}
@@ -66,6 +75,23 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		err = cmp.Or(err, im.report.printResult(e, client.Result{Err: errNotSent}))
 	}
 	return im.report.finish(err)
+}
+
+// lacksDeliveryTimes reports whether the cluster is known to be too old for them. The sends report any other error.
+func (im *importer) lacksDeliveryTimes(ctx context.Context) bool {
+	features, err := im.api.Features(ctx)
+	if failure, ok := errors.AsType[*client.Error](err); ok {
+		return failure.Status == http.StatusNotFound
+	}
+	return err == nil && !slices.Contains(features, "deliveryTimes")
+}
+
+func (e *entry) turnTimeIntoDelay() error {
+	e.Delay, e.DeliverAt = max(time.Until(e.DeliverAt), 0), time.Time{}
+	if e.Delay > fsm.MaxDelaySeconds*time.Second {
+		return exit.Usagef("nothing was sent, because item %d waits for more than a week, which this cluster does not support yet. Upgrade it, or add --drop-times", e.item)
+	}
+	return nil
 }
 
 const batchExample = `{"items": [{"payload": "hello", "dedupString": "order-1"}]}`

@@ -45,9 +45,35 @@ type LogEntry struct {
 // Entries yields the entries in an inclusive range of indexes. A damaged entry is yielded with the kind
 // EntryDamaged, and is added to [Inspection.Damages]. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
-	return i.entries(from, to, i.KeepCompressed)
+	return func(yield func(LogEntry) bool) {
+		for e := range i.entries(from, to, i.KeepCompressed) {
+			if !yield(e.unbundled()) {
+				return
+			}
+		}
+	}
 }
 
+// unbundled replaces each bundle and its result by those of its commands. An entry must be applied before that,
+// because the machine can refuse a bundle as a whole.
+func (e LogEntry) unbundled() LogEntry {
+	var results []fsm.Result
+	for n, r := range e.Results {
+		c := &e.Batch.Commands[n]
+		outcomes := make([]fsm.Outcome, c.Len())
+		separate := c.Bundle != nil && r.Code == fsm.CodeOK && r.Unbundle(outcomes) == nil
+		for _, o := range outcomes {
+			if !separate {
+				o.Result = r
+			}
+			results = append(results, o.Result)
+		}
+	}
+	e.Batch, e.Results = e.Batch.Unbundled(), results
+	return e
+}
+
+// entries yields the entries with their bundles.
 func (i *Inspection) entries(from, to uint64, raw bool) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		if i.log == nil {
@@ -95,7 +121,6 @@ func decodeLog(path string, l *raft.Log, raw bool) (e LogEntry, err error) {
 		if err != nil {
 			err = fmt.Errorf("entry %d is not a batch that this version can read: %w", l.Index, err)
 		}
-		e.Batch = e.Batch.Unbundled()
 	case raft.LogConfiguration:
 		e.Kind = EntryConfiguration
 		err = sheltered(path, func() error { // Raft panics on data that it cannot decode.
@@ -125,9 +150,9 @@ func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 		from := max(from, first)
 		s := &state{relieve: forget, expands: !i.KeepCompressed}
 		s.begin(i, from)
-		for e := range i.Entries(min(from, s.index+1), to) {
+		for e := range i.entries(min(from, s.index+1), to, i.KeepCompressed) {
 			s.apply(i, &e)
-			if e.Index >= from && !yield(e) {
+			if e.Index >= from && !yield(e.unbundled()) {
 				return
 			}
 		}

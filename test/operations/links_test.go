@@ -62,6 +62,16 @@ func TestTheNavigationListsEveryPage(t *testing.T) {
 	}
 }
 
+func TestTheOverviewLinksEveryPage(t *testing.T) {
+	const overview = "docs/index.md"
+	linked := targets(overview, read(t, overview))
+	for _, page := range pages(t, "docs") {
+		if page != overview && !slices.Contains(linked, page) {
+			t.Errorf("%s does not link %s", overview, page)
+		}
+	}
+}
+
 func TestEveryAlertHasARunbookEntry(t *testing.T) {
 	names := func(file, pattern string) []string {
 		var all []string

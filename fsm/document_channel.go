@@ -205,7 +205,7 @@ func (m *Machine) sendOnce(sp *spool, ch *channel, c *Command) Result {
 		return r
 	}
 	r = m.enqueue(q, c)
-	m.doneLater(sp, q)
+	m.done(sp, q)
 	if c.WindowSeconds > 0 {
 		x := channelClaim{key: c.Key, owner: c.Owner, claimedAtMs: m.nowMs, windowEndsMs: windowEndMs(c, m.nowMs)}
 		if m.rules >= WiderSearches && r.ID.Queue != 0 {

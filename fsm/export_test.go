@@ -10,8 +10,8 @@ func SetSweepLimit(m *Machine, n int) { m.sweepBase = n }
 // SetCatchUpLimit sets how many overdue expiries the commands of one batch may wait for.
 func SetCatchUpLimit(m *Machine, n int) { m.catchUpLimit = n }
 
-// FinishRaisesUnderLeases sweeps each queue that has both a pending [Raise] and a sheltered lease. That is the
-// one case in which the progress of the sweep can be observed, as DESIGN.md says.
+// FinishRaisesUnderLeases sweeps each queue that has both a pending [Raise] and a sheltered lease. The end of
+// such a lease depends on the progress of the sweep, as DESIGN.md says.
 func FinishRaisesUnderLeases(m *Machine) {
 	for _, q := range m.queues.Values() {
 		if q.raise.pending() && q.sheltered.Len() > 0 {

@@ -60,6 +60,9 @@ func (s *subject) applyPatiently(t *rapid.T, index uint64, b fsm.Batch) []fsm.Re
 	for attempts := 0; len(results) < len(b.Commands); attempts++ {
 		next := b.Commands[len(results):][:1]
 		if r := s.m.Apply(index, fsm.Batch{NowMs: b.NowMs, Commands: next})[0]; r.Code != fsm.CodeCatchingUp {
+			if r.Spool != nil && next[0].Op == fsm.OpUpdateSpool { // The response to a raise still counts the overdue messages.
+				r.Spool = &s.m.ImageAt(0).Read(fsm.Query{Kind: fsm.QuerySpool, Spool: r.Spool.Name}).Spools[0]
+			}
 			results = append(results, r)
 			fsm.FinishRaisesUnderLeases(s.m)
 		} else if attempts > 100_000 {

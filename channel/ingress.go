@@ -118,6 +118,7 @@ type KafkaStatus struct {
 	AtLeastOnce   string // why the channel is not exactly-once; "" if it is
 	PassedRecords uint64 // records that this node has moved past, whatever their outcome
 	Jumps         uint64
+	GroupSkips    uint64      // times that something else had moved the group's offset forward, or held a partition at a check
 	LatestJumps   []KafkaJump // oldest first
 }
 

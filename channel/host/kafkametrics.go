@@ -52,6 +52,8 @@ var kafkaMetrics = []kafkaMetric{
 		func(s *channel.KafkaStatus) uint64 { return s.DeletedRecords }),
 	kafkaCounter("jumps_total", "Times that this node repeated or skipped records of a partition, or may have. The channel's status has the offsets.",
 		func(s *channel.KafkaStatus) uint64 { return s.Jumps }),
+	kafkaCounter("group_skips_total", "Times that something else had moved the group's offset past unread records, or held a partition at a periodic check.",
+		func(s *channel.KafkaStatus) uint64 { return s.GroupSkips }),
 }
 
 func collectKafka(ch chan<- prometheus.Metric, name string, s *channel.KafkaStatus) {

@@ -51,6 +51,12 @@ func span(effect string, from, end int64, cause string) jump {
 	return jump{effect, from, end, cause}
 }
 
+// isGroupSkip reports whether the channel misses records because something else moved its group's offset.
+func (j jump) isGroupSkip() bool {
+	committedByOthers := j.cause == causeReset || j.cause == causeOtherChannel
+	return committedByOthers && j.effect == channel.JumpSkipped
+}
+
 var jumpMessages = map[string]string{
 	channel.JumpRepeated:  "a channel reads Kafka records again",
 	channel.JumpSkipped:   "a channel skips Kafka records",
@@ -74,6 +80,9 @@ func (i *ingress) noteJump(at place, j jump) {
 		entry.At = time.Now()
 		s.LatestJumps = append(s.LatestJumps[max(0, len(s.LatestJumps)+1-maxJumps):], entry)
 		s.Jumps++
+		if j.isGroupSkip() {
+			s.GroupSkips++
+		}
 	})
 	if entry.At.IsZero() {
 		return

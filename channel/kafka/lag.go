@@ -110,6 +110,7 @@ func (i *ingress) noteStrangers(now map[place]stranger) {
 		if !before.reported {
 			i.noteJump(at, uncertain(before.offset, causeStranger))
 		}
+		i.count(func(s *channel.KafkaStatus) { s.GroupSkips++ }) // Each check counts, so that the alert lasts.
 		now[at] = stranger{member: s.member, reported: true}
 	}
 	i.lastCheck.strangers = now

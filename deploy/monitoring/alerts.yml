@@ -33,14 +33,25 @@ groups:
 
       - alert: SpoolraftRequestsRejected
         # Each node counts separately, because they all reject some requests in turn during a rolling restart.
-        expr: >-
+        # After the 503s come sends, receives and deliveries to a missing channel. A signed webhook for one counts as quarantined.
+        expr: |
           sum by (job, instance) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
           or sum by (job, instance) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
+          or sum by (job, instance, operation, outcome) (
+            rate(spoolraft_http_requests_total{
+              operation=~"(sqs_|sns_|ack_and_)?(send|publish).*",
+              outcome!~"ok|duplicate|client_gone|dedup_in_flight|dedup_claimed|stale_token|unavailable|operation_unconfirmed"}[3m]) > 0
+            or rate(spoolraft_http_batch_items_total{
+              operation=~"(sqs_|sns_)?(send|publish).*",
+              outcome!~"ok|duplicate|dedup_in_flight|predecessor_failed|unavailable|operation_unconfirmed"}[3m]) > 0
+            or rate(spoolraft_http_requests_total{operation=~"(sqs_)?receive.*", outcome=~"unauthenticated|forbidden|account_blocked"}[3m]) > 0
+            or rate(spoolraft_http_requests_total{operation="deliver", outcome=~"channel_not_found|channel_quarantined"}[3m]) > 0
+          )
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} keeps rejecting requests with 503, now {{ $value | humanize }} a second"
-          description: "Each response names its cause, such as overload or the connection limit. The rejected requests changed nothing."
+          summary: "{{ $labels.instance }} of {{ $labels.job }} keeps rejecting {{ with $labels.operation }}{{ . }} {{ end }}requests with {{ or $labels.outcome `503` }}, now {{ $value | humanize }} a second"
+          description: "Each response names its cause, such as overload or a missing queue or channel. The rejected requests changed nothing. `--access-log` names their API keys and destinations."
 
       - alert: SpoolraftNoRedundancy
         # After a restore, the missing nodes are not members, and may not be targets either.
@@ -369,24 +380,44 @@ groups:
 
       - alert: SpoolraftChannelRejecting
         # The long range covers quiet channels, and requests without any credentials, which may be a scanner's.
-        expr: >-
+        # The parts with a kind cover a channel that accepts other deliveries. The range of 4 minutes ignores a failover,
+        # and a single large body counts because no retry can deliver it.
+        expr: |
           (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="rejected"}[15m])) >= 3
             unless sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="accepted"}[15m])) > 0)
           or (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result!="accepted"}[12h])) >= 3
             unless sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="accepted"}[12h])) > 0)
+          or on (job, channel) (
+            sum by (job, channel, kind) (rate(spoolraft_channel_outcomes_total{kind!~"processed|duplicate|final_status|no_credentials|in_flight|rate_limited|overloaded"}[4m]))
+              > on (job, channel) group_left 0.05 * sum by (job, channel) (rate(spoolraft_channel_deliveries_total{result!="anonymous"}[4m]))
+              unless on (job, channel) spoolraft_channel_kafka_waiting_partitions > 0
+            or sum by (job, channel, kind) (
+              spoolraft_channel_outcomes_total{kind="payload_too_large"}
+              unless spoolraft_channel_outcomes_total == spoolraft_channel_outcomes_total offset 15m
+            )
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Channel {{ $labels.channel }} of {{ $labels.job }} rejects all of its deliveries"
+          summary: "Channel {{ $labels.channel }} of {{ $labels.job }} rejects {{ with $labels.kind }}deliveries with {{ . }}{{ else }}all of its deliveries{{ end }}"
           description: "`spoolraft channel status {{ $labels.channel }}` on each node shows the latest causes. Fix them, and then redeliver the events of a sender that does not retry."
 
       - alert: SpoolraftScheduleBlocked
-        expr: max by (job, spool, schedule) (spoolraft_schedule_blocked) == 1
+        # Ticks are often dropped before the first scrape after an outage, which increase() would miss.
+        expr: |
+          max by (job, spool, schedule) (spoolraft_schedule_blocked) == 1
+          or sum by (job, spool, schedule, outcome) (
+            spoolraft_schedule_ticks_total{outcome="dropped"} > 0
+            unless (spoolraft_schedule_ticks_total == spoolraft_schedule_ticks_total offset 15m
+              unless on (job, instance) time() - process_start_time_seconds < 900)
+          )
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Schedule {{ $labels.schedule }} in spool {{ $labels.spool }} of {{ $labels.job }} cannot store its message"
-          description: "`spoolraft schedule get {{ $labels.schedule }} --spool {{ $labels.spool }}` shows the cause. The schedule continues by itself once that is fixed."
+          summary: "Schedule {{ $labels.schedule }} in spool {{ $labels.spool }} of {{ $labels.job }} {{ if $labels.outcome }}has dropped ticks that it missed{{ else }}cannot store its message{{ end }}"
+          description: >-
+            {{ if $labels.outcome }}The schedule was blocked or the cluster was down, and the leader's log has the times. Send any that must still run. `--missed all` keeps such ticks.
+            {{- else }}`spoolraft schedule get {{ $labels.schedule }} --spool {{ $labels.spool }}` shows the cause. The schedule continues by itself once that is fixed.{{ end }}
 
       - alert: SpoolraftChannelDegraded
         expr: max by (job, channel) (spoolraft_channel_degraded) == 1
@@ -451,16 +482,18 @@ groups:
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is moving Kafka records to its dead-letter topic"
           description: "`spoolraft channel status {{ $labels.channel }}` on each node shows the last error. Fix the cause, and run `spoolraft channel replay {{ $labels.channel }}` before Kafka deletes them."
 
-      - alert: SpoolraftChannelUpdatesLost
+      - alert: SpoolraftChannelRecordsSkipped
         expr: >-
           sum by (job, channel) (
             (spoolraft_channel_kafka_lost_updates_total > 0 unless last_over_time(spoolraft_channel_kafka_lost_updates_total[10m] offset 15m))
-            or increase(spoolraft_channel_kafka_lost_updates_total[15m])
-          ) > 0
+            or increase(spoolraft_channel_kafka_lost_updates_total[15m]) > 0
+            or (spoolraft_channel_kafka_group_skips_total > 0 unless last_over_time(spoolraft_channel_kafka_group_skips_total[10m] offset 15m))
+            or increase(spoolraft_channel_kafka_group_skips_total[15m]) > 0
+          )
         labels: {severity: warning}
         annotations:
-          summary: "Channel {{ $labels.channel }} of {{ $labels.job }} skips Kafka records that share a record key but differ"
-          description: "The record key names an entity, not an event. Set use_record_key to false, and read the records again. See docs/guides/kafka.md#deduplication-keys."
+          summary: "Channel {{ $labels.channel }} of {{ $labels.job }} has skipped Kafka records"
+          description: "Records that differ share a record key, or something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets. See docs/guides/kafka.md#repeated-and-skipped-records."
 
       - alert: SpoolraftChannelLagNotShrinking
         # A busy topic always has some lag, so a lag of less than a minute's work does not count.

@@ -107,10 +107,11 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-channels", parts.StartClusterOf(t, binary, 1), breakChannels,
 			[]string{"SpoolraftChannelQuarantined", "SpoolraftChannelDegraded", "SpoolraftChannelKeysAtRisk", "SpoolraftChannelTopicUnread",
 				"SpoolraftChannelPartitionWaiting", "SpoolraftChannelRecordsDeleted",
-				"SpoolraftChannelDeadLetters", "SpoolraftChannelUpdatesLost", "SpoolraftChannelLagNotShrinking"}},
+				"SpoolraftChannelDeadLetters", "SpoolraftChannelRecordsSkipped", "SpoolraftChannelLagNotShrinking"}},
 		{"spoolraft-webhooks", parts.StartClusterOf(t, binary, 1), rejectWebhooks, []string{"SpoolraftChannelRejecting"}},
 		{"spoolraft-schedules", parts.StartClusterOf(t, binary, 1), blockSchedule, []string{"SpoolraftScheduleBlocked"}},
 	}
+	checkTableOfFailures(t, incidents)
 	jobs, held := map[string][]string{}, slices.Clone(transientAlerts)
 	for _, i := range incidents {
 		jobs[i.job], held = parts.URLs(i.nodes), append(held, i.alerts...)
@@ -120,7 +121,7 @@ func TestEveryAlertFires(t *testing.T) {
 		all = append(all, m[1])
 	}
 	slices.Sort(all)
-	if slices.Sort(held); !slices.Equal(all, held) {
+	if slices.Sort(held); !slices.Equal(all, slices.Compact(held)) {
 		t.Errorf("there are the alerts %q, and incidents for %q", all, held)
 	}
 

@@ -24,7 +24,7 @@ func TestAlerts(t *testing.T) {
 	testtier.Need(t, testtier.All, "needs Prometheus")
 	t.Parallel()
 	promtool := testtool.Need(t, testtool.Promtool)
-	for _, args := range [][]string{{"check", "rules", files + "alerts.yml"}, {"test", "rules", files + "alerts_test.yml", files + "alerts_hours_test.yml", files + "alerts_day_test.yml", files + "alerts_outages_test.yml"}} {
+	for _, args := range [][]string{{"check", "rules", files + "alerts.yml"}, {"test", "rules", files + "alerts_test.yml", files + "alerts_hours_test.yml", files + "alerts_day_test.yml", files + "alerts_outages_test.yml", files + "alerts_losses_test.yml"}} {
 		if out, err := exec.Command(promtool, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 		}

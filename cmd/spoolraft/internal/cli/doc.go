@@ -14,6 +14,7 @@
 //	remote.go, context.go       connection flags, the client, and saved contexts
 //	send.go, receive.go         send and publish; recv
 //	settle.go                   ack, nack, fail, release, discard and renew
+//	work.go                     the flags and the help of work
 //	messages.go, job.go         messages, inspect and recover; bulk jobs, such as queue purge and queue move
 //	delivery.go, leftout.go     how a message is shown, and notes on those that a command passed over
 //	settings.go, retention.go   the flags of queue settings; restarting a recovered message's retention
@@ -29,7 +30,7 @@
 //
 //	offline     restore, backup verify, debug, cert, and the cluster commands that work on a data directory
 //	imports     send and publish with --lines or --batch
-//	worker      work
+//	worker      the jobs that work runs
 //	server      serve, dev and healthcheck
 //	bench       the load generator
 //	faulttest   the checks of the fault tests

@@ -67,7 +67,9 @@ func TestAnExportKeepsPrioritiesAndTimes(t *testing.T) {
 			t.Errorf("with %q, the copies are %q, want %q", test.flag, got, want)
 		}
 	}
-	s.exits(exit.Usage, "no offset", strings.Replace(export, due, strings.TrimSuffix(due, "Z"), 1), "send usual --batch")
+	unreadable := strings.Replace(export, due, strings.TrimSuffix(due, "Z"), 1)
+	s.exits(exit.Usage, "no offset", unreadable, "send usual --batch")
+	s.exits(exit.Done, "", unreadable, "send early --batch --drop-times")
 	s.prints("recv q", "Priority 5")
 	s.prints("schedule put s --every 1h --queue q --priority 3", "Priority 3")
 }

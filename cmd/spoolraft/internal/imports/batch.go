@@ -35,7 +35,10 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	var entries []entry
 	var kept []int // the entries that keep the time of an exported message
 	early := 0     // exported messages whose copies are due before their originals
-	err = parseBatch(text, func(item batchItem, line int) {
+	err = parseBatch(text, func(item batchItem, line int) error {
+		if err := item.VisibleAt.err; err != nil && !im.dropTimes {
+			return fmt.Errorf("the field visibleAt %w; to ignore it, add --drop-times", err)
+		}
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
 		if item.stillWaits() && !im.dropTimes {
 			if im.keepTimes || !item.hasFailed() {
@@ -50,6 +53,7 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 		}
 		HashKey(&e.Message)
 		entries = append(entries, e)
+		return nil
 	})
 	if err == nil && len(entries) == 0 {
 		err = text.ErrorAt(0, "found no items; expected %s", batchExample)
@@ -145,7 +149,7 @@ type itemTime struct {
 	err error
 }
 
-// UnmarshalJSON keeps its error for [checkItem], which knows the field's name.
+// UnmarshalJSON keeps its error for a caller that knows the field's name, and whether it matters.
 func (t *itemTime) UnmarshalJSON(value []byte) error {
 	var text string
 	if err := json.Unmarshal(value, &text); err != nil || text != "" {
@@ -179,7 +183,7 @@ var listStart = regexp.MustCompile(`^\s*(\{\s*"items"\s*:\s*)?\[`)
 
 // parseBatch validates each item in text and passes it to the function add. The text may be a batch
 // object, a bare array, or a sequence of objects (JSON Lines).
-func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
+func parseBatch(text textfile.Text, add func(item batchItem, line int) error) error {
 	base, closing := 0, "" // where the decoder starts, and what must follow the last item
 	if start := listStart.FindSubmatch(text.Data); start != nil {
 		base, closing = len(start[0])-1, "]"
@@ -207,7 +211,9 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int)) error {
 			return text.ErrorAt(start, "item %d: %s", number, err)
 		}
 		line, counted = line+bytes.Count(text.Data[counted:start], []byte("\n")), start
-		add(item, line)
+		if err := add(item, line); err != nil {
+			return text.ErrorAt(start, "item %d: %s", number, err)
+		}
 	}
 	switch rest := bytes.Join(bytes.Fields(text.Data[offset():]), nil); {
 	case string(rest) == closing:
@@ -238,8 +244,6 @@ func checkItem(raw []byte, item batchItem) error {
 		name, _ := d.Token()
 		_ = d.Decode(&value)
 		switch {
-		case name == "visibleAt" && item.VisibleAt.err != nil:
-			return fmt.Errorf("the field visibleAt %w", item.VisibleAt.err)
 		case exportedID.MatchString(item.ID) && slices.Contains(deliveryFields, name.(string)):
 			continue
 		case name == "attributesOmitted":

@@ -102,7 +102,7 @@ func (t *Producer) excuseIfLogged(ctx context.Context, c producerCase, lost Resu
 	if routine == nil {
 		return lost, err
 	}
-	return c.judge(lost.Verdict, nil, lost.printed.unusualLine(*routine, t.Lines), t.AttemptTimeout), nil
+	return c.judge(lost.Verdict, nil, lost.printed.reportOf(lost.Lost, *routine, t.Lines), t.AttemptTimeout), nil
 }
 
 // routineOutput returns what the producer prints while it sends and retries with success, or nil if it fails
@@ -122,8 +122,7 @@ func (t *Producer) routineOutput(ctx context.Context) (*printed, error) {
 			return nil, err
 		}
 		if result.Passed {
-			routine.stdout += result.printed.stdout + "\n"
-			routine.stderr += result.printed.stderr + "\n"
+			*routine = routine.plus(result.printed)
 		}
 	}
 	t.routine = routine
@@ -190,6 +189,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	filesBefore := listFiles(".")
 	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: pipe, stderr: stderr}.start()
 	if err != nil {
 		closePipe()
@@ -210,7 +210,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	}
 	v, err := r.compare(ctx)
 	result := r.judge(v, exit, "", r.AttemptTimeout)
-	result.printed = printed{stdout.String(), stderr.String()}
+	result.printed = printed{stdout.String(), stderr.String(), listFiles(".").textSince(filesBefore)}
 	if exit != nil {
 		result.Stderr = p.complaint()
 	}

@@ -66,13 +66,66 @@ func (t *transcript) pipe() (*os.File, func(), error) {
 	}, nil
 }
 
-// printed is the output of a producer.
-type printed struct{ stdout, stderr string }
+// printed is the output of a producer, or of several runs of it.
+type printed struct{ stdout, stderr, files string }
 
-// unusualLine returns a line that says something which the routine output does not, or "".
-func (p printed) unusualLine(routine printed, input []string) string {
-	line := cmp.Or(lastUnusualLine(p.stderr, routine.stderr, input), lastUnusualLine(p.stdout, routine.stdout, input))
+func (p printed) plus(q printed) printed {
+	return printed{p.stdout + "\n" + q.stdout, p.stderr + "\n" + q.stderr, p.files + "\n" + q.files}
+}
+
+// reportOf returns a line that tells this run, which lost a part of the input, from the routine ones, or "".
+func (p printed) reportOf(lost []string, routine printed, input []string) string {
+	line := cmp.Or(
+		lastUnusualLine(p.stderr, routine.stderr, input),
+		lastUnusualLine(p.stdout, routine.stdout, input),
+		changedTotal(p.stdout+"\n"+p.stderr, routine.stdout+"\n"+routine.stderr, len(input), len(lost)),
+		lastUnusualLine(p.filedLines(lost), routine.filedLines(lost), input),
+	)
 	return fmt.Sprintf("%.*s", maxErrorRunes, line)
+}
+
+// filedLines returns the lines in files that name one of the lost lines. Other programs write files too, and
+// the test's own output may be redirected to one.
+func (p printed) filedLines(lost []string) string {
+	var filed strings.Builder
+	set := newLineSet(lost)
+	for line := range strings.Lines(p.files) {
+		line = strings.TrimSpace(line)
+		namesALoss := len(set.inPayload(line)) > 0 || len(set.inText(line)) > 0
+		if namesALoss && !strings.Contains(p.stdout, line) && !strings.Contains(p.stderr, line) {
+			fmt.Fprintln(&filed, line)
+		}
+	}
+	return filed.String()
+}
+
+// number matches a count, but also the whole of an id, a time or a duration, which is then no count.
+var number = regexp.MustCompile(`[\pL_-]*\d(?:[\pL\d_-]|[.:]\d)*`)
+
+// changedTotal returns a line whose count shows the loss. In each routine line with the same wording, that count
+// is the number of all sent lines, or else zero.
+func changedTotal(text, routine string, sent, lost int) string {
+	wording := func(line string) string { return strings.Join(strings.Fields(number.ReplaceAllString(line, "0")), " ") }
+	constants := map[string][]string{} // the numbers of each wording, with "" for one that varies
+	for line := range strings.Lines(routine) {
+		numbers := number.FindAllString(line, -1)
+		for i, earlier := range constants[wording(line)] {
+			if i < len(numbers) && numbers[i] != earlier {
+				numbers[i] = ""
+			}
+		}
+		constants[wording(line)] = numbers
+	}
+	afterLoss := map[string]string{fmt.Sprint(sent): fmt.Sprint(sent - lost), "0": fmt.Sprint(lost)}
+	for line := range strings.Lines(text) {
+		numbers := number.FindAllString(line, -1)
+		for i, usual := range constants[wording(line)] {
+			if i < len(numbers) && numbers[i] == afterLoss[usual] {
+				return strings.TrimSpace(line)
+			}
+		}
+	}
+	return ""
 }
 
 // lastUnusualLine returns the last line of text with a word that is neither in routine nor in the input. On a

@@ -3,20 +3,28 @@ package faulttest
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
 func TestOnlyUnusualOutputReportsALoss(t *testing.T) {
-	routine := printed{stdout: "retrying lamp after 503\n10:00:01 sent lamp as 1-1\n"}
+	routine := printed{stdout: "retrying lamp after 503\n10:00:01 sent lamp as 1-1\ndone: 2/2, errors=0 in 0.1s\n"}
 	for output, want := range map[printed]string{
-		{}: "",
+		{}:                                          "",
+		{stdout: "done: 2/2, errors=0 in 1.1s"}:     "",
+		{stdout: "done: 1/2, errors=0 in 9.1s"}:     "done: 1/2, errors=0 in 9.1s",
+		{stdout: "done: 2/2, errors=1 in 9.1s"}:     "done: 2/2, errors=1 in 9.1s",
+		{files: `{"line": "chair"}`}:                `{"line": "chair"}`,
+		{files: "lamp\nanother program failed"}:     "",
+		{stdout: "sent chair", files: "sent chair"}: "",
 		{stdout: "10:00:02 sent chair as None\n"}:   "",
 		{stdout: "retrying chair after 507\n"}:      "",
 		{stdout: "refused: chair\r\nsent lamp\n"}:   "refused: chair",
 		{stdout: "2 not sent"}:                      "2 not sent",
 		{stdout: "sent chair\n", stderr: "chair\n"}: "chair",
 	} {
-		if got := output.unusualLine(routine, []string{"lamp", "chair"}); got != want {
+		if got := output.reportOf([]string{"chair"}, routine, []string{"lamp", "chair"}); got != want {
 			t.Errorf("%q: got %q, want %q", output, got, want)
 		}
 	}
@@ -29,8 +37,25 @@ func TestAnEchoIsNeverUnusual(t *testing.T) {
 		return printed{stderr: fmt.Sprintf("sent lamp to %s with key %016x in %.1fms\n", queue, random.Uint64(), random.Float64())}
 	}
 	for range 1000 {
-		if got := echo("full").unusualLine(echo(caseNone), nil); got != "" {
+		if got := echo("full").reportOf(nil, echo(caseNone), nil); got != "" {
 			t.Fatalf("%q counts as a report", got)
 		}
+	}
+}
+
+func TestOnlyNewTextInFilesCounts(t *testing.T) {
+	dir := t.TempDir()
+	write := func(files map[string]string) listing {
+		for name, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return listFiles(filepath.Dir(dir))
+	}
+	before := write(map[string]string{"input": "lamp", "log": "old\n"})
+	after := write(map[string]string{"log": "old\nadded", "refused": "chair", "data": "\x00chair"})
+	if got := after.textSince(before); got != "added\nchair\n" {
+		t.Errorf("got %q", got)
 	}
 }

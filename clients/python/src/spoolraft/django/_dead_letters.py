@@ -10,12 +10,13 @@ from datetime import datetime, timedelta
 from .._client import Client
 from .._errors import Error, Permanent
 from .._log import describe, warn
-from .._messages import Json, parse_optional_time, parse_time
+from .._messages import Json, parse_time
 from .._requests import MAX_PAGE
 from ._record import Record
 
 POLL_EVERY = 5.0
 TIMEOUT = 10.0
+SHORTEST_STRIDE = 100  # fewer letters are quicker to list than to skip
 
 CAUSES = {  # the handler itself logs the remaining cause, "fail"
     "nack": "its last attempt failed",
@@ -33,27 +34,32 @@ class DeadLetterLog:
 
     def __init__(self, client: Client, queues: Sequence[str]) -> None:
         self._client = client
-        self._since: dict[str, datetime | None] = {}  # by queue
+        self._since: dict[str, datetime] = {}  # by queue
         self._cursors: dict[str, str | None] = {}  # by dead-letter queue
         self._failing = False
+        self._following = threading.Lock()
+        with_letters = []
         for name in queues:
             queue = client.get_queue(name)
-            delivered_at = parse_optional_time(queue["stats"].get("lastReceiveAt"))
-            self._since[name] = delivered_at and delivered_at - timedelta(seconds=2 * POLL_EVERY)
+            watched_at = parse_time(queue["stats"].get("lastReceiveAt") or queue["createdAt"])
+            self._since[name] = watched_at - timedelta(seconds=2 * POLL_EVERY)
+            if queue["stats"].get("deadLetteredTotal"):
+                with_letters.append(self._since[name])
             if target := queue["settings"].get("deadLetterQueue"):
                 self._cursors[target] = None
+        self._earliest = min(with_letters) if with_letters else max(self._since.values(), default=datetime.max)
 
     def run(self, stopped: threading.Event) -> None:
         self.report_new()
-        while not stopped.is_set():
-            stopped.wait(POLL_EVERY)
+        while not stopped.wait(POLL_EVERY):
             self.report_new()
 
     def report_new(self) -> None:
         failure = None
         for target in self._cursors:
             try:
-                self._follow(target)
+                with self._following:
+                    self._follow(target)
             except Exception as e:
                 failure = e
                 if isinstance(e, Error) and e.status in (400, 404):  # a new queue with that name has other ids
@@ -62,7 +68,24 @@ class DeadLetterLog:
             warn("new dead letters will be logged once they can be listed: %s", describe(failure))
         self._failing = failure is not None
 
+    def _skip_old(self, target: str) -> str | None:
+        """Returns a cursor near the end of the letters that are too old to report. Ids grow with time."""
+
+        def old_letter(after: str | None) -> str | None:
+            page = self._client.list_messages(target, after=after, limit=1, timeout=TIMEOUT)
+            return page[0]["id"] if page and parse_time(page[0]["createdAt"]) < self._earliest else None
+
+        cursor, stride = old_letter(None), SHORTEST_STRIDE
+        while cursor and stride >= SHORTEST_STRIDE:
+            queue, number = cursor.split("-")
+            if further := old_letter(f"{queue}-{int(number) + stride}"):
+                cursor, stride = further, stride * 2
+            else:
+                stride //= 2
+        return cursor
+
     def _follow(self, target: str) -> None:
+        self._cursors[target] = self._cursors[target] or self._skip_old(target)
         while letters := self._client.list_messages(
             target, after=self._cursors[target], limit=MAX_PAGE, handles=True, timeout=TIMEOUT
         ):
@@ -75,8 +98,7 @@ class DeadLetterLog:
         origin = letter.get("movedFrom", {})
         if origin.get("queue") not in self._since or origin.get("failedBy") not in CAUSES:
             return False
-        since = self._since[origin["queue"]]
-        return since is None or parse_time(letter["createdAt"]) >= since
+        return parse_time(letter["createdAt"]) >= self._since[origin["queue"]]
 
     def _report(self, target: str, letter: Json) -> None:
         origin = letter["movedFrom"]

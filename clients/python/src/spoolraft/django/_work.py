@@ -46,14 +46,18 @@ class Work:
     def run(self, *others: Worker, batch: bool, on_ready: Callable[[], None]) -> None:
         """The other workers run as long as those of the tasks."""
         self._workers += others
-        loops = [DeadLetterLog(self._backend.client, self._queues).run, *(relay.run for relay in self._relays)]
+        dead_letters = DeadLetterLog(self._backend.client, self._queues)
+        loops = [relay.run for relay in self._relays]
         if batch:
             loops.append(self._retire_when_idle)
         stopped = threading.Event()
         threads = [start_thread("tasks", functools.partial(loop, stopped)) for loop in loops]
+        start_thread("tasks", functools.partial(dead_letters.run, stopped))  # a stop does not wait for this one
         try:
             on_ready()
             run_workers(*self._workers)
+            if batch or self._tasks_left <= 0:  # the next worker may start much later
+                threads.append(start_thread("tasks", dead_letters.report_new))
         finally:
             stopped.set()
             end = time.monotonic() + FINISH_WITHIN

@@ -28,6 +28,7 @@ from django.test import TestCase, TransactionTestCase, override_settings
 
 import spoolraft
 from spoolraft._transport import Request, Response, Transport
+from spoolraft.django._dead_letters import DeadLetterLog
 from spoolraft.testing import Attempt, Spool
 
 from . import tasks
@@ -453,6 +454,29 @@ class WorkTest(SpoolTest):
         assert letter.text.startswith('{"task":"shop.tasks.fragile"')
         line = tasks.fragile.func.__code__.co_firstlineno + 3
         self.assertRegex(letter.moved_from["reason"], rf"^OSError: ü+ \(at shop/tasks.py:{line}\)$")
+
+    def test_a_new_worker_skips_old_dead_letters(self) -> None:
+        client = self.spool.client
+        backend.create_queues()
+        client.update_queue("default", maxRetries=0)
+        client.send_batch("tasks-dead", [spoolraft.Message("old")] * 5000)
+        failed = echo.enqueue()
+        client.nack(client.receive("default"))
+        until(lambda: client.get_queue("default")["stats"].get("deadLetteredTotal"))
+        listed, list_messages = [], client.list_messages
+
+        def count(*args: Any, **kwargs: Any) -> list[Any]:
+            listed.extend(page := list_messages(*args, **kwargs))
+            return page
+
+        with (
+            self.logged() as lines,
+            mock.patch("spoolraft.django._dead_letters.POLL_EVERY", 0),
+            mock.patch.object(client, "list_messages", count),
+        ):
+            DeadLetterLog(client, ["default", "mail"]).report_new()
+        assert [failed.id in line for line in lines] == [True]
+        assert len(listed) < 1200  # the last batch may have the same millisecond as the delivery
 
     def test_a_task_runs_under_its_former_name(self) -> None:
         backend.create_queues()

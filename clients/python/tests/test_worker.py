@@ -353,7 +353,7 @@ def test_a_worker_that_cannot_continue_ends_those_that_run_with_it(spool: Spool)
 
 
 def test_quick_handlers_of_one_receive_share_a_settlement(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
-    for limit in "spoolraft._jobs.LINGER", "spoolraft._settler.MAX_LINGER":
+    for limit in "spoolraft._jobs.QUICK", "spoolraft._jobs.LINGER", "spoolraft._settler.MAX_LINGER":
         monkeypatch.setattr(limit, 60)  # every handler counts as quick, however busy the machine is
     requests: list[str] = []
     spool.client.send_batch("q", [spoolraft.Message("order")] * 9)

@@ -28,6 +28,7 @@ from ._transport import TICK
 CANCEL_GRACE = 2.0  # how long a cancelled handler gets to return before it is abandoned
 BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
 MAX_HELD = 250  # failed messages that wait out their backoff without occupying a slot
+QUICK = 0.005  # after a slower handler, an idle slot would cost more than the request that waiting saves
 LINGER = 0.001  # how long a settlement waits for the next handler of its batch to return
 LONGEST_BACKOFF = 300
 LONGEST_DELAY = 7 * 24 * 3600  # that the server accepts
@@ -83,7 +84,7 @@ class Jobs:
                     handling = self._runner.start(handle, self._waker(delivery), on_loop=self._is_async)
                 except Exception as e:  # the system has no threads or memory left, which is not the message's fault
                     self._fail(e)
-            self._woken.put((delivery, self._process(delivery, handling)))
+            self._woken.put((delivery, self._process(delivery, handling, time.monotonic())))
 
     def run(self, receive: Callable[[], None]) -> None:
         """Runs `receive` in a thread. Returns when that has cleared `receiving` and every message is settled."""
@@ -131,10 +132,13 @@ class Jobs:
     def _waker(self, delivery: Delivery) -> Callable[[], None]:
         return functools.partial(self._woken.put, (delivery, None))
 
-    def _process(self, delivery: Delivery, handling: Call | None) -> Steps:
+    def _process(self, delivery: Delivery, handling: Call | None, started_at: float) -> Steps:
         if handling:
             error, reason = yield from self._await_handler(delivery, handling)
-            self._newest.discard(delivery)
+            if time.monotonic() < started_at + QUICK:
+                self._newest.discard(delivery)
+            else:
+                self._newest = set()
             yield from self._conclude(delivery, error, reason)
             if error is not None:  # afterwards, so that a log that blocks cannot hold the message
                 yield from self._warn(delivery, f"processing failed: {reason}", error)

@@ -120,5 +120,8 @@ var MachineBugs = []Bug{
 	{Name: "move-forgets-the-publication", Test: topics, Says: "Publication is nil", Edits: []Edit{{"fsm/job_move.go", "to.addCopy(to.nextMessage, c)", unless}}},
 	{Name: "shared-payload-outlives-its-copies", Test: topics, Says: "belongs to no message", Edits: []Edit{{"fsm/topic_publication.go", "q.shared.use(c.id, -1)", unless}}},
 	{Name: "dead-lettered-copy-not-counted", Test: topics, Says: "DeadLettered is", Edits: []Edit{{"fsm/topic_publish.go", "s.DeadLettered++", unless}}},
+	{Name: "raise-revives-expired-messages", Test: "TestMachineIsLikeTheModel", Says: "never sweeps", Edits: []Edit{{"fsm/message_retention_raise.go", "startMs < q.raise.firstSavedMs()", disabled}}},
+	{Name: "continued-restart-dropped", Test: likeModel, Says: "never sweeps", Edits: []Edit{{"fsm/message_retention_restart.go", "next, x, stored := q.continueRestart()", "OLD; if BUG && m.catchUpWork == 1 { q.restart = Restart{} }"}}},
+	{Name: "permit-for-an-absent-document-never-stale", Test: "TestMachineIsLikeTheModel", Says: "not 59", Edits: []Edit{{"fsm/document_permit.go", "d.version != listed.Version", "OLD && !(BUG && listed.Version == 0)"}}},
 	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/topic_publish.go", "s.Skipped++", unless}}},
 }

@@ -189,7 +189,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	filesBefore := listFiles(".")
+	written := watchFiles(".")
 	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: pipe, stderr: stderr}.start()
 	if err != nil {
 		closePipe()
@@ -210,7 +210,10 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	}
 	v, err := r.compare(ctx)
 	result := r.judge(v, exit, "", r.AttemptTimeout)
-	result.printed = printed{stdout.String(), stderr.String(), listFiles(".").textSince(filesBefore)}
+	result.printed = printed{stdout.String(), stderr.String(), written()}
+	if r.Output != nil {
+		result.printed.dropRedirected()
+	}
 	if exit != nil {
 		result.Stderr = p.complaint()
 	}

@@ -58,7 +58,7 @@ const (
 	mistakeCancelled = "A cancelled attempt is assumed not to have happened, so its retry gets a new key."
 	mistakeNotStored = "An error is taken to mean that nothing was stored, so the retry gets a new key."
 	mistakeSurrender = "The producer goes on silently after its last attempt, or ignores the failed items of a batch. Exit with an error if a line may not be stored."
-	mistakeRefusal   = "A refused send or batch item is skipped silently. Exit with an error if a line is not stored."
+	mistakeRefusal   = "A refused send or batch item is skipped silently. Exit with an error if a line is not stored. If the producer keeps such lines elsewhere, make the command print them."
 	mistakeMixed     = "If the single faults pass, the producer gives up too soon when several follow each other."
 	mistakeNoFault   = "No fault struck, so nothing was tested. Send to SPOOLER_QUEUE, or with --topic to SPOOLER_TOPIC, at the addresses in SPOOLER_API; --case none shows the producer's output."
 
@@ -184,7 +184,7 @@ func (c producerCase) judge(v Verdict, exit error, logged string, attemptTimeout
 	case len(v.Repeated) > 0:
 		r.Outcome, r.Mistake = outcomeRepeated, cmp.Or(c.repeats, mistakeNoKey)
 	case lossIsLogged:
-		r.Outcome, r.Passed, r.Reason = outcomePassed, true, fmt.Sprintf("The producer exited with 0, and only its output shows the failure: %q. An exit with an error is safer.", logged)
+		r.Outcome, r.Passed, r.Reason = outcomePassed, true, fmt.Sprintf("The producer exited with 0, and only its output or a file shows the failure: %q. An exit with an error is safer.", logged)
 	case c.kind == slow && waited > attemptTimeout:
 		r.Outcome, r.Mistake = outcomeNoTimeout, mistakeNoTimeout
 	case missed && c.onlyFor != "":

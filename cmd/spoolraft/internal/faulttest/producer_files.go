@@ -1,7 +1,6 @@
 package faulttest
 
 import (
-	"bytes"
 	"io"
 	"maps"
 	"os"
@@ -15,14 +14,14 @@ const (
 	maxListed = 10_000
 	// maxAddedBytes is how much of each file's new text is read.
 	maxAddedBytes = 1 << 20
+	// tailBytes is how much of a file's end must stay in place for new text to count as appended.
+	tailBytes = 1 << 10
 )
 
-// listing has the regular files below a directory, where a producer may keep a log or its refused lines.
-type listing map[string]os.FileInfo
-
-// listFiles leaves out what it cannot read, and follows no links.
-func listFiles(root string) listing {
-	files := listing{}
+// listFiles returns the regular files below a directory, where a producer may keep a log or its refused lines.
+// It leaves out what it cannot read, and follows no links.
+func listFiles(root string) map[string]os.FileInfo {
+	files := map[string]os.FileInfo{}
 	for dirs, listed := []string{root}, 0; len(dirs) > 0 && listed < maxListed; dirs = dirs[1:] {
 		entries, _ := os.ReadDir(dirs[0])
 		listed += len(entries)
@@ -38,30 +37,42 @@ func listFiles(root string) listing {
 	return files
 }
 
-// textSince returns the text that was written after an earlier listing. A file that grew counts as appended to.
-func (l listing) textSince(earlier listing) string {
-	var text strings.Builder
-	for _, path := range slices.Sorted(maps.Keys(l)) {
-		switch now, old := l[path], earlier[path]; {
-		case old != nil && now.Size() > old.Size():
-			text.WriteString(textFrom(path, old.Size()))
-		case old == nil || !now.ModTime().Equal(old.ModTime()):
-			text.WriteString(textFrom(path, 0))
-		}
+// watchFiles returns a function that returns the text which has since been written below a directory.
+func watchFiles(root string) (written func() string) {
+	before, tails := listFiles(root), map[string]string{}
+	for path, info := range before {
+		tails[path] = tailAt(path, info.Size())
 	}
-	return text.String()
+	return func() string {
+		var all strings.Builder
+		after := listFiles(root)
+		for _, path := range slices.Sorted(maps.Keys(after)) {
+			var text string
+			switch now, old := after[path], before[path]; {
+			case old != nil && now.Size() > old.Size() && tailAt(path, old.Size()) == tails[path]:
+				text = readAt(path, old.Size(), maxAddedBytes)
+			case old == nil || now.Size() != old.Size() || !now.ModTime().Equal(old.ModTime()):
+				text = readAt(path, 0, maxAddedBytes)
+			}
+			if isBinary := strings.ContainsRune(text, 0); text != "" && !isBinary {
+				all.WriteString(text + "\n")
+			}
+		}
+		return all.String()
+	}
 }
 
-// textFrom returns "" for a file that is unreadable or binary, such as a node's data.
-func textFrom(path string, offset int64) string {
+func tailAt(path string, end int64) string {
+	return readAt(path, max(end-tailBytes, 0), min(end, tailBytes))
+}
+
+// readAt returns as much of a part of a file as it can read.
+func readAt(path string, offset, size int64) string {
 	file, err := os.Open(path)
 	if err != nil {
 		return ""
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.NewSectionReader(file, offset, maxAddedBytes))
-	if err != nil || bytes.IndexByte(text, 0) >= 0 {
-		return ""
-	}
-	return string(text) + "\n"
+	text, _ := io.ReadAll(io.NewSectionReader(file, offset, size))
+	return string(text)
 }

@@ -73,26 +73,38 @@ func (p printed) plus(q printed) printed {
 	return printed{p.stdout + "\n" + q.stdout, p.stderr + "\n" + q.stderr, p.files + "\n" + q.files}
 }
 
+func (p printed) all() string { return p.stdout + "\n" + p.stderr + "\n" + p.files }
+
+// dropRedirected removes the lines from the files that the user may have redirected there.
+func (p *printed) dropRedirected() {
+	forwarded := map[string]bool{}
+	for line := range strings.SplitSeq(p.stdout+"\n"+p.stderr, "\n") {
+		forwarded[line] = true
+	}
+	p.files = strings.Join(slices.DeleteFunc(strings.Split(p.files, "\n"), func(line string) bool { return forwarded[line] }), "\n")
+}
+
 // reportOf returns a line that tells this run, which lost a part of the input, from the routine ones, or "".
 func (p printed) reportOf(lost []string, routine printed, input []string) string {
 	line := cmp.Or(
 		lastUnusualLine(p.stderr, routine.stderr, input),
 		lastUnusualLine(p.stdout, routine.stdout, input),
-		changedTotal(p.stdout+"\n"+p.stderr, routine.stdout+"\n"+routine.stderr, len(input), len(lost)),
+		changedTotal(p.all(), routine.all(), len(input), len(lost)),
 		lastUnusualLine(p.filedLines(lost), routine.filedLines(lost), input),
 	)
 	return fmt.Sprintf("%.*s", maxErrorRunes, line)
 }
 
-// filedLines returns the lines in files that name one of the lost lines. Other programs write files too, and
-// the test's own output may be redirected to one.
+var failureWord = regexp.MustCompile(`(?i)\b(error|fail|refus|reject)`)
+
+// filedLines returns only the lines in files that name a lost line or a failure, because other programs write files too.
 func (p printed) filedLines(lost []string) string {
 	var filed strings.Builder
 	set := newLineSet(lost)
 	for line := range strings.Lines(p.files) {
 		line = strings.TrimSpace(line)
 		namesALoss := len(set.inPayload(line)) > 0 || len(set.inText(line)) > 0
-		if namesALoss && !strings.Contains(p.stdout, line) && !strings.Contains(p.stderr, line) {
+		if namesALoss || failureWord.MatchString(line) {
 			fmt.Fprintln(&filed, line)
 		}
 	}

@@ -15,8 +15,10 @@ func TestOnlyUnusualOutputReportsALoss(t *testing.T) {
 		{stdout: "done: 2/2, errors=0 in 1.1s"}:     "",
 		{stdout: "done: 1/2, errors=0 in 9.1s"}:     "done: 1/2, errors=0 in 9.1s",
 		{stdout: "done: 2/2, errors=1 in 9.1s"}:     "done: 2/2, errors=1 in 9.1s",
+		{stdout: "sent chair", files: "chair"}:      "chair",
+		{files: "ERROR in line 2"}:                  "ERROR in line 2",
 		{files: `{"line": "chair"}`}:                `{"line": "chair"}`,
-		{files: "lamp\nanother program failed"}:     "",
+		{files: "lamp\nanother program runs"}:       "",
 		{stdout: "sent chair", files: "sent chair"}: "",
 		{stdout: "10:00:02 sent chair as None\n"}:   "",
 		{stdout: "retrying chair after 507\n"}:      "",
@@ -24,6 +26,7 @@ func TestOnlyUnusualOutputReportsALoss(t *testing.T) {
 		{stdout: "2 not sent"}:                      "2 not sent",
 		{stdout: "sent chair\n", stderr: "chair\n"}: "chair",
 	} {
+		output.dropRedirected()
 		if got := output.reportOf([]string{"chair"}, routine, []string{"lamp", "chair"}); got != want {
 			t.Errorf("%q: got %q, want %q", output, got, want)
 		}
@@ -45,17 +48,17 @@ func TestAnEchoIsNeverUnusual(t *testing.T) {
 
 func TestOnlyNewTextInFilesCounts(t *testing.T) {
 	dir := t.TempDir()
-	write := func(files map[string]string) listing {
+	write := func(files map[string]string) {
 		for name, text := range files {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
-		return listFiles(filepath.Dir(dir))
 	}
-	before := write(map[string]string{"input": "lamp", "log": "old\n"})
-	after := write(map[string]string{"log": "old\nadded", "refused": "chair", "data": "\x00chair"})
-	if got := after.textSince(before); got != "added\nchair\n" {
+	write(map[string]string{"results": "ok", "input": "lamp", "log": "old\n"})
+	written := watchFiles(filepath.Dir(dir))
+	write(map[string]string{"results": "failed", "log": "old\nadded", "refused": "chair", "data": "\x00chair"})
+	if got := written(); got != "added\nchair\nfailed\n" {
 		t.Errorf("got %q", got)
 	}
 }

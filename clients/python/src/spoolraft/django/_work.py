@@ -57,7 +57,7 @@ class Work:
             on_ready()
             run_workers(*self._workers)
             if batch or self._tasks_left <= 0:  # the next worker may start much later
-                threads.append(start_thread("tasks", dead_letters.report_new))
+                dead_letters.report_new()
         finally:
             stopped.set()
             end = time.monotonic() + FINISH_WITHIN

@@ -34,10 +34,11 @@ groups:
       - alert: SpoolraftRequestsRejected
         # Each node counts separately, because they all reject some requests in turn during a rolling restart.
         # After the 503s come sends, receives and deliveries to a missing channel. A signed webhook for one counts as quarantined.
+        # The last part finds a slow or periodic producer, by errors that no retry cures in two separate ranges.
         expr: |
           sum by (job, instance) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
           or sum by (job, instance) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
-          or sum by (job, instance, operation, outcome) (
+          or sum by (job, operation, outcome) (
             rate(spoolraft_http_requests_total{
               operation=~"(sqs_|sns_|ack_and_)?(send|publish).*",
               outcome!~"ok|duplicate|client_gone|dedup_in_flight|dedup_claimed|stale_token|unavailable|operation_unconfirmed"}[3m]) > 0
@@ -47,10 +48,16 @@ groups:
             or rate(spoolraft_http_requests_total{operation=~"(sqs_)?receive.*", outcome=~"unauthenticated|forbidden|account_blocked"}[3m]) > 0
             or rate(spoolraft_http_requests_total{operation="deliver", outcome=~"channel_not_found|channel_quarantined"}[3m]) > 0
           )
+          or (
+            sum by (job, operation, outcome) (rate(spoolraft_http_requests_total{
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|forbidden|account_.*|channel_quarantined"}[30m])) > 0
+            and sum by (job, operation, outcome) (increase(spoolraft_http_requests_total{
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|forbidden|account_.*|channel_quarantined"}[2h] offset 30m)) >= 3
+          )
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }} keeps rejecting {{ with $labels.operation }}{{ . }} {{ end }}requests with {{ or $labels.outcome `503` }}, now {{ $value | humanize }} a second"
+          summary: "{{ with $labels.instance }}{{ . }} of {{ end }}{{ $labels.job }} keeps rejecting {{ with $labels.operation }}{{ . }} {{ end }}requests with {{ or $labels.outcome `503` }}, now {{ $value | printf `%.3f` }} a second"
           description: "Each response names its cause, such as overload or a missing queue or channel. The rejected requests changed nothing. `--access-log` names their API keys and destinations."
 
       - alert: SpoolraftNoRedundancy
@@ -380,20 +387,26 @@ groups:
 
       - alert: SpoolraftChannelRejecting
         # The long range covers quiet channels, and requests without any credentials, which may be a scanner's.
+        # Those must come at different times, unlike the few with which an operator tries the address.
         # The parts with a kind cover a channel that accepts other deliveries. The range of 4 minutes ignores a failover,
         # and a single large body counts because no retry can deliver it.
         expr: |
           (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="rejected"}[15m])) >= 3
             unless sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="accepted"}[15m])) > 0)
           or (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result!="accepted"}[12h])) >= 3
+            and (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="rejected"}[12h])) > 0
+              or count_over_time((sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="anonymous"}[30m])) > 0)[12h:15m]) > 3)
             unless sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="accepted"}[12h])) > 0)
           or on (job, channel) (
             sum by (job, channel, kind) (rate(spoolraft_channel_outcomes_total{kind!~"processed|duplicate|final_status|no_credentials|in_flight|rate_limited|overloaded"}[4m]))
               > on (job, channel) group_left 0.05 * sum by (job, channel) (rate(spoolraft_channel_deliveries_total{result!="anonymous"}[4m]))
               unless on (job, channel) spoolraft_channel_kafka_waiting_partitions > 0
+            or sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind="invalid_signature"}[1h])) >= 3
+              > on (job, channel) group_left 0.05 * sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result!="anonymous"}[1h]))
+              and sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind="invalid_signature"}[15m])) > 0
             or sum by (job, channel, kind) (
               spoolraft_channel_outcomes_total{kind="payload_too_large"}
-              unless spoolraft_channel_outcomes_total == spoolraft_channel_outcomes_total offset 15m
+              unless spoolraft_channel_outcomes_total == last_over_time(spoolraft_channel_outcomes_total{kind="payload_too_large"}[1h] offset 15m)
             )
           )
         for: 5m
@@ -408,7 +421,7 @@ groups:
           max by (job, spool, schedule) (spoolraft_schedule_blocked) == 1
           or sum by (job, spool, schedule, outcome) (
             spoolraft_schedule_ticks_total{outcome="dropped"} > 0
-            unless (spoolraft_schedule_ticks_total == spoolraft_schedule_ticks_total offset 15m
+            unless (spoolraft_schedule_ticks_total == last_over_time(spoolraft_schedule_ticks_total{outcome="dropped"}[1h] offset 15m)
               unless on (job, instance) time() - process_start_time_seconds < 900)
           )
         for: 5m

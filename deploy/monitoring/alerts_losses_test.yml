@@ -77,3 +77,18 @@ tests:
         exp_samples:
           - {labels: '{channel="shared"}', value: 1}
       - {expr: ALERTS, eval_time: 40m}
+
+  - name: slow losses alert, but one mistake and an operator's trial do not
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="send", outcome="queue_not_found"}', values: 0x9 50x19 100x19 150x19}
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="publish", outcome="topic_not_found"}', values: 0x9 50x59}
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="tried", result="anonymous"}', values: 0x5 3x63}
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="half", result="accepted"}', values: 0+0.1x69}
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="half", kind="invalid_signature"}', values: 0x9 1x9 2x9 3x9 4x9 5x9 6x9}
+    promql_expr_test:
+      - expr: group by (operation, channel) (last_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{operation="send"}', value: 1}
+          - {labels: '{channel="half"}', value: 1}

@@ -64,6 +64,8 @@ race) ## The quick tests of concurrent code, with the race detector
   ;;
 compose) ## The image and the Compose file, through kills, pauses and partitions
   go_test . -count=1 -tags docker ./test/compose "$@" ;;
+soak-short) ## One quick cycle of the soak: an operator's year under a light load, with no limit on lateness
+  go_test . -count=1 -tags docker ./test/soak -cycles 1 -cycle 20s -rate 40 -backlog-mib 4 -max-wait 0 "$@" ;;
 clients) ## The OpenAPI document, against a node and generated clients
   need python3 node npm java javac mvn -- test/clients/run.sh ;;
 deploy) ## The Helm chart and the systemd units
@@ -94,8 +96,8 @@ platforms) ## Builds for macOS and Windows
   GOOS=windows go build -o /dev/null ./cmd/spoolraft
   GOOS=windows go vet ./durable ./cmd/spoolraft/internal/...
   ;;
-simulate) ## New simulator seeds for SOAK (5m)
-  go run ./cluster/internal/sim/simulate -source fsm -time "${SOAK:-5m}" "$@" ;;
+reach) ## Enough simulator seeds to reach every operation, option and result
+  SOAK=2h tools/suites.sh simulate -runs 300 "$@" ;;
 planted-fsm) ## Planted bugs that the state machine's tests must find
   go run ./fsm/internal/planted "$@" ;;
 planted) ## Planted bugs that the fault harness or the simulator must find
@@ -166,10 +168,12 @@ kubernetes) ## The chart and its page, on a real API server
   long_test test/deploy -tags apiserver -run TestAPIServer . "$@" ;;
 restore) ## A backup and a restore of 1 GiB, in containers with 128 MiB of memory
   long_test . -tags docker ./test/compose -run '^TestRestoreInImage$' -backup-mib 1024 "$@" ;;
-soak) ## An hour of mixed load on containers with 512 MiB of memory, with a plot in out/soak
+soak) ## An hour of mixed load and an operator's steps, on containers with 512 MiB of memory, with a plot in out/soak
   long_test . -tags docker ./test/soak -timeout 0 "$@" ;;
 
 ## Suites that run only on request
+simulate) ## New simulator seeds for SOAK (5m)
+  go run ./cluster/internal/sim/simulate -source fsm -time "${SOAK:-5m}" "$@" ;;
 elections) ## A saturated cluster must keep its leader for 30 minutes
   harness elections "$@" ;;
 faults-backlog) ## Replaced nodes and damaged payloads under a large backlog on full disks; needs 4 GiB

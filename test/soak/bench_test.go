@@ -6,10 +6,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -18,22 +14,19 @@ var benchFlags = map[string][]string{"keyed": nil, "groups": {"--groups", "1000"
 
 // benchResult is the part of the output of "spoolraft bench" that the test uses.
 type benchResult struct {
-	StartedAt           time.Time
-	Operations, Missed  int64
-	OperationsPerSecond float64
-	Failures            map[string]int64
-	Latencies           []struct {
+	StartedAt          time.Time
+	Operations, Missed int64
+	Failures           map[string]int64
+	Latencies          []struct {
 		Name                string
 		P50Ms, P99Ms, MaxMs float64
 	}
-	Timeline []struct{ Second, MessagesPerSecond, P99Ms, OnceBegunP99Ms float64 }
+	Timeline []struct{ Second, MessagesPerSecond, P99Ms, OnceBegunP99Ms, Failures float64 }
 }
 
-// bench runs "spoolraft bench cycle" on the nodes that never restart, because it does not fail over.
+// bench runs "spoolraft bench cycle", which does not retry.
 func (c *cluster) bench(args ...string) (result benchResult, err error) {
-	args = append([]string{"bench", "cycle", "--json", "--nodes", strings.Join(urls(c.steady()), ",")}, args...)
-	cmd := exec.CommandContext(c.t.Context(), c.binary, args...)
-	cmd.Env = append(os.Environ(), "SPOOLER_KEY="+apiKey, "SSL_CERT_FILE="+filepath.Join(c.secrets, "ca.crt"))
+	cmd := c.command(c.current.binary, append([]string{"bench", "cycle", "--json", "--nodes", c.url(apiPort)}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -43,9 +36,15 @@ func (c *cluster) bench(args ...string) (result benchResult, err error) {
 	return result, nil
 }
 
-// capacity returns how many messages per second a closed loop sends, receives and acknowledges.
-func (c *cluster) capacity() float64 {
-	result, err := c.bench("--duration", max(5*time.Second, *cycleTime/20).String())
-	must(c.t, err)
-	return result.OperationsPerSecond
+// failures returns one failure for each interval that had any.
+func (r benchResult) failures() (all []failure) {
+	from := r.StartedAt
+	for _, p := range r.Timeline {
+		to := r.StartedAt.Add(time.Duration(p.Second * float64(time.Second)))
+		if p.Failures > 0 {
+			all = append(all, failure{period{from, to}, fmt.Errorf("%v of %v", p.Failures, r.Failures)})
+		}
+		from = to
+	}
+	return all
 }

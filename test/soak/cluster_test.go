@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
@@ -20,58 +19,71 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-const (
-	memoryMiB = 512
-	apiKey    = "soak-test-key-0123456789"
-)
+const memoryMiB = 512
 
 type node struct {
 	name, container  string
-	api, sqs         string // listen addresses, like the next two
-	peer, gossip     string
+	host             string // a loopback address of its own, on which it uses the default ports
 	dataDir, logFile string
+	exists           bool // whether it has a container
 }
 
-// cluster is three containers on the host's network.
+// version is a build of the server.
+type version struct{ binary, image string }
+
+// cluster is three containers on the host's network, and the software around them.
 type cluster struct {
-	t       *testing.T
-	binary  string
-	out     string // the directory for results
-	secrets string // the directory of certificates and keys
-	roots   *x509.CertPool
-	nodes   []*node
+	t                 *testing.T
+	released, current version
+	out               string // the directory for results
+	home              string // the operator's directory, with the certificates and the files of "cluster prepare"
+	balancer          string // the host that all clients use
+	roots             *x509.CertPool
+	nodes             []*node
+	environment       []string // for each node's next start
+	key               string   // a stored API key with all scopes
+	prometheus        string
+	provider          provider
+	kafka             topic
 }
 
-// steady returns the nodes that never restart.
+// steady returns the nodes that restart only in the first cycle.
 func (c *cluster) steady() []*node { return c.nodes[:2] }
 
+// troubled returns the node that is restarted, replaced and frozen in each cycle.
+func (c *cluster) troubled() *node { return c.nodes[2] }
+
+// startCluster sets up the last release, as an operator did a year ago.
 func startCluster(t *testing.T, out string) *cluster {
-	testtool.Need(t, testtool.Docker)
-	c := &cluster{t: t, binary: *prebuilt, out: out, secrets: t.TempDir(), roots: x509.NewCertPool()}
-	if c.binary == "" {
-		c.binary = parts.Build(t)
-	}
-	c.createSecrets()
-	image := c.buildImage()
-	var join []string
-	for i := range 3 {
-		address := func(offset int) string { return fmt.Sprint("127.0.0.1:", *firstPort+4*i+offset) }
-		name := fmt.Sprint("n", i+1)
+	network := parts.LoopbackNetwork()
+	c := &cluster{t: t, out: out, home: t.TempDir(), balancer: network + "10", roots: x509.NewCertPool()}
+	c.build()
+	prepare := []string{"cluster", "prepare", "prod", "--bootstrap", "manual", "--separate-keys"}
+	for _, number := range []string{"1", "2", "3"} {
+		name := "n" + number
 		// The data is not in a temporary directory, which may be in memory and would count toward the limit.
 		// The underscore hides it from Go's tools.
-		c.nodes = append(c.nodes, &node{name: name, container: image + "-" + name, api: address(0), sqs: address(1), peer: address(2),
-			gossip: address(3), dataDir: filepath.Join(out, "_"+name), logFile: filepath.Join(out, name+".log")})
-		join = append(join, address(3))
+		n := &node{name: name, container: c.current.image + "-" + name, host: network + number,
+			dataDir: filepath.Join(out, "_"+name), logFile: filepath.Join(out, name+".log")}
+		c.nodes, prepare = append(c.nodes, n), append(prepare, name+"="+n.host)
 	}
+	c.createAuthorities()
+	c.run(c.command(c.released.binary, prepare...))
+	c.issueAPICertificate()
+	c.key, c.provider.secret = strings.TrimSpace(c.read("prod/admin.key")), c.addSecret()
 	for _, n := range c.nodes {
-		c.start(n, image, strings.Join(join, ","))
+		t.Cleanup(func() {
+			c.remove(n)
+			must(t, os.RemoveAll(n.dataDir))
+		})
+		c.start(n, c.released)
 	}
+	c.docker("exec", c.nodes[0].container, "/spoolraft", "cluster", "bootstrap", "--data", "/data")
 	for _, n := range c.nodes {
 		c.awaitReady(n)
 		s, err := c.sample(n)
@@ -80,54 +92,75 @@ func startCluster(t *testing.T, out string) *cluster {
 			t.Fatalf("%s has a budget of %.0f MiB, so its container has no memory limit. Use a Docker engine that enforces limits.", n.name, s[budget])
 		}
 	}
+	c.startBalancer()
+	c.awaitHealthy()
+	c.key = c.cli("key", "create", "load", "--scopes", "send,receive,read,admin")
 	return c
 }
 
-func (c *cluster) createSecrets() {
-	c.run(exec.Command(c.binary, "cert", "dev", c.secrets))
-	ca, err := os.ReadFile(filepath.Join(c.secrets, "ca.crt"))
+func (c *cluster) build() {
+	testtool.Need(c.t, testtool.Docker)
+	parts.NeedRelease(c.t)
+	released, err := parts.BuildRelease(c.t.TempDir())
 	must(c.t, err)
-	c.roots.AppendCertsFromPEM(ca)
-	master := base64.StdEncoding.EncodeToString([]byte((rand.Text() + rand.Text())[:32]))
-	must(c.t, os.WriteFile(filepath.Join(c.secrets, "sqs.keys"), []byte(master), 0o600))
-	must(c.t, os.WriteFile(filepath.Join(c.secrets, "keys"), []byte(apiKey+" name=soak\n"), 0o600))
+	current := *prebuilt
+	if current == "" {
+		current = parts.Build(c.t)
+	}
+	c.released, c.current = c.buildImage(released), c.buildImage(current)
 }
 
-func (c *cluster) buildImage() string {
+func (c *cluster) buildImage(binary string) version {
 	dir, image := c.t.TempDir(), "spoolraft-soak-"+strings.ToLower(rand.Text()[:8])
 	must(c.t, os.Mkdir(filepath.Join(dir, "data"), 0o755))
-	c.run(exec.Command("cp", c.binary, filepath.Join(dir, "spoolraft")))
+	c.run(exec.Command("cp", binary, filepath.Join(dir, "spoolraft")))
 	c.docker("build", "--file", "../../tools/prebuilt.Dockerfile", "--tag", image, dir)
 	c.t.Cleanup(func() { c.docker("rmi", "--force", image) })
-	return image
+	return version{binary, image}
 }
 
 // libraries returns the options that mount the binary's shared libraries, because the image has none.
-func (c *cluster) libraries() (options []string) {
-	listing, _ := exec.Command("ldd", c.binary).Output() // It fails for a static binary, which needs none.
+func (v version) libraries() (options []string) {
+	listing, _ := exec.Command("ldd", v.binary).Output() // It fails for a static binary, which needs none.
 	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(string(listing), -1) {
 		options = append(options, "--volume", path+":"+path+":ro")
 	}
 	return options
 }
 
-func (c *cluster) start(n *node, image, join string) {
-	must(c.t, os.Mkdir(n.dataDir, 0o700))
+func (c *cluster) start(n *node, v version) {
+	must(c.t, os.MkdirAll(n.dataDir, 0o700))
 	limit := fmt.Sprint(memoryMiB, "m")
-	// The image's health check would probe the default port, which on the host's network is not this node's.
+	// The image's health check would probe the default address, which on the host's network is not this node's.
 	c.docker(slices.Concat([]string{"run", "--detach", "--name", n.container, "--network", "host", "--no-healthcheck",
 		"--memory", limit, "--memory-swap", limit, "--user", fmt.Sprint(os.Getuid(), ":", os.Getgid()),
-		"--volume", n.dataDir + ":/data", "--volume", c.secrets + ":/secrets:ro"}, c.libraries(),
-		[]string{image, "serve", "--node-id", n.name, "--join", join, "--expect", "3", "--pprof",
-			"--https", n.api, "--sqs", n.sqs, "--peer", n.peer, "--advertise", n.peer, "--gossip", n.gossip,
-			"--tls", "/secrets/" + n.name, "--peer-tls", "/secrets/" + n.name, "--gossip-keys", "/secrets/gossip.keys",
-			"--keys", "/secrets/keys", "--sqs-keys", "/secrets/sqs.keys"})...)
-	c.t.Cleanup(func() {
-		log := c.docker("logs", n.container)
-		c.docker("rm", "--force", n.container)
-		must(c.t, os.WriteFile(n.logFile, []byte(log), 0o644))
-		must(c.t, os.RemoveAll(n.dataDir))
-	})
+		"--env-file", c.write("environment", strings.Join(c.environment, "\n")), "--workdir", "/etc/spoolraft",
+		"--volume", n.dataDir + ":/data", "--volume", c.path("prod/nodes/"+n.name) + ":/etc/spoolraft:ro"}, v.libraries(),
+		[]string{v.image, "serve", "--config", "config.yaml", "--pprof"})...)
+	n.exists = true
+}
+
+// stop shuts a node down gracefully.
+func (c *cluster) stop(n *node) {
+	c.docker("stop", "-t", "90", n.container)
+	c.checkAlive()
+	c.remove(n)
+}
+
+// remove deletes a node's container, and keeps its log.
+func (c *cluster) remove(n *node) {
+	if !n.exists {
+		return
+	}
+	log, err := os.OpenFile(n.logFile, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	must(c.t, err)
+	defer log.Close()
+	logs := testtool.Command(c.t, testtool.Docker, "logs", n.container)
+	logs.Stdout, logs.Stderr = log, log
+	err = logs.Run()
+	c.docker("rm", "--force", n.container)
+	n.exists = false
+	must(c.t, err)
 }
 
 // checkAlive stops the test if a node has failed.
@@ -143,24 +176,7 @@ func (c *cluster) checkAlive() {
 	}
 }
 
-// moveLead makes sure that the node that restarts is a follower.
-func (c *cluster) moveLead(api *client.Client) {
-	status, err := api.Cluster(c.t.Context())
-	must(c.t, err)
-	if status.Leader == c.nodes[2].name {
-		_, err = api.TransferLead(c.t.Context(), c.nodes[0].name)
-		must(c.t, err)
-	}
-}
-
-func (c *cluster) restartFollower(api *client.Client, downtime time.Duration) {
-	n := c.nodes[2]
-	c.moveLead(api)
-	c.docker("stop", "--time", "90", n.container)
-	c.checkAlive() // A start erases the evidence.
-	sleep.For(c.t.Context(), downtime)
-	c.docker("start", n.container)
-}
+func (c *cluster) awaitHealthy() { c.cli("cluster", "status", "--wait", "3m") }
 
 func (c *cluster) awaitReady(n *node) {
 	await.UntilState(c.t, n.name+" is ready", func() (bool, error) {
@@ -177,25 +193,18 @@ func (c *cluster) transport() *http.Transport {
 	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: c.roots}, MaxIdleConnsPerHost: 256}
 }
 
-func (c *cluster) client(transport *http.Transport, nodes []*node) (*client.Client, error) {
-	return client.New(client.Config{Nodes: urls(nodes), Key: apiKey, Transport: transport, RetryFor: 30 * time.Second})
-}
-
-func urls(nodes []*node) (list []string) {
-	for _, n := range nodes {
-		list = append(list, "https://"+n.api)
-	}
-	return list
+func (c *cluster) client(transport *http.Transport) (*client.Client, error) {
+	return client.New(client.Config{Nodes: []string{c.url(apiPort)}, Key: c.key, Transport: transport, RetryFor: 30 * time.Second})
 }
 
 // get reads a path over a connection of its own.
 func (c *cluster) get(n *node, path string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+n.api+path, nil)
+	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+n.host+apiPort+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Close = true
-	request.Header.Set("Authorization", "Bearer "+apiKey)
+	request.Header.Set("Authorization", "Bearer "+c.key)
 	return do(c.transport(), request)
 }
 
@@ -210,18 +219,4 @@ func do(transport *http.Transport, request *http.Request) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %s: %s", request.URL, response.Status, body)
 	}
 	return body, err
-}
-
-func (c *cluster) docker(args ...string) string {
-	c.t.Helper()
-	return c.run(testtool.Command(c.t, testtool.Docker, args...))
-}
-
-func (c *cluster) run(cmd *exec.Cmd) string {
-	c.t.Helper()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		c.t.Fatalf("%v: %v\n%s", cmd, err, out)
-	}
-	return strings.TrimSpace(string(out))
 }

@@ -8,14 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
 const (
-	benchShare = 0.9 // the fraction of the rate that "spoolraft bench" sends
+	benchShare = 0.7 // the fraction of the rate that "spoolraft bench" sends
 	minCarried = 0.9 // the fraction of a stream's operations that must succeed, or else the test proves nothing
 )
 
@@ -26,6 +26,10 @@ type cycle struct {
 	connections *http.Transport
 	api         *client.Client
 	credentials client.SQSCredentials
+	began       time.Time
+	lasted      time.Duration // how long the load ran
+	workers     *deployment
+	excused     []period // when requests may fail or be late
 	ledger      ledger
 	ticks       sync.Map // the Unix times of the schedule's ticks that arrived
 }
@@ -35,16 +39,17 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	y := &cycle{cluster: c, number: number, connections: c.transport(), ledger: ledger{fates: map[delivery]*fate{}}}
 	defer y.connections.CloseIdleConnections()
 	var err error
-	y.api, err = c.client(y.connections, c.nodes)
+	y.api, err = c.client(y.connections)
 	must(t, err)
 	y.credentials, err = y.api.SQSCredentials(t.Context())
 	must(t, err)
 	_, err = y.api.PutSchedule(t.Context(), "tick", client.ScheduleSettings{EverySeconds: 1, Queue: "ticks", Missed: "all"})
 	must(t, err)
+	defer c.checkAlerts(r.began)
 	before := y.stats()
+	y.workers, y.began = y.deployWorkers(), time.Now()
 
-	var producers, filling, consumers sync.WaitGroup
-	t.Cleanup(filling.Wait)
+	var producers, consumers sync.WaitGroup
 	t.Cleanup(producers.Wait)
 	consuming, stop := context.WithCancel(t.Context())
 	defer consumers.Wait()
@@ -52,10 +57,11 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	consume := func(queue string, handle func(*client.Delivery) error) {
 		consumers.Go(func() { y.consume(consuming, queue, handle) })
 	}
-	for _, queue := range []string{"copy-a", "copy-b", "coalesced", "dead"} {
+	for _, queue := range []string{"copy-a", "copy-b", "coalesced", "dead", "webhooks"} {
 		consume(queue, y.enter(queue))
 	}
 	consume("poison", func(*client.Delivery) error { return client.Permanent(errors.New("poison")) })
+	consume("records", y.enterRecord)
 	consume("ticks", y.enterTick)
 	for range 4 {
 		consumers.Go(func() { y.consumeSQS(consuming) })
@@ -65,24 +71,34 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	for queue := range benchFlags {
 		producers.Go(func() { results.Store(queue, y.runBench(r, queue, rate*benchShare/float64(len(benchFlags)))) })
 	}
+	load, endLoad := context.WithCancel(t.Context())
+	defer endLoad()
+	var failures sync.Map // those of each stream
 	for _, s := range y.streams(rate * (1 - benchShare)) {
-		producers.Go(func() { y.produce(s) })
+		producers.Go(func() { failures.Store(s.name, y.produce(load, s)) })
 	}
-	filling.Go(func() { y.produce(y.fill()) })
-	sleep.For(t.Context(), *cycleTime/4)
-	c.restartFollower(y.api, *cycleTime/20)
-	filling.Wait()
-	y.checkBacklogOnDisk()
-	consume("backlog", y.enter("backlog"))
+	producers.Go(func() {
+		failures.Store("backlog", y.produce(load, y.fill()))
+		y.checkBacklogOnDisk(r)
+		consume("backlog", y.enter("backlog"))
+	})
+	y.operate()
+	endLoad()
+	y.lasted = time.Since(y.began)
 	producers.Wait()
-	c.checkAlive()
+	for name, list := range failures.Range {
+		y.checkFailures(name.(string), list.([]failure))
+	}
 
 	must(t, y.api.DeleteSchedule(t.Context(), "tick"))
 	for queue := range benchFlags {
 		consume(queue, func(*client.Delivery) error { return nil }) // A failed operation can leave its message.
 	}
-	c.awaitReady(c.nodes[2])
+	y.deleteVisited()
+	y.awaitDeliveries("records", time.Now(), time.Now().Add(patience))
 	after := y.awaitEmpty()
+	y.retire(y.workers)
+	y.checkLateness()
 	c.checkAlive()
 	stored := map[string]int64{}
 	for queue, s := range after {
@@ -95,7 +111,7 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 }
 
 func (y *cycle) runBench(r *recorder, queue string, rate float64) benchResult {
-	args := []string{"--queues", queue, "--rate", fmt.Sprint(rate), "--duration", cycleTime.String(), "--warmup", "0s"}
+	args := []string{"--queues", queue, "--rate", fmt.Sprint(rate), "--duration", cycleTime.String(), "--warmup", "0s", "--clients", "8"}
 	result, err := y.bench(append(args, benchFlags[queue]...)...)
 	if err != nil && !y.aborted() {
 		y.t.Error(err)
@@ -112,17 +128,15 @@ func (y *cycle) runBench(r *recorder, queue string, rate float64) benchResult {
 func (y *cycle) aborted() bool { return y.t.Context().Err() != nil }
 
 func (y *cycle) checkCarried(name string, succeeded int64, planned float64) {
-	if float64(succeeded) < minCarried*planned && !y.aborted() {
+	if isTimed() && float64(succeeded) < minCarried*planned && !y.aborted() {
 		y.t.Errorf("cycle %d: %s: only %d of %.0f operations succeeded. If the machine is too slow, lower -rate.", y.number, name, succeeded, planned)
 	}
 }
 
-func (y *cycle) checkBacklogOnDisk() {
-	s, err := y.sample(y.nodes[0])
-	y.checkAlive()
-	must(y.t, err)
-	if s[spilled] < float64(*backlogMiB)/4 {
-		y.t.Errorf("cycle %d: only %.0f MiB of the backlog are on disk. Raise -backlog-mib, so that it outgrows memory.", y.number, s[spilled])
+func (y *cycle) checkBacklogOnDisk(r *recorder) {
+	onDisk := r.peak(line{y.nodes[0].name, spilled}, y.began)
+	if outgrowsMemory := *backlogMiB > memoryMiB; outgrowsMemory && onDisk < float64(*backlogMiB)/4 && !y.aborted() {
+		y.t.Errorf("cycle %d: only %.0f MiB of the backlog were on disk", y.number, onDisk)
 	}
 }
 
@@ -152,6 +166,7 @@ func (y *cycle) awaitEmpty() (stats map[string]client.Stats) {
 
 // checkBench compares the number of stored messages with that of the operations, each of which sends one.
 func (y *cycle) checkBench(queue string, result benchResult, stored int64) {
+	y.checkFailures("bench", result.failures())
 	attempted := result.Operations
 	for _, count := range result.Failures {
 		attempted += count

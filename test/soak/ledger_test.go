@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/internal/filler"
 )
@@ -20,8 +21,9 @@ func payload(id string, size int) []byte {
 type delivery struct{ queue, id string }
 
 type fate struct {
-	due      bool // whether the cluster has confirmed the send, and must deliver the message
-	received int
+	due                bool // whether the cluster has confirmed the send, and must deliver the message
+	received           int
+	sentAt, receivedAt time.Time
 }
 
 // ledger follows the messages of one cycle.
@@ -48,7 +50,7 @@ func (l *ledger) note(ids, queues []string, due bool) {
 		for _, id := range ids {
 			d := delivery{queue, id}
 			if l.fates[d] == nil {
-				l.fates[d] = new(fate)
+				l.fates[d] = &fate{sentAt: time.Now()}
 			}
 			l.fates[d].due = due
 		}
@@ -65,7 +67,33 @@ func (l *ledger) receive(queue string, body []byte) {
 		l.problems = append(l.problems, fmt.Sprintf("%s delivered %.40q, which was not sent to it", queue, body))
 		return
 	}
-	f.received++
+	if f.received++; f.received == 1 {
+		f.receivedAt = time.Now()
+	}
+}
+
+// has reports whether a queue has a message with such a fate.
+func (l *ledger) has(queue string, matches func(*fate) bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for d, f := range l.fates {
+		if d.queue == queue && matches(f) {
+			return true
+		}
+	}
+	return false
+}
+
+// waits returns the time from the send to the first delivery of each delivered message.
+func (l *ledger) waits(queue string) (waits []period) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for d, f := range l.fates {
+		if d.queue == queue && f.received > 0 {
+			waits = append(waits, period{f.sentAt, f.receivedAt})
+		}
+	}
+	return waits
 }
 
 // audit returns the problems, the number of delivered messages, and the number of repeated deliveries. A lost

@@ -118,7 +118,7 @@ func (c *cluster) awaitRest(n *node, cycle int, loadEnded time.Time) {
 // sizeAfterExpiry returns the MiB that a node needs besides its log, once it has forgotten the keys and receipts of
 // the load. A backup stands in for its snapshot, which holds more of those the earlier it was taken.
 func (c *cluster) sizeAfterExpiry(n *node, loadEnded time.Time) float64 {
-	const forgetTime = 130 * time.Second
+	const forgetTime = (windowSeconds + 20) * time.Second
 	sleep.For(c.t.Context(), time.Until(loadEnded.Add(forgetTime)))
 	s, err := c.sample(n)
 	must(c.t, err)
@@ -195,7 +195,7 @@ type recorder struct {
 	lines map[line]map[int]float64
 }
 
-func sampleInterval() time.Duration { return max(time.Second, *cycleTime/120) }
+func sampleInterval() time.Duration { return max(3*time.Second, *cycleTime/120) }
 
 // record samples all nodes until the test ends, and then writes the samples and their plot.
 func record(c *cluster) *recorder {
@@ -228,6 +228,17 @@ func (r *recorder) add(l line, at time.Time, value float64) {
 	}
 	second := int(math.Round(at.Sub(r.began).Seconds()))
 	r.lines[l][second] = max(r.lines[l][second], value)
+}
+
+func (r *recorder) peak(l line, since time.Time) (highest float64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for second, value := range r.lines[l] {
+		if float64(second) >= since.Sub(r.began).Seconds() {
+			highest = max(highest, value)
+		}
+	}
+	return highest
 }
 
 func (r *recorder) addLatencies(result benchResult) {

@@ -14,21 +14,24 @@ import (
 )
 
 var (
-	cycleTime  = flag.Duration("cycle", 10*time.Minute, "how long the load of a cycle lasts")
-	cycles     = flag.Int("cycles", 6, "number of cycles, at least 3")
-	fixedRate  = flag.Float64("rate", 0, "messages per second (default: half of what a closed loop of spoolraft bench reaches)")
-	backlogMiB = flag.Int("backlog-mib", 768, "size of the backlog in each cycle")
+	cycleTime  = flag.Duration("cycle", 11*time.Minute, "the least time for which the load of a cycle lasts")
+	cycles     = flag.Int("cycles", 5, "number of cycles; with one, the nodes' growth is not checked")
+	rate       = flag.Float64("rate", 200, "messages per second, besides the backlogs")
+	maxWait    = flag.Duration("max-wait", 10*time.Second, "the longest time from a send to its delivery during planned steps; 0 is for a busy machine")
+	backlogMiB = flag.Int("backlog-mib", 768, "size of the queue's backlog in each cycle")
 	prebuilt   = flag.String("binary", "", "absolute path of the server's binary (default: build it)")
-	firstPort  = flag.Int("port", 27000, "first of the 12 ports on 127.0.0.1 that the nodes use")
 )
 
 // tolerance is the fraction by which a measure may differ between the second cycle and the last.
 const tolerance = 0.1
 
+// isTimed reports whether the machine is expected to carry the load, so that lateness means a fault.
+func isTimed() bool { return *maxWait > 0 }
+
 func TestSoak(t *testing.T) {
-	testtier.Need(t, testtier.Nightly, "takes an hour")
-	if *cycles < 3 || *cycleTime < 10*time.Second {
-		t.Fatal("The last cycle is compared with the second. Use at least -cycles 3 and -cycle 10s.")
+	testtier.Need(t, testtier.All, "starts containers, Kafka and Prometheus")
+	if *cycles < 1 || *cycles == 2 || *cycleTime < 10*time.Second {
+		t.Fatal("The last cycle is compared with the second. Use one cycle or at least three, of at least 10s.")
 	}
 	out, err := filepath.Abs("../../out/soak")
 	must(t, err)
@@ -36,16 +39,21 @@ func TestSoak(t *testing.T) {
 	must(t, os.MkdirAll(out, 0o755))
 
 	c := startCluster(t, out)
-	rate := *fixedRate
-	if rate <= 0 {
-		rate = c.capacity() / 2
-	}
-	t.Logf("%d cycles of %v at %.0f messages per second, with a backlog of %d MiB", *cycles, *cycleTime, rate, *backlogMiB)
+	c.startPrometheus()
+	c.installClients()
 	createQueues(c)
+	c.acceptWebhooks(c.provider.secret)
+	c.startKafka()
+	c.awaitScrapes()
+	t.Logf("%d cycles of %v at %.0f messages per second, with a backlog of %d MiB", *cycles, *cycleTime, *rate, *backlogMiB)
 	r := record(c)
+	if *cycles == 1 {
+		runCycle(c, r, 1, *rate)
+		return
+	}
 	atRest := map[*node][]sample{}
 	for number := 1; number <= *cycles; number++ {
-		runCycle(c, r, number, rate)
+		runCycle(c, r, number, *rate)
 		loadEnded := time.Now()
 		for _, n := range c.steady() {
 			c.awaitRest(n, number, loadEnded)

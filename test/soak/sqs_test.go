@@ -17,9 +17,9 @@ import (
 
 type object = map[string]any
 
-// callSQS calls an action on the queue "sqs", at one of the nodes that never restart.
+// callSQS calls an action on the queue "sqs".
 func (y *cycle) callSQS(ctx context.Context, action string, input object, output any) error {
-	url := "https://" + y.steady()[rand.IntN(len(y.steady()))].sqs
+	url := y.url(sqsPort)
 	input["QueueUrl"] = url + "/000000000000/sqs"
 	body, err := json.Marshal(input)
 	if err != nil {

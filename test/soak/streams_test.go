@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,23 +17,25 @@ import (
 )
 
 const (
-	messageBytes = 256
-	backlogBytes = 16 << 10
-	backlogBatch = 16
+	messageBytes  = 256
+	backlogBytes  = 16 << 10
+	backlogBatch  = 16
+	leaseSeconds  = 20
+	windowSeconds = 120
 )
 
 // queueSettings returns the settings that all queues share. The window exceeds the time for which clients retry.
 func queueSettings() client.Settings {
-	return client.Settings{DedupWindowSeconds: new(60), LeaseTimeoutSeconds: new(20)}
+	return client.Settings{DedupWindowSeconds: new(windowSeconds), LeaseTimeoutSeconds: new(leaseSeconds)}
 }
 
 // createQueues creates the queues and the topic that last through all cycles.
 func createQueues(c *cluster) {
 	ctx, transport := c.t.Context(), c.transport()
 	defer transport.CloseIdleConnections()
-	api, err := c.client(transport, c.nodes)
+	api, err := c.client(transport)
 	must(c.t, err)
-	for _, queue := range []string{"keyed", "groups", "tenants", "copy-a", "copy-b", "dead", "poison", "coalesced", "ticks", "sqs", "backlog"} {
+	for _, queue := range append([]string{"keyed", "groups", "tenants", "dead", "poison", "coalesced", "ticks", "backlog", "records"}, timelyQueues...) {
 		settings := queueSettings()
 		switch queue {
 		case "poison":
@@ -43,7 +46,7 @@ func createQueues(c *cluster) {
 		_, err = api.CreateQueue(ctx, queue, settings)
 		must(c.t, err)
 	}
-	_, err = api.CreateTopic(ctx, "events", client.TopicSettings{DedupWindowSeconds: new(60)})
+	_, err = api.CreateTopic(ctx, "events", client.TopicSettings{DedupWindowSeconds: new(windowSeconds)})
 	must(c.t, err)
 	for _, queue := range []string{"copy-a", "copy-b"} {
 		_, err = api.Subscribe(ctx, "events", queue, client.SubscribeOptions{})
@@ -55,39 +58,51 @@ func createQueues(c *cluster) {
 type stream struct {
 	name      string
 	perSecond float64
-	lasts     time.Duration
+	limit     int // the highest number of operations
 	operate   func(ctx context.Context, id string) error
 }
 
-// streams divides a rate of messages among four streams, and adds one of short-lived queues.
+// streams divides a rate of messages among six streams, and adds slow ones of short-lived queues and jobs.
 func (y *cycle) streams(rate float64) []stream {
-	return []stream{
-		{"publish", rate / 4, *cycleTime, y.publish},
-		{"poison", rate / 4, *cycleTime, y.sendPoison},
-		{"sqs", rate / 4, *cycleTime, y.sendSQS},
-		{"coalesce", rate / 4 / 2, *cycleTime, y.sendTwoVersions},
-		{"visit", 2, *cycleTime, y.visit},
+	const endless = math.MaxInt
+	streams := []stream{
+		{"publish", rate / 6, endless, y.publish},
+		{"poison", rate / 6, endless, y.sendTo("poison", "dead")},
+		{"sqs", rate / 6, endless, y.sendSQS},
+		{"coalesce", rate / 6 / 2, endless, y.sendTwoVersions},
+		{"webhook", rate / 6, endless, y.sendWebhook},
+		{"record", rate / 6, endless, y.sendRecord},
+		{"visit", 1, endless, y.visit},
 	}
+	for _, queue := range workerQueues {
+		streams = append(streams, stream{queue, 2, endless, y.sendTo(queue, queue)})
+	}
+	return streams
 }
 
 // fill returns the stream that builds the backlog in the first half of a cycle.
 func (y *cycle) fill() stream {
-	batches, lasts := float64(*backlogMiB*mib/(backlogBytes*backlogBatch)), *cycleTime/2
-	return stream{"backlog", batches / lasts.Seconds(), lasts, y.sendBacklog}
+	batches := *backlogMiB * mib / (backlogBytes * backlogBatch)
+	return stream{"backlog", float64(batches) / (*cycleTime / 2).Seconds(), batches, y.sendBacklog}
 }
 
-func (y *cycle) produce(s stream) {
-	ctx, began := y.t.Context(), time.Now()
-	planned := math.Ceil(s.perSecond * s.lasts.Seconds())
+// produce runs a stream until its limit or the end of the load, and lets the last operations finish.
+func (y *cycle) produce(load context.Context, s stream) (failures []failure) {
 	var started, succeeded atomic.Int64
 	var workers sync.WaitGroup
-	var firstFailure sync.Once
+	var mu sync.Mutex
 	for range 16 {
 		workers.Go(func() {
-			for i := started.Add(1); float64(i) <= planned && ctx.Err() == nil; i = started.Add(1) {
-				sleep.For(ctx, time.Until(began.Add(time.Duration(float64(i)/planned*float64(s.lasts)))))
-				if err := s.operate(ctx, fmt.Sprintf("%s-%d-%d", s.name, y.number, i)); err != nil {
-					firstFailure.Do(func() { y.t.Logf("cycle %d: the first failure of %s: %v", y.number, s.name, err) })
+			for i := started.Add(1); i <= int64(s.limit); i = started.Add(1) {
+				sleep.For(load, time.Until(y.began.Add(time.Duration(float64(i)/s.perSecond*float64(time.Second)))))
+				if load.Err() != nil {
+					return
+				}
+				began := time.Now()
+				if err := s.operate(y.t.Context(), fmt.Sprintf("%s-%d-%d", s.name, y.number, i)); err != nil {
+					mu.Lock()
+					failures = append(failures, failure{period{began, time.Now()}, err})
+					mu.Unlock()
 				} else {
 					succeeded.Add(1)
 				}
@@ -95,7 +110,8 @@ func (y *cycle) produce(s stream) {
 		})
 	}
 	workers.Wait()
-	y.checkCarried(s.name, succeeded.Load(), planned)
+	y.checkCarried(s.name, succeeded.Load(), min(float64(s.limit), s.perSecond*time.Since(y.began).Seconds()))
+	return failures
 }
 
 func message(id string, size int) client.Message {
@@ -112,11 +128,14 @@ func (y *cycle) publish(ctx context.Context, id string) error {
 	})
 }
 
-func (y *cycle) sendPoison(ctx context.Context, id string) error {
-	return y.ledger.send([]string{id}, []string{"dead"}, func() error {
-		_, err := y.api.Send(ctx, "poison", message(id, messageBytes))
-		return err
-	})
+// sendTo returns an operation that sends a message to a queue, and expects it at a destination.
+func (y *cycle) sendTo(queue, destination string) func(context.Context, string) error {
+	return func(ctx context.Context, id string) error {
+		return y.ledger.send([]string{id}, []string{destination}, func() error {
+			_, err := y.api.Send(ctx, queue, message(id, messageBytes))
+			return err
+		})
+	}
 }
 
 // sendTwoVersions sends two messages to a new group. The second usually replaces the first, so only it is due.
@@ -150,7 +169,7 @@ func (y *cycle) sendBacklog(ctx context.Context, id string) error {
 func (y *cycle) visit(ctx context.Context, id string) (err error) {
 	transport := y.transport()
 	defer transport.CloseIdleConnections()
-	api, err := y.client(transport, y.steady()) // The client does not retry the creation or deletion of a queue.
+	api, err := y.client(transport)
 	if err != nil {
 		return err
 	}
@@ -167,16 +186,29 @@ func (y *cycle) visit(ctx context.Context, id string) (err error) {
 	if err != nil {
 		return err
 	}
-	y.ledger.note([]string{id}, []string{id}, true)
 	if d == nil {
 		return errors.New("the queue is empty")
 	}
+	y.ledger.note([]string{id}, []string{id}, true)
 	y.ledger.receive(id, d.Payload)
 	return api.Ack(ctx, d.Lease)
 }
 
+// deleteVisited deletes the queues that failed visits have left.
+func (y *cycle) deleteVisited() {
+	for queue := range y.stats() {
+		if strings.HasPrefix(queue, "visit-") {
+			must(y.t, y.api.DeleteQueue(y.t.Context(), queue, ""))
+		}
+	}
+}
+
 func (y *cycle) consume(ctx context.Context, queue string, handle func(*client.Delivery) error) {
-	consumer := client.Consumer{Client: y.api, Queue: queue, Workers: 256,
+	workers := 4 // Each can need its own connection, and handshakes cost the balancer more than anything else.
+	if queue == "backlog" || queue == "records" {
+		workers = 32
+	}
+	consumer := client.Consumer{Client: y.api, Queue: queue, Workers: workers,
 		Handle:  func(_ context.Context, d *client.Delivery) error { return handle(d) },
 		OnError: func(error) {}, // The accounts show whether an error had consequences.
 	}
@@ -207,7 +239,7 @@ func (y *cycle) checkTicks() error {
 	for tick := range y.ticks.Range {
 		count, first, last = count+1, min(first, tick.(int64)), max(last, tick.(int64))
 	}
-	if float64(count) < minCarried*cycleTime.Seconds() || count != last-first+1 {
+	if float64(count) < minCarried*y.lasted.Seconds() || count != last-first+1 {
 		return fmt.Errorf("the schedule delivered %d ticks for the seconds from %d to %d", count, first, last)
 	}
 	return nil

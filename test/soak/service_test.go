@@ -1,0 +1,78 @@
+//go:build docker
+
+package soak
+
+import (
+	"slices"
+	"time"
+)
+
+// timelyQueues have a consumer at all times, and no backlog.
+var timelyQueues = append([]string{"webhooks", "copy-a", "copy-b", "sqs"}, workerQueues...)
+
+type period struct{ from, to time.Time }
+
+func (p period) overlaps(q period) bool { return p.from.Before(q.to) && q.from.Before(p.to) }
+
+// failure is an operation of a stream that ended with an error.
+type failure struct {
+	period
+	err error
+}
+
+// isExcused reports whether a period overlaps one in which requests may fail or be late.
+func (y *cycle) isExcused(p period) bool {
+	return slices.ContainsFunc(y.excused, p.overlaps)
+}
+
+// unexcused returns how much of a wait no excuse covers. A message whose delivery was lost returns a lease later.
+func (y *cycle) unexcused(p period) time.Duration {
+	for _, e := range y.excused {
+		if p.overlaps(e) {
+			p.from = e.to.Add(leaseSeconds * time.Second)
+		}
+	}
+	return p.to.Sub(p.from)
+}
+
+// checkFailures checks that no planned step made an operation fail, even one without retries.
+func (y *cycle) checkFailures(name string, failures []failure) {
+	all := len(failures)
+	failures = slices.DeleteFunc(failures, func(f failure) bool { return y.isExcused(f.period) })
+	if excused := all - len(failures); excused > 0 {
+		y.t.Logf("cycle %d: %s: %d operations failed in the freeze or with the old release", y.number, name, excused)
+	}
+	// A busy machine causes elections, which only the client's retries and the nodes' own for webhooks hide.
+	failsInElections := name == "sqs" || name == "visit" || name == "bench"
+	if len(failures) > 0 && (isTimed() || !failsInElections) {
+		first := failures[0]
+		y.t.Errorf("cycle %d: %s: %d operations failed, the first at %s: %v", y.number, name, len(failures), first.to.Format(time.TimeOnly), first.err)
+	}
+}
+
+// checkLateness checks the time from each send to its delivery.
+func (y *cycle) checkLateness() {
+	for _, queue := range timelyQueues {
+		var longest, longestExcused time.Duration
+		var sentAt time.Time
+		for _, p := range y.ledger.waits(queue) {
+			if y.isExcused(p) {
+				longestExcused = max(longestExcused, p.to.Sub(p.from))
+			}
+			if wait := y.unexcused(p); wait > longest {
+				longest, sentAt = wait, p.from
+			}
+		}
+		y.t.Logf("cycle %d: %s: the longest wait was %.1f s, and %.1f s in the freeze or the upgrade", y.number, queue, longest.Seconds(), longestExcused.Seconds())
+		if isTimed() && longest > *maxWait {
+			y.t.Errorf("cycle %d: %s: a message that was sent at %s was late", y.number, queue, sentAt.Format(time.TimeOnly))
+		}
+	}
+}
+
+// awaitDeliveries waits until a queue has delivered all that was sent to it before a time.
+func (y *cycle) awaitDeliveries(queue string, before, end time.Time) {
+	y.expect("all "+queue+" have arrived", end, func() bool {
+		return !y.ledger.has(queue, func(f *fate) bool { return f.due && f.received == 0 && f.sentAt.Before(before) })
+	})
+}

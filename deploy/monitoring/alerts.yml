@@ -34,7 +34,8 @@ groups:
       - alert: SpoolraftRequestsRejected
         # Each node counts separately, because they all reject some requests in turn during a rolling restart.
         # After the 503s come sends, receives and deliveries to a missing channel. A signed webhook for one counts as quarantined.
-        # The last part finds a slow or periodic producer, by errors that no retry cures in two separate ranges.
+        # The last part finds a slow or periodic producer, by errors that no retry cures in two separate ranges. A longer first range
+        # would raise the alert again after a fix. Basic authentication begins each delivery without credentials, so those do not count.
         expr: |
           sum by (job, instance) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
           or sum by (job, instance) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
@@ -50,9 +51,10 @@ groups:
           )
           or (
             sum by (job, operation, outcome) (rate(spoolraft_http_requests_total{
-              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|forbidden|account_.*|channel_quarantined"}[30m])) > 0
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined"}[15m])) > 0
             and sum by (job, operation, outcome) (increase(spoolraft_http_requests_total{
-              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|forbidden|account_.*|channel_quarantined"}[2h] offset 30m)) >= 3
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined"}[2h] offset 30m)) >= 3
+            unless on (job, operation, outcome) spoolraft_http_requests_total{operation="deliver", outcome="unauthenticated"}
           )
         for: 10m
         labels: {severity: warning}

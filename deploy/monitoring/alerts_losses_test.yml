@@ -92,3 +92,22 @@ tests:
         exp_samples:
           - {labels: '{operation="send"}', value: 1}
           - {labels: '{channel="half"}', value: 1}
+
+  - name: a periodic producer's rejected key alerts, but Basic authentication's first requests do not
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="send", outcome="unauthenticated"}', values: 0x9 50x19 100x19 150x19}
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="deliver", outcome="unauthenticated"}', values: 0+9x69}
+    promql_expr_test:
+      - expr: group by (operation) (last_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{operation="send"}', value: 1}
+
+  - name: rejected sends do not alert again after their cause is fixed
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="send", outcome="queue_not_found"}', values: 0+9x20 180x49}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{value: 1}]}
+      - {expr: 'last_over_time(ALERTS{alertstate="firing"}[45m])', eval_time: 70m}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -86,37 +87,47 @@ func (p *printed) dropRedirected() {
 
 // reportOf returns a line that tells this run, which lost a part of the input, from the routine ones, or "".
 func (p printed) reportOf(lost []string, routine printed, input []string) string {
+	namesALoss, namesALine := namesOneOf(lost), namesOneOf(input)
+	unusualMention := func(text, routine string) string {
+		return lastUnusualLine(linesWhere(text, namesALoss), linesWhere(routine, namesALine), input)
+	}
 	line := cmp.Or(
 		lastUnusualLine(p.stderr, routine.stderr, input),
 		lastUnusualLine(p.stdout, routine.stdout, input),
-		changedTotal(p.all(), routine.all(), len(input), len(lost)),
-		lastUnusualLine(p.filedLines(lost), routine.filedLines(lost), input),
+		changedTotal(p.all(), routine.all(), len(input)),
+		unusualMention(p.stderr, routine.stderr),
+		unusualMention(p.stdout, routine.stdout),
+		// In files, a new word is not enough, because other programs write files too.
+		unusualMention(p.files, routine.files),
+		lastUnusualLine(linesWhere(p.files, failureWord.MatchString), linesWhere(routine.files, failureWord.MatchString), input),
 	)
 	return fmt.Sprintf("%.*s", maxErrorRunes, line)
 }
 
 var failureWord = regexp.MustCompile(`(?i)\b(error|fail|refus|reject)`)
 
-// filedLines returns only the lines in files that name a lost line or a failure, because other programs write files too.
-func (p printed) filedLines(lost []string) string {
-	var filed strings.Builder
-	set := newLineSet(lost)
-	for line := range strings.Lines(p.files) {
-		line = strings.TrimSpace(line)
-		namesALoss := len(set.inPayload(line)) > 0 || len(set.inText(line)) > 0
-		if namesALoss || failureWord.MatchString(line) {
-			fmt.Fprintln(&filed, line)
+func namesOneOf(lines []string) func(text string) bool {
+	set := newLineSet(lines)
+	return func(text string) bool { return len(set.inPayload(text)) > 0 || len(set.inText(text)) > 0 }
+}
+
+func linesWhere(text string, keep func(line string) bool) string {
+	var kept strings.Builder
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); keep(line) {
+			fmt.Fprintln(&kept, line)
 		}
 	}
-	return filed.String()
+	return kept.String()
 }
 
 // number matches a count, but also the whole of an id, a time or a duration, which is then no count.
 var number = regexp.MustCompile(`[\pL_-]*\d(?:[\pL\d_-]|[.:]\d)*`)
 
-// changedTotal returns a line whose count shows the loss. In each routine line with the same wording, that count
-// is the number of all sent lines, or else zero.
-func changedTotal(text, routine string, sent, lost int) string {
+// changedTotal returns a line with a changed count, which each routine line with the same wording has as the number
+// of all sent lines, or else as zero. The change need not equal the loss, because a failed send may have been
+// stored, and a producer may count batches.
+func changedTotal(text, routine string, sent int) string {
 	wording := func(line string) string { return strings.Join(strings.Fields(number.ReplaceAllString(line, "0")), " ") }
 	constants := map[string][]string{} // the numbers of each wording, with "" for one that varies
 	for line := range strings.Lines(routine) {
@@ -128,11 +139,13 @@ func changedTotal(text, routine string, sent, lost int) string {
 		}
 		constants[wording(line)] = numbers
 	}
-	afterLoss := map[string]string{fmt.Sprint(sent): fmt.Sprint(sent - lost), "0": fmt.Sprint(lost)}
 	for line := range strings.Lines(text) {
 		numbers := number.FindAllString(line, -1)
 		for i, usual := range constants[wording(line)] {
-			if i < len(numbers) && numbers[i] == afterLoss[usual] {
+			if i >= len(numbers) || numbers[i] == usual || usual != "0" && usual != strconv.Itoa(sent) {
+				continue
+			}
+			if count, err := strconv.Atoi(numbers[i]); err == nil && count <= sent {
 				return strings.TrimSpace(line)
 			}
 		}
@@ -159,7 +172,8 @@ func lastUnusualLine(text, routine string, input []string) (found string) {
 	return found
 }
 
-var token = regexp.MustCompile(`[\pL\pN_-]*\pL[\pL\pN_-]*`)
+// token matches a word or a sign such as ✗, but not the blocks and dots of a progress bar.
+var token = regexp.MustCompile(`[\pL\pN_-]*\pL[\pL\pN_-]*|[\x{2600}-\x{27BF}]`)
 
 // words returns the words of a text in lower case, without the times, counts and ids that differ in each run.
 func words(text string) []string {

@@ -9,12 +9,17 @@ import (
 )
 
 func TestOnlyUnusualOutputReportsALoss(t *testing.T) {
-	routine := printed{stdout: "retrying lamp after 503\n10:00:01 sent lamp as 1-1\ndone: 2/2, errors=0 in 0.1s\n"}
+	routine := printed{stdout: "retrying lamp after 503\n10:00:01 sent lamp as 1-1\ndone: 2/2, errors=0 in 0.1s\nunsent: []\n"}
 	for output, want := range map[printed]string{
 		{}:                                          "",
 		{stdout: "done: 2/2, errors=0 in 1.1s"}:     "",
 		{stdout: "done: 1/2, errors=0 in 9.1s"}:     "done: 1/2, errors=0 in 9.1s",
 		{stdout: "done: 2/2, errors=1 in 9.1s"}:     "done: 2/2, errors=1 in 9.1s",
+		{stdout: "done: 0/2, errors=2 in 9.1s"}:     "done: 0/2, errors=2 in 9.1s", // The lamp was stored after all.
+		{stdout: "unsent: []"}:                      "",
+		{stdout: "unsent: ['chair']"}:               "unsent: ['chair']",
+		{stdout: "✗ chair"}:                         "✗ chair",
+		{stdout: "██▌ ⠋ chair"}:                     "",
 		{stdout: "sent chair", files: "chair"}:      "chair",
 		{files: "ERROR in line 2"}:                  "ERROR in line 2",
 		{files: `{"line": "chair"}`}:                `{"line": "chair"}`,

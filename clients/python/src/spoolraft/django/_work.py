@@ -34,6 +34,7 @@ class Work:
         self._backend = backend
         self._queues = queues
         self._tasks_left = max_tasks or math.inf
+        self._retired = False  # it has run out of tasks, rather than been stopped
         self._lock = threading.Lock()
         self._task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
         self._workers = [*self._task_workers]
@@ -56,7 +57,7 @@ class Work:
         try:
             on_ready()
             run_workers(*self._workers)
-            if batch or self._tasks_left <= 0:  # the next worker may start much later
+            if self._retired:  # the next worker may start much later
                 dead_letters.report_new()
         finally:
             stopped.set()
@@ -84,5 +85,6 @@ class Work:
                 self._retire()
 
     def _retire(self) -> None:
+        self._retired = True
         for worker in self._workers:
             worker._shutdown.retire()

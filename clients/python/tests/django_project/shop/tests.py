@@ -455,6 +455,14 @@ class WorkTest(SpoolTest):
         line = tasks.fragile.func.__code__.co_firstlineno + 3
         self.assertRegex(letter.moved_from["reason"], rf"^OSError: ü+ \(at shop/tasks.py:{line}\)$")
 
+    def test_only_a_batch_that_ends_by_itself_waits_for_the_dead_letters(self) -> None:
+        with mock.patch("spoolraft.django._work.DeadLetterLog") as log:
+            with mock.patch("spoolraft.django._work.run_workers"):  # returns at once, as after a signal
+                self.work("--batch")
+            log.return_value.report_new.assert_not_called()
+            self.work("--batch")
+            log.return_value.report_new.assert_called_once()
+
     def test_a_new_worker_skips_old_dead_letters(self) -> None:
         client = self.spool.client
         backend.create_queues()

@@ -355,6 +355,7 @@ def test_a_worker_that_cannot_continue_ends_those_that_run_with_it(spool: Spool)
 def test_quick_handlers_of_one_receive_share_a_settlement(spool: Spool, monkeypatch: pytest.MonkeyPatch) -> None:
     for limit in "spoolraft._jobs.QUICK", "spoolraft._jobs.LINGER", "spoolraft._settler.MAX_LINGER":
         monkeypatch.setattr(limit, 60)  # every handler counts as quick, however busy the machine is
+    monkeypatch.setattr("spoolraft._jobs.TICK", 2)  # this limits the wait for the first handler, and delays the stop
     requests: list[str] = []
     spool.client.send_batch("q", [spoolraft.Message("order")] * 9)
     spool.client = spool.connect(pool=Observed(requests.append))

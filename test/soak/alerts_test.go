@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"time"
 
@@ -43,14 +44,18 @@ func (c *cluster) awaitScrapes() {
 	})
 }
 
-// query returns the values that a label has in the result of an expression.
-func (c *cluster) query(label, expression string) (values []string, err error) {
-	query := url.Values{"query": {fmt.Sprintf("group by (%s) (%s)", label, expression)}}
-	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+c.prometheus+"/api/v1/query?"+query.Encode(), nil)
+func (c *cluster) askPrometheus(path string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+c.prometheus+"/api/v1/"+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	body, err := do(&http.Transport{DisableKeepAlives: true}, request)
+	return do(&http.Transport{DisableKeepAlives: true}, request)
+}
+
+// query returns the values that a label has in the result of an expression.
+func (c *cluster) query(label, expression string) (values []string, err error) {
+	query := url.Values{"query": {fmt.Sprintf("group by (%s) (%s)", label, expression)}}
+	body, err := c.askPrometheus("query?" + query.Encode())
 	if err != nil {
 		return nil, err
 	}
@@ -77,10 +82,15 @@ func (c *cluster) alertsSince(then time.Time, labels string) []string {
 // checkAlerts fails the test if the operator would have been paged, or warned of a loss.
 func (c *cluster) checkAlerts(since time.Time) {
 	c.awaitScrapes()
+	rules, err := c.askPrometheus("rules")
+	must(c.t, err)
+	if failure := regexp.MustCompile(`"lastError":"[^"].*?[^\\]"`).Find(rules); failure != nil {
+		c.t.Errorf("a rule cannot be evaluated, so it would never fire: %s", failure)
+	}
 	if critical := c.alertsSince(since, `alertstate="firing",severity="critical"`); critical != nil {
 		c.t.Errorf("critical alerts have fired: %v", critical)
 	}
-	const groundless = `alertstate="firing",alertname=~"Spoolraft(.*Reject.*|Schedule.*|Certificate.*|FilesDiffer|ChannelRecords.*)"`
+	const groundless = `alertstate="firing",alertname=~"Spoolraft(.*Reject.*|Schedule.*|Certificate.*|FilesDiffer|ChannelRecords.*|.*DeadLetters|.*TopicUnread)"`
 	if wrong := c.alertsSince(since, groundless); wrong != nil {
 		c.t.Errorf("warnings have fired without a cause: %v", wrong)
 	}

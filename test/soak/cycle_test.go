@@ -99,10 +99,12 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	after := y.awaitEmpty()
 	y.retire(y.workers)
 	y.checkLateness()
+	y.checkRepeats()
 	c.checkAlive()
 	stored := map[string]int64{}
+	notReplaced := func(s client.Stats) int64 { return s.AddedTotal - s.ReplacedTotal }
 	for queue, s := range after {
-		stored[queue] = s.AddedTotal - before[queue].AddedTotal
+		stored[queue] = notReplaced(s) - notReplaced(before[queue])
 	}
 	for queue, result := range results.Range {
 		y.checkBench(queue.(string), result.(benchResult), stored[queue.(string)])

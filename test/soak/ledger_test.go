@@ -24,6 +24,7 @@ type fate struct {
 	due                bool // whether the cluster has confirmed the send, and must deliver the message
 	received           int
 	sentAt, receivedAt time.Time
+	repeatedAt         time.Time // of the last delivery after the first
 }
 
 // ledger follows the messages of one cycle.
@@ -69,6 +70,8 @@ func (l *ledger) receive(queue string, body []byte) {
 	}
 	if f.received++; f.received == 1 {
 		f.receivedAt = time.Now()
+	} else {
+		f.repeatedAt = time.Now()
 	}
 }
 
@@ -102,19 +105,19 @@ func (l *ledger) audit(stored map[string]int64) (problems []string, delivered, r
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	problems = l.problems
-	sent := map[string]int64{}
+	different := map[string]int64{}
 	for d, f := range l.fates {
-		sent[d.queue]++
 		if f.received > 0 {
+			different[d.queue]++
 			delivered++
 			repeats += f.received - 1
 		} else if f.due {
 			problems = append(problems, fmt.Sprintf("%s never delivered %s", d.queue, d.id))
 		}
 	}
-	for queue, count := range sent {
+	for queue, count := range different {
 		if stored[queue] > count {
-			problems = append(problems, fmt.Sprintf("%s stored %d messages, but only %d were sent", queue, stored[queue], count))
+			problems = append(problems, fmt.Sprintf("%s stored %d messages, but delivered only %d different ones", queue, stored[queue], count))
 		}
 	}
 	return problems, delivered, repeats
@@ -129,10 +132,10 @@ func TestLedgerFindsProblems(t *testing.T) {
 	l.receive("q", payload("cut", 100)[:99])
 	l.receive("q", payload("foreign", 100))
 	// The cut message counts twice: it is both damaged and missing.
-	if problems, delivered, repeats := l.audit(map[string]int64{"q": 4}); len(problems) != 4 || delivered != 1 || repeats != 1 {
+	if problems, delivered, repeats := l.audit(map[string]int64{"q": 1}); len(problems) != 4 || delivered != 1 || repeats != 1 {
 		t.Errorf("%d delivered, %d repeats, problems: %q", delivered, repeats, problems)
 	}
-	if problems, _, _ := l.audit(map[string]int64{"q": 5}); len(problems) != 5 {
+	if problems, _, _ := l.audit(map[string]int64{"q": 2}); len(problems) != 5 {
 		t.Errorf("a message that was stored twice gives the problems %q", problems)
 	}
 }

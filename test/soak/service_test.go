@@ -25,14 +25,14 @@ func (y *cycle) isExcused(p period) bool {
 	return slices.ContainsFunc(y.excused, p.overlaps)
 }
 
-// unexcused returns how much of a wait no excuse covers. A message whose delivery was lost returns a lease later.
-func (y *cycle) unexcused(p period) time.Duration {
+// unexcused returns the longest part of a wait that no excuse covers. A message whose delivery was lost returns a lease later.
+func (y *cycle) unexcused(p period) (longest time.Duration) {
 	for _, e := range y.excused {
 		if p.overlaps(e) {
-			p.from = e.to.Add(leaseSeconds * time.Second)
+			longest, p.from = max(longest, e.from.Sub(p.from)), e.to.Add(leaseSeconds*time.Second)
 		}
 	}
-	return p.to.Sub(p.from)
+	return max(longest, p.to.Sub(p.from))
 }
 
 // checkFailures checks that no planned step made an operation fail, even one without retries.
@@ -66,6 +66,16 @@ func (y *cycle) checkLateness() {
 		y.t.Logf("cycle %d: %s: the longest wait was %.1f s, and %.1f s in the freeze or the upgrade", y.number, queue, longest.Seconds(), longestExcused.Seconds())
 		if isTimed() && longest > *maxWait {
 			y.t.Errorf("cycle %d: %s: a message that was sent at %s was late", y.number, queue, sentAt.Format(time.TimeOnly))
+		}
+	}
+}
+
+// checkRepeats checks that no planned step made a job run twice.
+func (y *cycle) checkRepeats() {
+	for _, queue := range timelyQueues {
+		isRepeated := func(f *fate) bool { return f.received > 1 && !y.isExcused(period{f.sentAt, f.repeatedAt}) }
+		if isTimed() && y.ledger.has(queue, isRepeated) {
+			y.t.Errorf("cycle %d: %s delivered a message twice", y.number, queue)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 )
 
@@ -46,31 +47,36 @@ func (c *cluster) acceptWebhooks(secrets ...string) {
 
 // rotateSecret follows the guide, which begins with a rolling restart.
 func (c *cluster) rotateSecret() {
-	next := c.addSecret()
+	old, next := c.provider.secret, c.addSecret()
 	c.restart(c.current, c.nodes...)
-	c.acceptWebhooks(c.provider.secret, next)
+	c.acceptWebhooks(old, next)
 	c.provider.inUse.Lock()
 	c.provider.secret = next
 	c.provider.inUse.Unlock()
 	c.acceptWebhooks(next)
 	c.restart(c.current, c.troubled()) // Its snapshot probably has the old secret.
+	if err := c.postWebhook(c.t.Context(), "outdated", old); err == nil || !strings.Contains(err.Error(), "401 Unauthorized") {
+		c.t.Errorf("a webhook with the old secret got %v", err)
+	}
 }
 
 func (y *cycle) sendWebhook(ctx context.Context, id string) error {
 	y.provider.inUse.RLock()
 	defer y.provider.inUse.RUnlock()
+	return y.ledger.send([]string{id}, []string{"webhooks"}, func() error { return y.postWebhook(ctx, id, y.provider.secret) })
+}
+
+func (c *cluster) postWebhook(ctx context.Context, id, secret string) error {
 	body := payload(id, messageBytes)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, y.url(apiPort)+"/v1/channels/hook/deliver", bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url(apiPort)+"/v1/channels/hook/deliver", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	mac := hmac.New(sha256.New, []byte(y.provider.secret))
+	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write(body)
 	request.Header.Set("X-GitHub-Delivery", id)
 	request.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac.Sum(nil)))
 	request.Close = true
-	return y.ledger.send([]string{id}, []string{"webhooks"}, func() error {
-		_, err := do(y.transport(), request)
-		return err
-	})
+	_, err = do(c.transport(), request)
+	return err
 }

@@ -103,6 +103,9 @@ func (y *cycle) freeze() {
 	began := time.Now()
 	y.docker("pause", n.container)
 	y.awaitWorkers(began.Add(longest))
+	if took := time.Since(began); isTimed() && took > 2**maxWait {
+		y.t.Errorf("cycle %d: the workers took %v to leave the frozen node", y.number, took)
+	}
 	y.expect("an alert is pending for the frozen node", began.Add(longest), func() bool {
 		return y.alertsSince(began, `alertname="SpoolraftNodeLost"`) != nil
 	})

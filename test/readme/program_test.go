@@ -1,0 +1,45 @@
+package readme
+
+import (
+	"bufio"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+func TestTheProgramSendsAndProcessesAMessage(t *testing.T) {
+	install := exec.Command("make", "-s", "-C", "../..", "python-env")
+	install.Env = testtool.Env(t, testtool.Python)
+	if out, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	page, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, program, _ := strings.Cut(string(page), "```python\n")
+	program, _, _ = strings.Cut(program, "```")
+	program = strings.ReplaceAll(program, "http://127.0.0.1:8080", parts.StartCluster(t, 1)[0].URL)
+
+	python := exec.CommandContext(t.Context(), "../../out/python/venv/bin/python", "-B", "-c", program)
+	python.Env, python.Stderr = append(os.Environ(), "PYTHONPATH=../../clients/python/src"), os.Stderr
+	output, input, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	python.Stdout = input
+	process := parts.Launch(t, python)
+	input.Close()
+	if line, err := bufio.NewReader(output).ReadString('\n'); line != "mailing ada@example.com\n" {
+		t.Fatalf("the program printed %q: %v", line, err)
+	}
+	if code := process.Stop(t, syscall.SIGINT); code != 0 {
+		t.Errorf("the program exited with %d at Ctrl-C", code)
+	}
+}

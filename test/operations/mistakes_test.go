@@ -16,7 +16,7 @@ const (
 
 // mistakes returns n of the steps. The first two are always the most likely ones.
 func (s *sequence) mistakes(n int) []func() {
-	if !s.hasRecoveryPage() {
+	if !s.hasPage("recovery.md") {
 		return nil
 	}
 	rarer := shuffled(s, []func(){s.resetAMajority, s.skipTheReset, s.restoreEveryNode, s.repeatAStep})

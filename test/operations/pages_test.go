@@ -47,6 +47,41 @@ func TestPages(t *testing.T) {
 	}
 }
 
+// TestPagesAsTyped runs pages without their hidden checks, so that no example needs a step that the reader cannot see.
+func TestPagesAsTyped(t *testing.T) {
+	testtier.Need(t, testtier.All, "starts processes")
+	t.Parallel()
+	binary := parts.Build(t)
+	for _, path := range pages(t, "docs") {
+		page := filepath.Join(root, path)
+		if !parts.MayDependOnChecks(t, page) {
+			continue
+		}
+		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
+			if !runsByItself(read(t, path)) {
+				t.Fatal("another test runs this page, so its checks must come after its last example")
+			}
+			t.Parallel()
+			inShell(t, binary, checkout(t), pageTimeout, func(shell *exec.Cmd, local *strings.Replacer) {
+				parts.RunPageAsTyped(t, shell, page, local)
+			})
+		})
+	}
+}
+
+// A setup that is no page of the manual must say which of the reader's steps it replaces.
+func TestHiddenSetupsAreStandIns(t *testing.T) {
+	setup := regexp.MustCompile(`(?m)^<!-- setup: (\S+) -->`)
+	for _, path := range pages(t, "docs") {
+		for _, match := range setup.FindAllStringSubmatch(read(t, path), -1) {
+			other := filepath.Join(filepath.Dir(path), match[1])
+			if !strings.HasPrefix(other, "docs/") && !strings.HasPrefix(read(t, other), parts.StandIn) {
+				t.Errorf("%s has the setup %s, which does not begin with %q. Show its commands, or make it a check.", path, other, parts.StandIn)
+			}
+		}
+	}
+}
+
 func runsByItself(page string) bool {
 	hasExamples := strings.Contains(page, "\n```console\n") || strings.Contains(page, "\n<!-- setup: ")
 	return hasExamples && !strings.Contains(page, "\n<!-- run by: ")
@@ -67,8 +102,12 @@ func TestRunbooksRunTheirCommands(t *testing.T) {
 	}
 }
 
-// runPage runs the examples of a page in an empty directory and on free ports, with repo as $REPO.
 func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
+	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPage(t, shell, page, 1, local) })
+}
+
+// inShell gives run a shell in an empty directory, with repo as $REPO, and free ports in place of the manual's.
+func inShell(t *testing.T, binary, repo string, timeout time.Duration, run func(shell *exec.Cmd, local *strings.Replacer)) {
 	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The shell below gets its own XDG_CONFIG_HOME, so it needs GOENV to find the user's Go settings.
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +126,7 @@ func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
 		ports = append(ports, prefix, reservePorts(t))
 	}
 	ports = append(ports, pageMachines, parts.LoopbackNetwork())
-	parts.RunPage(t, shell, page, 1, strings.NewReplacer(ports...))
+	run(shell, strings.NewReplacer(ports...))
 	if !t.Failed() {
 		return
 	}

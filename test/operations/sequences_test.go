@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,8 +23,8 @@ var (
 	rounds    = flag.Int("rounds", 0, "how often each sequence runs every runbook; 0 runs a short selection")
 )
 
-// TestSequences installs a cluster on simulated machines, and runs the runbooks of maintenance.md and
-// recovery.md in a random order, with an operator's mistakes in between. After each, there must be one healthy
+// TestSequences installs a cluster on simulated machines, and runs the runbooks for maintenance and
+// recovery in a random order, with an operator's mistakes in between. After each, there must be one healthy
 // cluster with the expected messages and deduplication keys.
 func TestSequences(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
@@ -52,7 +51,7 @@ func TestSafeguardsComeLater(t *testing.T) {
 	s := &sequence{t: t, manual: root}
 	s.simulate()
 	s.run("spoolraft cluster prepare prod n1=${NETWORK}1 n2=${NETWORK}2 n3=${NETWORK}3 > /dev/null; spoolraft context use prod")
-	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.example(root, "maintenance.md", "Maintain a cluster under systemd")
+	s.script += s.example(root, "systemd.md", "2. Install and start the nodes") + s.runbook(loadFunctions)
 	s.run("eventually well 3")
 	s.run("on n1 cat /etc/spoolraft/api/tls.key | cmp -s - prod/nodes/n1/.api/tls.key || echo there is no key for a load balancer")
 	s.follow("Upgrade", "n1")
@@ -100,13 +99,13 @@ func (s *sequence) draw(fromRelease bool) {
 		if fromRelease {
 			s.take(s.upgrade)
 		}
-		s.take(s.renew, s.rollBack, s.recover, s.restore)
+		s.take(s.renew, s.rollBack, s.recover, s.restore, s.endSplitBrain)
 		s.take(s.mistakes(2)...)
 		s.take(s.grow) // This comes last, because the other steps take longer with more nodes.
 	}
 	for range *rounds {
 		// The release has no commands for the later steps.
-		early, later := []func(){s.grow, s.shrink, s.renew, s.changeCA}, []func(){s.replace, s.recover, s.restore, s.rollBack}
+		early, later := []func(){s.grow, s.shrink, s.renew, s.changeCA}, []func(){s.replace, s.recover, s.restore, s.rollBack, s.endSplitBrain}
 		if s.heldBack != "" {
 			early = shuffled(s, early)
 			n := s.IntN(len(early) + 1)
@@ -132,7 +131,7 @@ func (s *sequence) take(steps ...func()) {
 		s.sent++
 		s.messages = append(s.messages, s.sent)
 		s.run("for i in %d %d; do eventually spoolraft send orders $i --dedup-key $i; done", s.sent, shuffled(s, s.messages)[0])
-		s.run("hold %d %s", len(s.messages), strings.Join(s.nodes, " "))
+		s.run("all_have %d %s", len(s.messages), strings.Join(s.nodes, " "))
 		if s.backedUp == nil || s.IntN(4) == 0 {
 			s.run("spoolraft backup - > cluster.backup")
 			s.backedUp = slices.Clone(s.messages)
@@ -144,45 +143,15 @@ func (s *sequence) run(format string, args ...any) {
 	s.script += "$ " + fmt.Sprintf(format, args...) + "\n"
 }
 
-// example returns the first console block under a heading, without the line that chooses a node.
-func (s *sequence) example(source, page, heading string) string {
-	text, err := os.ReadFile(filepath.Join(source, "docs/operations", page))
-	must(s.t, err)
-	pattern := "(?s)# " + regexp.QuoteMeta(heading) + "\n.*?```console\n(?:\\$ N(?:ODE)?=[^\n]*\n)?(.*?)```"
-	found := regexp.MustCompile(pattern).FindStringSubmatch(string(text))
-	if found == nil {
-		s.t.Fatalf("%s has no example under %q", page, heading)
-	}
-	return found[1]
-}
-
 func (s *sequence) follow(heading, node string) {
 	s.t.Log(s.sent+1, heading, node)
 	s.run("N=%s ADDRESS=%s%s", node, pageMachines, strings.TrimPrefix(node, "n"))
-	s.script += s.example(s.manual, "maintenance.md", heading)
-}
-
-// inMaintenance maps the headings of recovery.md to those of a manual that has its steps in maintenance.md.
-var inMaintenance = map[string]string{
-	replaceNode: "Replace a node's data", fromSurvivor: "Recover from quorum loss", fromBackup: "Restore a backup", oldData: "Delete the old data",
-}
-
-const (
-	replaceNode  = "Replace a node"
-	fromSurvivor = "From a surviving node, under systemd"
-	fromBackup   = "From a backup, under systemd"
-	oldData      = "Old data"
-	undo         = "Undo a reset or a restore"
-)
-
-func (s *sequence) hasRecoveryPage() bool {
-	_, err := os.Stat(filepath.Join(s.manual, "docs/operations", "recovery.md"))
-	return err == nil
+	s.script += s.runbook(heading)
 }
 
 // repair follows a section of recovery.md, and leaves out the nodes that are unreachable.
 func (s *sequence) repair(heading, node string, unreachable ...string) {
-	if !s.hasRecoveryPage() {
+	if !s.hasPage("recovery.md") {
 		s.follow(inMaintenance[heading], node)
 		return
 	}
@@ -210,7 +179,7 @@ func (s *sequence) install(fromRelease bool) {
 		s.script += s.example(source, "systemd.md", heading)
 	}
 	s.run("PATH=$path REPO=$repo")
-	s.script += s.example(s.manual, "maintenance.md", "Maintain a cluster under systemd")
+	s.script += s.runbook(loadFunctions)
 	s.take(func() { s.run("spoolraft queue create orders --dedup-window 24h > /dev/null") })
 	s.run("on n3 test -d /var/lib/spoolraft/recovered || echo n3 does not use its subdirectory")
 }
@@ -273,7 +242,7 @@ func (s *sequence) upgrade() {
 
 // upgradeAndGoBack finishes an upgrade, and returns all nodes to the release.
 func (s *sequence) upgradeAndGoBack() {
-	if !s.hasRecoveryPage() {
+	if !s.hasPage("recovery.md") {
 		return
 	}
 	s.run("spoolraft backup - > before-upgrade.backup")
@@ -310,18 +279,42 @@ func (s *sequence) recover() {
 		s.repair(fromSurvivor, nodes[0])
 		return
 	}
-	// A majority is unreachable during the recovery, and then returns and serves its old data.
-	away := strings.Join(majority, " ")
-	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
-	s.repair(fromSurvivor, nodes[0], majority...)
-	s.run("eventually is_ready %s", nodes[0])
-	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
-	s.run("for n in %s %s; do eventually is_ready $n; eventually responds $n /v1/cluster 'split brain'; done", nodes[0], away)
+	s.splitBrain(nodes[0], majority)
 	s.repair(replaceNode, majority[0]) // That costs the old cluster its quorum.
 	for _, node := range majority[1:] {
 		s.run("eventually on %s '! systemctl is-active spoolraft'; refuses %[1]s 'cluster reset'", node)
 		s.repair(replaceNode, node)
 	}
+}
+
+// splitBrain recovers a node while a majority is unreachable, which then returns and serves its old data.
+func (s *sequence) splitBrain(survivor string, majority []string) {
+	away := strings.Join(majority, " ")
+	s.run("for n in %s; do on $n systemctl kill spoolraft; touch machines/$NETWORK${n#n}/unreachable; done", away)
+	s.repair(fromSurvivor, survivor, majority...)
+	s.run("eventually is_ready %s", survivor)
+	s.run("rm machines/*/unreachable; for n in %s; do on $n systemctl start spoolraft; done", away)
+	s.run("for n in %s %s; do eventually is_ready $n; eventually responds $n /v1/cluster 'split brain'; done", survivor, away)
+}
+
+// endSplitBrain sends a message to each of two clusters, and follows the procedure that must keep both.
+func (s *sequence) endSplitBrain() {
+	if s.manual != root { // The runbooks of the releases have no commands for this.
+		return
+	}
+	nodes := shuffled(s, s.nodes)
+	majority := nodes[(len(nodes)-1)/2:]
+	s.run("spoolraft queue create refunds --dedup-window 1h > /dev/null && spoolraft send refunds before > /dev/null")
+	s.run(`eventually responds %s '/v1/spools/default/queues/refunds?consistency=stale' '"total":1,'`, nodes[0])
+	s.splitBrain(nodes[0], majority)
+	s.run("KEEP=https://${NETWORK}%s:8443 OTHER=https://${NETWORK}%s:8443", nodes[0][1:], majority[0][1:])
+	s.run("OTHERS='%s' QUEUE=refunds", strings.Join(majority, " "))
+	s.run("eventually spoolraft send refunds kept --dedup-key kept --api $KEEP; eventually spoolraft send refunds other --dedup-key other --api $OTHER")
+	for _, heading := range []string{"2. Save the other side", "3. Stop it, and reset it", "4. Bring its messages back"} {
+		s.script += s.examples(root, "recovery.md", heading, "console")
+	}
+	s.run("spoolraft recv refunds --count 9 --wait 0 --ack --raw --separator '\\n'\nbefore\nkept\nother")
+	s.run("spoolraft queue delete refunds --force > /dev/null; rm other.backup")
 }
 
 func (s *sequence) restore() {

@@ -17,43 +17,83 @@ import (
 )
 
 // step is a command from a documentation page and the output that the page shows.
-type step struct{ command, want string }
+type step struct {
+	command, want string
+	isCheck       bool // whether the command is hidden, and stands in for nothing that a reader does
+}
+
+// StandIn begins a hidden comment, or a page of the tests, whose commands do what the reader is told to do.
+const StandIn = "This stands in for "
 
 var (
-	setupLine = regexp.MustCompile(`^<!-- setup: (\S+) -->`)
+	otherPage = regexp.MustCompile(`^<!-- (setup|check): (\S+) -->`)
 	fileFence = regexp.MustCompile("^```\\w* file=(\\S+)")
 )
 
-// steps reads the examples of a page, in order. RunPage describes their syntax.
-func steps(t *testing.T, page string) []step {
+// source returns the text of a page or, if its name ends in an anchor, that of one section.
+func source(t *testing.T, page string) string {
 	t.Helper()
+	page, anchor, hasAnchor := strings.Cut(page, "#")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if !hasAnchor {
+		return string(text)
+	}
+	for section := range strings.SplitSeq(string(text), "\n## ") {
+		if title, _, _ := strings.Cut(section, "\n"); strings.EqualFold(title, strings.ReplaceAll(anchor, "-", " ")) {
+			return section
+		}
+	}
+	t.Fatalf("%s has no section %s", page, anchor)
+	return ""
+}
+
+// steps reads the examples of a page, in order. RunPage describes their syntax.
+func steps(t *testing.T, page string) []step {
+	t.Helper()
 	var all []step
+	add := func(areChecks bool, more ...step) {
+		for _, s := range more {
+			s.isCheck = s.isCheck || areChecks
+			all = append(all, s)
+		}
+	}
 	var fence, body string // the opening line and the content of the current code block
-	for line := range strings.Lines(string(text)) {
-		isFence := strings.HasPrefix(line, "```")
+	var inCheck bool
+	for line := range strings.Lines(source(t, page)) {
+		isFence, other := strings.HasPrefix(line, "```"), otherPage.FindStringSubmatch(line)
 		switch {
 		case isFence && fence == "":
 			fence, body = strings.TrimSpace(line), ""
 		case isFence:
 			if file := fileFence.FindStringSubmatch(fence); file != nil {
-				all = append(all, step{command: fmt.Sprintf("cat > %s <<'END_OF_FILE'\n%sEND_OF_FILE\n", file[1], body)})
+				add(inCheck, step{command: fmt.Sprintf("cat > %s <<'END_OF_FILE'\n%sEND_OF_FILE\n", file[1], body)})
 			} else if fence == "```console" {
-				all = append(all, consoleSteps(t, body)...)
+				add(inCheck, consoleSteps(t, body)...)
 			}
 			fence = ""
 		case fence != "":
 			body += line
-		default:
-			if setup := setupLine.FindStringSubmatch(line); setup != nil {
-				all = append(all, steps(t, filepath.Join(filepath.Dir(page), setup[1]))...)
-			}
+		case other != nil:
+			add(other[1] == "check", steps(t, filepath.Join(filepath.Dir(page), other[2]))...)
+		case strings.Contains(line, "-->"):
+			inCheck = false
+		case strings.HasPrefix(line, "<!--"):
+			inCheck = !strings.HasPrefix(line, "<!-- "+StandIn)
 		}
 	}
 	return all
+}
+
+// MayDependOnChecks reports whether a command that the reader types comes after one of the page's hidden checks.
+func MayDependOnChecks(t *testing.T, page string) bool {
+	t.Helper()
+	all := steps(t, page)
+	first := slices.IndexFunc(all, func(s step) bool { return s.isCheck })
+	isTyped := func(s step) bool { return !s.isCheck && !strings.HasSuffix(s.command, "END_OF_FILE\n") }
+	return first >= 0 && slices.ContainsFunc(all[first:], isTyped)
 }
 
 // consoleSteps splits a console block into commands and their output.
@@ -110,7 +150,8 @@ func pattern(want string) *regexp.Regexp {
 //   - In a "console" block, a line that starts with "$ " is a command, which a trailing
 //     backslash continues. The lines after it are its expected standard output.
 //   - A block whose language is followed by "file=NAME" is saved under that name.
-//   - The line "<!-- setup: PAGE -->" runs the examples of another page.
+//   - The lines "<!-- setup: PAGE -->" and "<!-- check: PAGE -->" run the examples of another page, or of PAGE#SECTION.
+//   - A block inside a comment runs too. It is a check unless the comment begins with [StandIn].
 //
 // The test is skipped if the page runs a tool that is unavailable.
 // The page must have at least atLeast commands. local replaces the page's addresses and
@@ -122,6 +163,17 @@ func RunPage(t *testing.T, shell *exec.Cmd, page string, atLeast int, local *str
 	if len(all) < atLeast {
 		t.Fatalf("the page has only %d commands", len(all))
 	}
+	runSteps(t, shell, all, local)
+}
+
+// RunPageAsTyped is like RunPage, but leaves out the hidden checks, as a reader does.
+func RunPageAsTyped(t *testing.T, shell *exec.Cmd, page string, local *strings.Replacer) {
+	t.Helper()
+	runSteps(t, shell, slices.DeleteFunc(steps(t, page), func(s step) bool { return s.isCheck }), local)
+}
+
+func runSteps(t *testing.T, shell *exec.Cmd, all []step, local *strings.Replacer) {
+	t.Helper()
 	tools := testtool.Dir(t, toolsOf(all)...)
 	in, inErr := shell.StdinPipe()
 	out, outErr := shell.StdoutPipe()

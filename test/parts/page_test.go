@@ -34,3 +34,26 @@ func TestAPageCanIncludeSetupSaveFilesAndContinueLines(t *testing.T) {
 	shell.Dir = dir
 	RunPage(t, shell, filepath.Join(dir, "page.md"), 3, strings.NewReplacer())
 }
+
+func TestAReaderTypesNoCheck(t *testing.T) {
+	dir := t.TempDir()
+	block := func(command string) string { return "```console\n$ " + command + "\n```\n" }
+	checks := "<!-- check: check.md -->\n<!--\n" + block("X=${X}c") + "-->\n"
+	standIn := "<!-- " + StandIn + "a step.\n" + block("X=${X}s") + "-->\n"
+	for name, text := range map[string]string{
+		"setup.md":    block("X=${X}n"),
+		"check.md":    "<!-- setup: setup.md -->\n",
+		"all.md":      checks + standIn + block("echo $X\nncs"),
+		"as-typed.md": checks + standIn + block("echo $X\ns"),
+		"last.md":     standIn + block("echo $X\ns") + checks,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	RunPage(t, exec.CommandContext(t.Context(), "bash"), filepath.Join(dir, "all.md"), 4, strings.NewReplacer())
+	RunPageAsTyped(t, exec.CommandContext(t.Context(), "bash"), filepath.Join(dir, "as-typed.md"), strings.NewReplacer())
+	if !MayDependOnChecks(t, filepath.Join(dir, "all.md")) || MayDependOnChecks(t, filepath.Join(dir, "last.md")) {
+		t.Error("only a command after a check may depend on it")
+	}
+}

@@ -15,8 +15,8 @@ is_ready() { responds "$1" /readyz '"ready":true'; }
 
 well() { spoolraft cluster status --wait 1m | tee /dev/stderr | grep -q "is well: .* $1 of $1 voters"; }
 
-# hold COUNT NODE... checks that the nodes are the voters of one cluster, and that each has the messages.
-hold() {
+# all_have COUNT NODE... checks that the nodes are the voters of one cluster, and that each has the messages.
+all_have() {
   local node
   for node in "${@:2}"; do
     eventually responds "$node" '/v1/spools/default/queues/orders?consistency=stale' "\"total\":$1," || return

@@ -6,7 +6,7 @@ set -euo pipefail
 
 assumed=(
   # The toolchain.
-  go git make cc gcc clang as ld "$(go env CC)"
+  go git make cc gcc clang as ld ldd "$(go env CC)"
   # The standard utilities.
   awk base64 basename bash cat chmod chown cksum cmp comm cp cut date dd df diff dirname du echo env expr false find fold
   grep gunzip gzip head id install kill ln ls mkdir mkfifo mktemp mv nice nl nohup od paste printf ps pwd readlink

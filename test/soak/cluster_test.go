@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -120,8 +121,12 @@ func (c *cluster) buildImage(binary string) version {
 }
 
 // libraries returns the options that mount the binary's shared libraries, because the image has none.
-func (v version) libraries() (options []string) {
-	listing, _ := exec.Command("ldd", v.binary).Output() // It fails for a static binary, which needs none.
+func (c *cluster) libraries(v version) (options []string) {
+	listing, err := exec.Command("ldd", v.binary).Output()
+	if _, isStatic := errors.AsType[*exec.ExitError](err); isStatic {
+		return nil
+	}
+	must(c.t, err)
 	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(string(listing), -1) {
 		options = append(options, "--volume", path+":"+path+":ro")
 	}
@@ -135,7 +140,7 @@ func (c *cluster) start(n *node, v version) {
 	c.docker(slices.Concat([]string{"run", "--detach", "--name", n.container, "--network", "host", "--no-healthcheck",
 		"--memory", limit, "--memory-swap", limit, "--user", fmt.Sprint(os.Getuid(), ":", os.Getgid()),
 		"--env-file", c.write("environment", strings.Join(c.environment, "\n")), "--workdir", "/etc/spoolraft",
-		"--volume", n.dataDir + ":/data", "--volume", c.path("prod/nodes/"+n.name) + ":/etc/spoolraft:ro"}, v.libraries(),
+		"--volume", n.dataDir + ":/data", "--volume", c.path("prod/nodes/"+n.name) + ":/etc/spoolraft:ro"}, c.libraries(v),
 		[]string{v.image, "serve", "--config", "config.yaml", "--pprof"})...)
 	n.exists = true
 }

@@ -8,8 +8,8 @@ cd "$(dirname "$0")/.."
 [ -z "${GO:-}" ] || PATH=$("$GO" env GOROOT)/bin:$PATH
 
 # The suites of the last stage mostly wait. Docker must not run beside the browser of the suite "slow", because
-# Chromium drops its requests when a network interface appears.
-all=(quick slow race "compose,soak-short,clients,deploy,python,sqs,typescript,compare,docs")
+# Chromium drops its requests when a network interface appears. The soak runs alone, because compilers starve its load balancer.
+all=(quick slow race soak-short "compose,clients,deploy,python,sqs,typescript,compare,docs")
 nightly=(vulncheck platforms reach planted-fsm planted fuzz crashpoints faults faults-delayed race-slow releases upgrades runbooks
   schedules webhooks sqs-clients workers npm-git limits generated overload fanout applications django django-outage kafka kubernetes restore soak)
 

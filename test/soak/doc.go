@@ -13,7 +13,7 @@
 //
 // Meanwhile the operator takes the steps in year_test.go. No critical alert may fire. No request may fail and no
 // message may be late, except while the leader is frozen or a node of the old release stops or starts. The short
-// form shares its machine, so it judges no times, and allows the failures that an election causes.
+// form may get a busy machine, so it judges no times, and allows the failures that an election causes.
 //
 // A cycle ends when all queues are empty. The test then accounts for its own messages one by one, and for those of
 // "spoolraft bench" by their number. Two nodes restart only in the first cycle, and are measured once they have

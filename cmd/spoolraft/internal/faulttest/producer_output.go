@@ -142,7 +142,9 @@ func changedTotal(text, routine string, sent int) string {
 	for line := range strings.Lines(text) {
 		numbers := number.FindAllString(line, -1)
 		for i, usual := range constants[wording(line)] {
-			if i >= len(numbers) || numbers[i] == usual || usual != "0" && usual != strconv.Itoa(sent) {
+			isTotal := usual == "0" || usual == strconv.Itoa(sent)
+			hasChanged := i < len(numbers) && numbers[i] != usual
+			if !isTotal || !hasChanged {
 				continue
 			}
 			if count, err := strconv.Atoi(numbers[i]); err == nil && count <= sent {

@@ -38,6 +38,24 @@ func TestOneTimeoutLeavesAllDeadConnections(t *testing.T) {
 				t.Errorf("the retry failed: %v", err)
 			}
 			requests.Wait()
+			time.Sleep(minPoolAge) // The clock is virtual.
+		}
+	})
+}
+
+func TestRepeatedTimeoutsCauseNoStormOfHandshakes(t *testing.T) {
+	eachTransport(t, func(t *testing.T, s *site) {
+		const callers, timeouts = 10, 10
+		for range timeouts {
+			var requests sync.WaitGroup
+			for range callers {
+				requests.Go(func() { s.mustPost(1, time.Second) })
+			}
+			requests.Wait()
+			s.post(1, time.Minute, time.Second)
+		}
+		if dialed := s.dialed.Load(); dialed > 2*callers+timeouts {
+			t.Errorf("%d callers opened %d connections", callers, dialed)
 		}
 	})
 }

@@ -3,8 +3,8 @@
 //
 // It has these rules:
 //
-//   - After a request has timed out, later requests to its host use new connections. Requests in flight go on,
-//     so a wrong suspicion costs only a handshake.
+//   - After a request has timed out, later requests to its host use new connections. Requests in flight go on.
+//     A wrong suspicion costs a handshake for each connection, so this happens at most once in 30 seconds.
 //   - A connection is closed if its host ignores TCP keepalive probes.
 //   - An HTTP/2 connection to a node is closed if no byte arrives on it in spite of a ping, while its address accepts
 //     a new connection. HTTP/1.1 has no ping, so there only a timeout can tell a frozen server from a busy one.

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// minPoolAge keeps callers with very short deadlines from causing a handshake for each request.
-	minPoolAge = time.Second
+	// minPoolAge is how long a replacement survives timeouts. The handshakes of a new pool can overload a load
+	// balancer, and the resulting timeouts must not start them again.
+	minPoolAge = 30 * time.Second
 	// idleTimeout ends the connections of a replaced pool if the transport sets no limit.
 	idleTimeout = 90 * time.Second
 	// busyHandshakeTimeout lets a request wait for a busy service on a new connection, as it would have on the old one.
@@ -82,7 +83,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}}
 	response, err := p.RoundTrip(r.WithContext(httptrace.WithClientTrace(r.Context(), trace)))
-	if err != nil && connected.Load() && timedOut(r.Context(), err) {
+	wentSilent := err != nil && connected.Load() && timedOut(r.Context(), err)
+	if wentSilent && time.Since(p.created) >= minPoolAge {
 		t.replace(r.URL.Host, p)
 	}
 	return response, err
@@ -112,9 +114,6 @@ func (t *Transport) poolOf(host string) *pool {
 
 // replace gives a host a new pool, once for all the requests that time out in the old one.
 func (t *Transport) replace(host string, old *pool) {
-	if time.Since(old.created) < minPoolAge {
-		return
-	}
 	next := &pool{old.Clone(), time.Now()}
 	next.IdleConnTimeout = cmp.Or(next.IdleConnTimeout, idleTimeout)
 	if t.patient && next.TLSHandshakeTimeout > 0 {

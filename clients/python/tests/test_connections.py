@@ -137,6 +137,18 @@ def test_one_timeout_leaves_all_idle_connections(node: Node) -> None:
     client.send("q", "a")
 
 
+def test_a_second_timeout_keeps_the_new_connections(node: Node) -> None:
+    client = node.connect(timeout=3)
+    for _ in range(2):
+        node.open_connections(client, 3)
+        node.faults = dict.fromkeys(range(len(node.connections)), "silent")
+        with pytest.raises(spoolraft.OutcomeUnknown):
+            client.send("q", "a")
+    node.faults, opened = {}, len(node.connections)
+    node.open_connections(client, 3)
+    assert len(node.connections) == opened + 1
+
+
 @pytest.mark.parametrize("kind", [{"autospec": True}, {"new_callable": mock.Mock}, {}])
 def test_a_mocked_pool_manager_gets_the_requests(node: Node, kind: dict[str, Any]) -> None:
     with mock.patch("urllib3.PoolManager", **kind) as manager:

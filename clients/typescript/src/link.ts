@@ -15,6 +15,8 @@ export const LARGE_BODY = 32 << 10;
 const SLOWEST_LINK = 4; // bytes per millisecond
 const MAX_BUFFERED = 300_000;
 const IDLE_TIMEOUT = 30_000; // This is less than what nodes and common load balancers allow.
+/** How often timeouts may close the idle connections, whose handshakes can cause further timeouts. */
+const RECONNECT_EVERY = 30_000;
 
 export type Fields = Record<string, string | number | undefined>;
 
@@ -56,6 +58,7 @@ export class Link {
   readonly #secure: boolean;
   readonly #agent: http.Agent;
   readonly #config: Config;
+  #reconnectedAt = -Infinity;
 
   constructor(
     readonly address: string,
@@ -75,6 +78,13 @@ export class Link {
 
   closeIdle(): void {
     for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+  }
+
+  /** After a timeout, the idle connections may be dead too, and each would cost another one. */
+  #leaveConnections(): void {
+    if (now() < this.#reconnectedAt + RECONNECT_EVERY) return;
+    this.#reconnectedAt = now();
+    this.closeIdle();
   }
 
   /** Returns the response of a node that is alive. An older one responds with 404. */
@@ -113,9 +123,8 @@ export class Link {
         finish(failure);
       };
       const watch = setInterval(async () => {
-        // The idle connections may be dead too, and each would cost another timeout.
         const overdue = patience <= 0 || pace.limits.signal?.reason?.name === "TimeoutError";
-        if (connected && overdue) this.closeIdle();
+        if (connected && overdue) this.#leaveConnections();
         if (now() >= pace.end) return fail(pace.limits.signal?.reason ?? "the call ran out of time");
         if (patience <= 0) return fail("the request timed out", true);
         // The event loop may have been blocked, so the sockets are read once more before this can end the request.

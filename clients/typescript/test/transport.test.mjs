@@ -194,3 +194,22 @@ test("one timeout leaves all idle connections", async (t) => {
   await assert.rejects(client.send("q", "d"), { name: "OutcomeUnknownError" });
   await client.send("q", "e");
 });
+
+test("a second timeout keeps the new connections", async (t) => {
+  const sockets = new Set();
+  let silent = false;
+  const { url } = await scripted(t, ({ socket }, response) => {
+    sockets.add(socket);
+    if (!silent) stored(response);
+  });
+  const client = connect(url, { timeoutMs: 2000 });
+  for (let round = 0; round < 2; round++) {
+    await Promise.all(["a", "b", "c"].map((payload) => client.send("q", payload)));
+    silent = true;
+    await assert.rejects(client.send("q", "d"), { name: "OutcomeUnknownError" });
+    silent = false;
+  }
+  const opened = sockets.size;
+  await client.send("q", "e");
+  assert.equal(sockets.size, opened);
+});

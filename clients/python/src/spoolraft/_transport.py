@@ -31,6 +31,7 @@ CONNECT_TIMEOUT = 3.0  # short, because another node may be reachable
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 TICK = 0.05  # how often a wait checks whether its deadline has moved
 TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whether the CAs have changed
+RECONNECT_EVERY = 30.0  # how often timeouts may close all connections, whose handshakes can cause further timeouts
 LEGACY_FOR = 5.0  # how long fallbacks are used before the client checks for an upgrade
 FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
 UPLOAD_TARGET = 5.0  # how long one request of a batch should take at most
@@ -251,6 +252,7 @@ class Transport:
         is_mock = not isinstance(getattr(self._pool, "connection_pool_kw", None), dict)
         shares_context = pool is None and not is_mock and any(node.startswith("https:") for node in self.nodes)
         self._trust_check = -math.inf if shares_context else math.inf  # when the next one is due
+        self._reconnected_at = -math.inf
         self._inherited: list[object] = []
         self._warnings: set[str] = set()  # those that have been logged
         self._pid = os.getpid()
@@ -273,6 +275,12 @@ class Transport:
         self._inherited.append(self._pool.pools)  # even its garbage collection would take such a lock
         self._pool.pools = type(self._pool.pools)(self._pool_count)
         self._pid = os.getpid()
+
+    def _leave_connections(self) -> None:
+        """After a timeout, the idle connections may be dead too, and each would cost another one."""
+        if time.monotonic() >= self._reconnected_at + RECONNECT_EVERY:
+            self._reconnected_at = time.monotonic()
+            self._pool.clear()
 
     def _check_trust(self) -> None:
         if time.monotonic() >= self._trust_check:
@@ -422,7 +430,7 @@ class Transport:
                 outcome = OutcomeUnknown if request.is_change else Unavailable
                 error = outcome(f"The connection to {node} was lost before the response arrived: {cause}")
                 if isinstance(cause, urllib3.exceptions.TimeoutError):
-                    self._pool.clear()  # the idle connections may be dead too, and each would cost another timeout
+                    self._leave_connections()
             error.__cause__ = cause
             raise Failure(error) from None
         return Response(response.status, response.headers, body, legacy, began)

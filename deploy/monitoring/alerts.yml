@@ -36,6 +36,7 @@ groups:
         # After the 503s come sends, receives and deliveries to a missing channel. A signed webhook for one counts as quarantined.
         # The last part finds a slow or periodic producer, by errors that no retry cures in two separate ranges. A longer first range
         # would raise the alert again after a fix. Basic authentication begins each delivery without credentials, so those do not count.
+        # SpoolraftChannelRejecting reports large deliveries, because it can tell them from a scanner's.
         expr: |
           sum by (job, instance) (rate(spoolraft_http_requests_total{outcome="unavailable"}[3m])) > 0
           or sum by (job, instance) (rate(spoolraft_http_batch_items_total{outcome="unavailable"}[3m])) > 0
@@ -51,10 +52,10 @@ groups:
           )
           or (
             sum by (job, operation, outcome) (rate(spoolraft_http_requests_total{
-              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined"}[15m])) > 0
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined|queue_deleting|no_subscription|payload_too_large"}[15m])) > 0
             and sum by (job, operation, outcome) (increase(spoolraft_http_requests_total{
-              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined"}[2h] offset 30m)) >= 3
-            unless on (job, operation, outcome) spoolraft_http_requests_total{operation="deliver", outcome="unauthenticated"}
+              operation=~"(sqs_|sns_)?(send|publish).*|deliver", outcome=~".*_not_found|unauthenticated|forbidden|account_.*|channel_quarantined|queue_deleting|no_subscription|payload_too_large"}[2h] offset 30m)) >= 3
+            unless on (job, operation, outcome) spoolraft_http_requests_total{operation="deliver", outcome=~"unauthenticated|payload_too_large"}
           )
         for: 10m
         labels: {severity: warning}
@@ -391,7 +392,7 @@ groups:
         # The long range covers quiet channels, and requests without any credentials, which may be a scanner's.
         # Those must come at different times, unlike the few with which an operator tries the address.
         # The parts with a kind cover a channel that accepts other deliveries. The range of 4 minutes ignores a failover,
-        # and a single large body counts because no retry can deliver it.
+        # and a single large body counts because no retry can deliver it. A limit counts once it turns away most deliveries, except those of Kafka, which wait.
         expr: |
           (sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="rejected"}[15m])) >= 3
             unless sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result="accepted"}[15m])) > 0)
@@ -403,12 +404,16 @@ groups:
             sum by (job, channel, kind) (rate(spoolraft_channel_outcomes_total{kind!~"processed|duplicate|final_status|no_credentials|in_flight|rate_limited|overloaded"}[4m]))
               > on (job, channel) group_left 0.05 * sum by (job, channel) (rate(spoolraft_channel_deliveries_total{result!="anonymous"}[4m]))
               unless on (job, channel) spoolraft_channel_kafka_waiting_partitions > 0
-            or sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind="invalid_signature"}[1h])) >= 3
+            or sum by (job, channel, kind) (rate(spoolraft_channel_outcomes_total{kind=~"rate_limited|overloaded"}[4m]))
+              > on (job, channel) group_left sum by (job, channel) (rate(spoolraft_channel_deliveries_total{result="accepted"}[4m]))
+              unless on (job, channel) spoolraft_channel_kafka_waiting_partitions
+            or sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind=~"invalid_signature|invalid_dedup_key|key_reused"}[1h])) >= 3
               > on (job, channel) group_left 0.05 * sum by (job, channel) (increase(spoolraft_channel_deliveries_total{result!="anonymous"}[1h]))
-              and sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind="invalid_signature"}[15m])) > 0
+              and sum by (job, channel, kind) (increase(spoolraft_channel_outcomes_total{kind=~"invalid_signature|invalid_dedup_key|key_reused"}[15m])) > 0
             or sum by (job, channel, kind) (
               spoolraft_channel_outcomes_total{kind="payload_too_large"}
-              unless spoolraft_channel_outcomes_total == last_over_time(spoolraft_channel_outcomes_total{kind="payload_too_large"}[1h] offset 15m)
+              unless (spoolraft_channel_outcomes_total == last_over_time(spoolraft_channel_outcomes_total{kind="payload_too_large"}[1h] offset 15m)
+                unless on (job, instance) time() - process_start_time_seconds < 900)
             )
           )
         for: 5m

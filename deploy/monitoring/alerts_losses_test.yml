@@ -111,3 +111,42 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [{value: 1}]}
       - {expr: 'last_over_time(ALERTS{alertstate="firing"}[45m])', eval_time: 70m}
+
+  - name: a limit that turns away most deliveries alerts, unless that is brief or the records wait in Kafka
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="limited", result="accepted"}', values: 0+10x15}
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="limited", kind="rate_limited"}', values: 0+90x15}
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="burst", result="accepted"}', values: 0+10x15}
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="burst", kind="rate_limited"}', values: 0x4 900x10}
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="topic", result="accepted"}', values: 0+10x15}
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="topic", kind="rate_limited"}', values: 0+90x15}
+      - {series: 'spoolraft_channel_kafka_waiting_partitions{job="spoolraft", instance="a", channel="topic"}', values: 0x15}
+    promql_expr_test:
+      - expr: group by (channel) (last_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{channel="limited"}', value: 1}
+
+  - name: a large body alerts if a restarted node reaches its earlier count
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="again", kind="payload_too_large"}', values: 1x30 stale _ 1x10}
+      - {series: 'process_start_time_seconds{job="spoolraft", instance="a"}', values: 0x30 stale _ 1980x10}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 30m}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [{value: 1}]}
+
+  - name: slow losses of large messages and of deliveries without a key alert, but a scanner's large bodies do not
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="send", outcome="payload_too_large"}', values: 0x9 5x19 10x19 15x19}
+      - {series: 'spoolraft_http_requests_total{job="spoolraft", instance="a", operation="deliver", outcome="payload_too_large"}', values: 0+1x69}
+      - {series: 'spoolraft_channel_deliveries_total{job="spoolraft", instance="a", channel="half", result="accepted"}', values: 0+0.1x69}
+      - {series: 'spoolraft_channel_outcomes_total{job="spoolraft", instance="a", channel="half", kind="invalid_dedup_key"}', values: 0x9 1x9 2x9 3x9 4x9 5x9 6x9}
+    promql_expr_test:
+      - expr: group by (operation, channel) (last_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 69m
+        exp_samples:
+          - {labels: '{operation="send"}', value: 1}
+          - {labels: '{channel="half"}', value: 1}

@@ -92,6 +92,12 @@ var channelMishaps = []mishap{
 		s.keepPosting(s.deliveries(), "short")
 		s.post(s.deliveries(), "too long for the channel")
 	}},
+	{"limited-channel", "SpoolraftChannelRejecting", `channel="limited-channel", kind="rate_limited"`, func(s scene) {
+		s.putChannel(`"rate_limit": {"per_second": 1, "burst": 1}`)
+		for range 3 {
+			s.keepPosting(s.deliveries(), "")
+		}
+	}},
 	{"some-deliveries", "SpoolraftChannelRejecting", `channel="some-deliveries", kind="invalid_dedup_key"`, func(s scene) {
 		s.putChannel(`"deduplication": {"header": "Event", "required": true}`)
 		s.keepPosting(s.deliveries(), "", "Event: 1")

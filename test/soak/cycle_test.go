@@ -30,6 +30,7 @@ type cycle struct {
 	lasted      time.Duration // how long the load ran
 	workers     *deployment
 	excused     []period // when requests may fail or be late
+	frozen      period
 	ledger      ledger
 	ticks       sync.Map // the Unix times of the schedule's ticks that arrived
 }

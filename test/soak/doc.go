@@ -12,7 +12,7 @@
 // memory and drains.
 //
 // Meanwhile the operator takes the steps in year_test.go. No critical alert may fire. No request may fail and no
-// message may be late, except while the leader is frozen or a node of the old release stops or starts. The short
+// message may be late, except while the leader is frozen or the nodes restart from or into the old release. The short
 // form may get a busy machine, so it judges no times, and allows the failures that an election causes.
 //
 // A cycle ends when all queues are empty. The test then accounts for its own messages one by one, and for those of

@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"os"
 	"slices"
 	"time"
 )
@@ -37,6 +38,9 @@ func (y *cycle) unexcused(p period) (longest time.Duration) {
 
 // checkFailures checks that no planned step made an operation fail, even one without retries.
 func (y *cycle) checkFailures(name string, failures []failure) {
+	if name == "webhook" && isTimed() {
+		y.checkSurvivors(failures)
+	}
 	all := len(failures)
 	failures = slices.DeleteFunc(failures, func(f failure) bool { return y.isExcused(f.period) })
 	if excused := all - len(failures); excused > 0 {
@@ -47,6 +51,17 @@ func (y *cycle) checkFailures(name string, failures []failure) {
 	if len(failures) > 0 && (isTimed() || !failsInElections) {
 		first := failures[0]
 		y.t.Errorf("cycle %d: %s: %d operations failed, the first at %s: %v", y.number, name, len(failures), first.to.Format(time.TimeOnly), first.err)
+	}
+}
+
+// checkSurvivors checks that the other nodes stored their webhooks while the leader was frozen. Any response in
+// that time is theirs or the balancer's.
+func (y *cycle) checkSurvivors(failures []failure) {
+	for _, f := range failures {
+		if endedInFreeze := y.frozen.overlaps(period{f.to, f.to}); endedInFreeze && !os.IsTimeout(f.err) {
+			y.t.Errorf("cycle %d: a webhook failed at %s, although its node was running: %v", y.number, f.to.Format(time.TimeOnly), f.err)
+			return
+		}
 	}
 }
 

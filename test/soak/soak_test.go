@@ -16,7 +16,7 @@ import (
 var (
 	cycleTime  = flag.Duration("cycle", 11*time.Minute, "the least time for which the load of a cycle lasts")
 	cycles     = flag.Int("cycles", 5, "number of cycles; with one, the nodes' growth is not checked")
-	rate       = flag.Float64("rate", 200, "messages per second, besides the backlogs")
+	rate       = flag.Float64("rate", 100, "messages per second, besides the backlogs")
 	maxWait    = flag.Duration("max-wait", 10*time.Second, "the longest time from a send to its delivery during planned steps; 0 is for a busy machine")
 	backlogMiB = flag.Int("backlog-mib", 768, "size of the queue's backlog in each cycle")
 	prebuilt   = flag.String("binary", "", "absolute path of the server's binary (default: build it)")

@@ -109,6 +109,7 @@ func (y *cycle) freeze() {
 	y.expect("an alert is pending for the frozen node", began.Add(longest), func() bool {
 		return y.alertsSince(began, `alertname="SpoolraftNodeLost"`) != nil
 	})
+	y.frozen = period{began, time.Now()}
 	y.docker("unpause", n.container)
 	y.awaitHealthy()
 	y.excused = append(y.excused, period{began, time.Now()})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
@@ -17,6 +18,10 @@ const (
 	// must notice by themselves when that goes silent.
 	tcpPort = ":8444"
 )
+
+// dropTime is how long the balancer can still pass new connections to a frozen node. Each of three checks
+// follows a pause of five seconds, and times out after another five.
+const dropTime = 30 * time.Second
 
 // tcpRules prefer one node, so that its freeze affects all workers.
 const tcpRules = `

@@ -3,12 +3,14 @@
 package soak
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -196,6 +198,20 @@ func (c *cluster) awaitReady(n *node) {
 // transport returns a transport without connections.
 func (c *cluster) transport() *http.Transport {
 	return &http.Transport{TLSClientConfig: &tls.Config{RootCAs: c.roots}, MaxIdleConnsPerHost: 256}
+}
+
+// transportUntil returns a transport whose connections end with a context, so that none counts in a node's sample.
+// CloseIdleConnections would miss those of the clone that a client makes after a timeout.
+func (c *cluster) transportUntil(lifetime context.Context) *http.Transport {
+	transport := c.transport()
+	transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err == nil {
+			context.AfterFunc(lifetime, func() { conn.Close() })
+		}
+		return conn, err
+	}
+	return transport
 }
 
 func (c *cluster) client(transport *http.Transport) (*client.Client, error) {

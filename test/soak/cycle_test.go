@@ -37,8 +37,9 @@ type cycle struct {
 
 func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	t := c.t
-	y := &cycle{cluster: c, number: number, connections: c.transport(), ledger: ledger{fates: map[delivery]*fate{}}}
-	defer y.connections.CloseIdleConnections()
+	running, end := context.WithCancel(t.Context())
+	defer end()
+	y := &cycle{cluster: c, number: number, connections: c.transportUntil(running), ledger: ledger{fates: map[delivery]*fate{}}}
 	var err error
 	y.api, err = c.client(y.connections)
 	must(t, err)

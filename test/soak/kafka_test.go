@@ -75,5 +75,5 @@ func (y *cycle) catchUpWithKafka() {
 	}
 	resumed := time.Now()
 	y.readTopic()
-	y.awaitDeliveries("records", resumed, resumed.Add(patience))
+	y.awaitDeliveries("records", resumed, resumed.Add(max(patience, *cycleTime/2)))
 }

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	cycleTime  = flag.Duration("cycle", 11*time.Minute, "the least time for which the load of a cycle lasts")
+	cycleTime  = flag.Duration("cycle", 640*time.Second, "the least time for which the load of a cycle lasts")
 	cycles     = flag.Int("cycles", 5, "number of cycles; with one, the nodes' growth is not checked")
 	rate       = flag.Float64("rate", 100, "messages per second, besides the backlogs")
 	maxWait    = flag.Duration("max-wait", 10*time.Second, "the longest time from a send to its delivery during planned steps; 0 is for a busy machine")

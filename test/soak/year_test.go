@@ -27,12 +27,12 @@ func (y *cycle) steps() (steps []step) {
 	}
 	return append(steps,
 		step{"renewed certificates", y.renewCertificates},
+		step{"a backlog in Kafka", y.catchUpWithKafka}, // It comes early, so that the nodes forget its acks before they are measured.
 		step{"a backup", y.backUp},
 		step{"a rotated API key", y.rotateKey},
 		step{"a frozen leader", y.freeze},
 		step{"a node's reboot", y.reboot},
 		step{"a replaced node", y.replace},
-		step{"a backlog in Kafka", y.catchUpWithKafka},
 	)
 }
 
@@ -103,7 +103,7 @@ func (y *cycle) freeze() {
 	began := time.Now()
 	y.docker("pause", n.container)
 	y.awaitWorkers(began.Add(longest))
-	if took := time.Since(began); isTimed() && took > 2**maxWait {
+	if took := time.Since(began); isTimed() && took > dropTime+*maxWait {
 		y.t.Errorf("cycle %d: the workers took %v to leave the frozen node", y.number, took)
 	}
 	y.expect("an alert is pending for the frozen node", began.Add(longest), func() bool {

@@ -10,6 +10,12 @@ func SetSweepLimit(m *Machine, n int) { m.sweepBase = n }
 // SetCatchUpLimit sets how many overdue expiries the commands of one batch may wait for.
 func SetCatchUpLimit(m *Machine, n int) { m.catchUpLimit = n }
 
+// SetReceiveLimit sets how many overdue expiries a receive or a move may apply while it looks for messages.
+func SetReceiveLimit(m *Machine, n int) { m.receiveLimit = n }
+
+// ReceiveRanOutOfWork reports whether the receives of the last batch reached that limit.
+func ReceiveRanOutOfWork(m *Machine) bool { return m.receiveWork <= 0 }
+
 // FinishRaisesUnderLeases sweeps each queue that has both a pending [Raise] and a sheltered lease. The end of
 // such a lease depends on the progress of the sweep, as DESIGN.md says.
 func FinishRaisesUnderLeases(m *Machine) {

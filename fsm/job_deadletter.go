@@ -14,7 +14,7 @@ func (m *Machine) deadLetter(sp *spool, c *Command) Result {
 	if code != CodeOK {
 		return Result{Code: code}
 	}
-	work := receiveWork
+	work := m.receiveLimit
 	moved := m.moveFailures(sp, q, to, c.Count, &work)
 	m.done(sp, q)
 	if !moved {

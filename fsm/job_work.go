@@ -70,7 +70,7 @@ func (m *Machine) workPiece(sp *spool, q *queue, j *Job, n int) (more bool) {
 		j.Credit, j.CreditAtMs = j.creditAt(m.nowMs), m.nowMs
 	}
 	numbers, more := q.pick(j, n, m.nowMs)
-	work := receiveWork
+	work := m.receiveLimit
 	for _, number := range numbers {
 		x, _, _ := q.live(number, m.nowMs)
 		switch {

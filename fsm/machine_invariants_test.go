@@ -276,6 +276,7 @@ func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Resul
 	_, hasTarget := before.queues[settings.DeadLetterQueue]
 	_, mayReplay := a.grants[queueKey{c.Queue, c.ReceiveKey}]
 	ran := (r.Code == fsm.CodeOK || r.Code == fsm.CodeEmpty) && !settings.Paused && !mayReplay
+	finished := ran && !fsm.ReceiveRanOutOfWork(a.machine.m)
 	for id, x := range before.messages {
 		switch now, stored := after.messages[id]; {
 		case x.queue != c.Queue || x.State != fsm.StateFailed:
@@ -287,7 +288,7 @@ func (a *auditor) auditClearing(before, after view, c *fsm.Command, r *fsm.Resul
 			x.VisibleAtMs = after.atMs
 			cleared.messages[id] = x
 		default:
-			a.require(13, !ran || x.Failure != fsm.FailedByLease && (!hasTarget || x.Failure == fsm.FailedByExpiry), "message %v is still failed", id)
+			a.require(13, !finished || x.Failure != fsm.FailedByLease && (!hasTarget || x.Failure == fsm.FailedByExpiry), "message %v is still failed", id)
 		}
 	}
 	return cleared
@@ -478,18 +479,19 @@ func (a *auditor) countAndDiscard() {
 	a.step(a.view.atMs, fsm.Command{Op: fsm.OpWork, Spool: fsm.DefaultSpool, Queue: "a", Count: 1_000})
 }
 
-// drain receives and acks messages until a receive fails. It then checks that no deliverable message
-// remains.
+// drain receives and acks messages until a receive fails with work to spare. It then checks that no deliverable
+// message remains.
 func (a *auditor) drain(queue string) {
 	nowMs := a.view.atMs
 	open := fsm.Patch{Set: fsm.FieldPaused | fsm.FieldRecvRateLimit}
 	a.step(nowMs, fsm.Command{Op: fsm.OpUpdateQueue, Spool: fsm.DefaultSpool, Queue: queue, Patch: open})
-	for {
+	for range 10_000 {
 		r := a.step(nowMs, fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: queue})
-		if r.Code != fsm.CodeOK {
+		if r.Code == fsm.CodeOK {
+			a.step(nowMs, fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: leaseOf(r.Deliveries[0])})
+		} else if !fsm.ReceiveRanOutOfWork(a.machine.m) {
 			break
 		}
-		a.step(nowMs, fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool, Token: leaseOf(r.Deliveries[0])})
 	}
 	for _, x := range a.view.messages {
 		a.require(10, x.queue != queue || !a.view.grantable(x), "message %v is never delivered", x.ID)
@@ -507,6 +509,8 @@ func audit(t *rapid.T, tenants bool) {
 	}
 	a.author.adapter = oneOf(t, "adapter", false, false, true)
 	a.machine.lean = oneOf(t, "lean", 0, 2)
+	a.machine.receiveLimit = oneOf(t, "receive limit", 0, 0, 1, 2)
+	a.machine.take(a.machine.m)
 	setup := append(firstCommands(), deliverySetup(t)...)
 	if tenants {
 		setup = append(setup, tenantSetup(t)...)

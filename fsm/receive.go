@@ -10,7 +10,7 @@ const receiveWork = 10_000
 
 func (m *Machine) workOfReceive() *int {
 	if m.rules < SparingSweeps {
-		m.receiveWork = receiveWork
+		m.receiveWork = m.receiveLimit
 	}
 	return &m.receiveWork
 }

@@ -194,8 +194,9 @@ func (a *auditor) auditTurns(v view, c *fsm.Command, r *fsm.Result) {
 		x.State = fsm.StatePending
 		v.messages[d.ID] = x
 	}
+	foundNothing := r.Code == fsm.CodeEmpty && !settings.Paused && !fsm.ReceiveRanOutOfWork(a.machine.m)
 	for id, x := range v.messages {
-		a.requireRule(3, r.Code != fsm.CodeEmpty || settings.Paused || x.queue != c.Queue || !v.grantable(x), "an empty receive left %v", id)
+		a.requireRule(3, !foundNothing || x.queue != c.Queue || !v.grantable(x), "an empty receive left %v", id)
 	}
 }
 

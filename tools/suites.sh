@@ -110,8 +110,12 @@ fuzz) ## Each fuzz target for FUZZTIME (10s)
   ;;
 crashpoints) ## A power loss after each disk operation of a node
   CRASHPOINTS=all long_test . -run TestCrashPoints ./cluster "$@" ;;
-faults) ## Each of FAULTS for FAULTTIME (20s)
-  harness matrix --workloads mixed,delivery,revocation --faults "$faults" -- "${pace[@]}" "$@" ;;
+faults) ## Each of FAULTS for FAULTTIME (20s), and a mass expiry with killed leaders
+  harness matrix --workloads mixed,delivery,revocation --faults "$faults" -- "${pace[@]}" "$@"
+  results=$results-expiries
+  harness run --workload expiries --faults kill-leader "${pace[@]}" "$@" | tee "$results.log"
+  grep -q 'sends were proposed again' "$results.log" || { echo "No send met the mass expiry, so the run proves nothing." && exit 1; }
+  ;;
 faults-delayed) ## FAULTS and more power losses, with LINKDELAY (5ms) between nodes and slow fsyncs
   harness matrix --workloads mixed,delivery --faults "$faults power-majority power-hung power-one,kill-leader lossy,transfer" -- \
     "${pace[@]}" --link-delay "${LINKDELAY:-5ms}" --fsync-delay 20ms "$@" ;;

@@ -25,13 +25,15 @@ func (p place) appended() string {
 	return ""
 }
 
-// putOff reports whether the state machine left the send o undecided here, so that its node could propose it again
+// putOff reports whether the state machine left the send o undecided at p, so that its node could propose it again
 // or return 503. It does so if overdue expiries must be applied first, or if the send's API key has changed.
-func (p place) putOff(o *history.Op) bool {
+func (x *index) putOff(o *history.Op, p place) bool {
+	keyMayChange := o.Caller != ""
 	r := p.command.Result
-	catchingUp := r != nil && r.Kind == "catching_up"
-	mayBeStale := o.Caller != "" && (r == nil || r.Kind == "stale_permit")
-	return catchingUp || mayBeStale
+	if r == nil { // The entry precedes every node's snapshot, so no replay has its result.
+		return keyMayChange || x.hasBallast()
+	}
+	return r.Kind == "catching_up" || keyMayChange && r.Kind == "stale_permit"
 }
 
 // logs is an index over the merged logs of all nodes.
@@ -57,7 +59,7 @@ func checkLog(x *index, r *report) {
 	}
 	checkDamage(x, r)
 	l := x.mergeLogs(r)
-	unknown, numAppended := 0, 0
+	unknown, numAppended, repeated := 0, 0, 0
 	for _, o := range x.h.Ops {
 		if o.MessageID != "" {
 			x.checkLogged(r, l, o)
@@ -68,6 +70,9 @@ func checkLog(x *index, r *report) {
 		r.Checked++
 		places := l.byPayload[history.PayloadDigest(o.Payload)]
 		x.checkPlaces(r, l, o, places)
+		if len(places) > 1 {
+			repeated++
+		}
 		if o.Outcome == history.Unknown {
 			unknown++
 			if slices.ContainsFunc(places, func(p place) bool { return p.appended() != "" }) {
@@ -76,6 +81,9 @@ func checkLog(x *index, r *report) {
 		}
 	}
 	r.Note = fmt.Sprintf("%d entries; of %d sends of unknown outcome %d are in it", len(l.entries), unknown, numAppended)
+	if repeated > 0 {
+		r.Note += fmt.Sprintf("; %d sends were proposed again", repeated)
+	}
 }
 
 // checkDamage verifies that every node's Raft log is readable and skips no index, unless a fault that the
@@ -200,7 +208,7 @@ func (x *index) checkQuorum(r *report, p place, o *history.Op) {
 // parameter places lists the log entries that contain the send. More than one such entry is a violation
 // too, apart from those that the state machine put off.
 func (x *index) checkPlaces(r *report, l *logs, o *history.Op, places []place) {
-	places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return p.putOff(o) })
+	places = slices.DeleteFunc(slices.Clone(places), func(p place) bool { return x.putOff(o, p) })
 	if len(places) > 1 {
 		r.add("proposed-twice", fmt.Sprintf("one send is in the log as entry %d and as entry %d", places[0].index, places[1].index), o)
 	}

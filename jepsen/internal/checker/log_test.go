@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
 // logged gives every node the same log, with one entry for each pair of a sent payload and the id of the
@@ -35,6 +36,13 @@ func (s *story) catchingUp(entries int) {
 		for _, e := range l.Entries[:entries] {
 			e.Commands[0].Result.Kind = "catching_up"
 		}
+	}
+}
+
+// unreplayed removes the result of the first entry from every log.
+func (s *story) unreplayed() {
+	for _, l := range s.h.Logs {
+		l.Entries[0].Commands[0].Result = nil
 	}
 }
 
@@ -114,6 +122,27 @@ func TestLogStories(t *testing.T) {
 			s.received(30, "1-1", "a")
 			s.logged([2]string{"a", ""}, [2]string{"a", ""}, [2]string{"a", "1-1"}).catchingUp(2)
 		}, nil},
+		{"perhaps put off before the snapshot", func(s *story) {
+			s.h.Header.Workload = workload.Expiries
+			s.send(10, 20, "", "a", 503, "")
+			s.logged([2]string{"a", ""}).unreplayed()
+		}, nil},
+		{"before the snapshot, with no reason to put it off", func(s *story) {
+			s.send(10, 20, "", "a", 503, "")
+			s.logged([2]string{"a", ""}).unreplayed()
+		}, []string{"log/refused-but-in-log"}},
+		{"full until the ballast expires", func(s *story) {
+			s.h.Header.Workload = workload.Expiries
+			s.send(10, 20, "", "a", 507, "")
+			s.send(21, 29, "", "b", 201, "1-1")
+			s.received(30, "1-1", "b")
+		}, nil},
+		{"full after the ballast has expired", func(s *story) {
+			s.h.Header.Workload = workload.Expiries
+			s.send(10, 20, "", "b", 201, "1-1")
+			s.send(21, 29, "", "a", 507, "")
+			s.received(30, "1-1", "b")
+		}, []string{"answers/full-with-room"}},
 		{"put off until it got 503", func(s *story) {
 			s.send(10, 20, "", "a", 503, "")
 			s.logged([2]string{"a", ""}, [2]string{"a", ""}).catchingUp(2)

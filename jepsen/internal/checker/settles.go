@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
+	"github.com/spoolraft/spoolraft/jepsen/internal/workload"
 )
 
 // checkSettles verifies that the cluster accepts a request on a message, such as an ack, while the
@@ -229,10 +230,20 @@ func (x *index) diskMayFill() bool {
 	return x.h.Header.DiskBytes > 0 || slices.Contains(x.h.Header.Faults, "disk-full")
 }
 
+// hasBallast reports whether the spool had expiring messages that the history leaves out.
+func (x *index) hasBallast() bool { return x.h.Header.Workload == workload.Expiries }
+
 // withinQuota reports whether the cluster certainly held fewer messages than its quota during
 // the send.
 func (x *index) withinQuota(send *history.Op) bool {
 	limit := x.h.Header.MaxMessages
+	if x.hasBallast() {
+		provesExpiry := func(o *history.Op) bool { return o.Kind == history.Send && o.Status == 201 && o.End < send.Start }
+		if !slices.ContainsFunc(x.h.Ops, provesExpiry) {
+			return false
+		}
+		limit = workload.ExpiriesQuota
+	}
 	if limit == 0 {
 		return true
 	}

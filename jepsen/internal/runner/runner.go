@@ -159,12 +159,11 @@ func (r *run) setUp(ctx context.Context) error {
 	}
 	if w, ok := r.Workload.(workload.Prefilled); ok {
 		r.Log("fill the cluster")
-		filled := r.within(ctx, func(ctx context.Context) bool {
-			w.Fill(ctx, s, r.Header.BacklogBytes)
-			return ctx.Err() == nil
-		})
-		if !filled {
-			return fmt.Errorf("the cluster did not accept the workload's initial messages within %v", r.Patience)
+		limit := r.Patience + client.BallastRetention // A workload may wait for its messages to expire.
+		filling, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		if w.Fill(filling, s, r.Header.BacklogBytes); filling.Err() != nil {
+			return fmt.Errorf("the cluster did not accept the workload's initial messages within %v", limit)
 		}
 	}
 	return nil

@@ -111,6 +111,7 @@ const (
 	Bulk       = "bulk"
 	Backlog    = "backlog"
 	Revocation = "revocation"
+	Expiries   = "expiries"
 
 	Delivery        = "delivery"
 	OrderedPipeline = "ordered-pipeline"
@@ -131,6 +132,7 @@ var about = []struct{ name, text string }{
 	{Membership, "keyed sends while nodes join and leave, restart and transfer leadership (implies the faults join, leave, transfer and rolling)"},
 	{Channel, "deliveries to a channel whose step calls a server that fails, hangs and dies, retried at other nodes until they are done"},
 	{Revocation, "API keys that are created, used and revoked, and then tried at every node"},
+	{Expiries, "keyed sends to a spool that is far above its quota, until 150,000 messages expire at once (needs a minute to prepare)"},
 	{Delivery, "ordered groups, backoff and dead letters with keyed receives and repeatable settlements, while queues are paused and jobs run"},
 	{OrderedPipeline, "100 ordered groups that pass through three queues by repeatable ack-and-send; no lease may time out"},
 	{SQSStandard, "a standard queue and its dead-letter queue through the SQS API, with an SDK's retries and with reused invocation ids"},
@@ -170,6 +172,8 @@ func New(name string) (Workload, error) {
 		return &channel{}, nil
 	case Revocation:
 		return &revocation{}, nil
+	case Expiries:
+		return expiries{newKeyedSend()}, nil
 	case Bulk:
 		return newBulk(), nil
 	case Backlog:

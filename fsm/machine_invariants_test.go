@@ -498,10 +498,14 @@ func (a *auditor) drain(queue string) {
 	}
 }
 
-func TestInvariants(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, false) }) }
+func TestInvariants(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, false, 0) }) }
 
-// audit applies and checks random commands, with or without tenants.
-func audit(t *rapid.T, tenants bool) {
+func TestTinyReceiveLimits(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) { audit(t, oneOf(t, "tenants", true, false), oneOf(t, "receive limit", 1, 2)) })
+}
+
+// audit applies and checks random commands, with or without tenants. A receive limit of 0 is the default.
+func audit(t *rapid.T, tenants bool, receiveLimit int) {
 	a := &auditor{
 		T: t, machine: newSubject("machine", oneOf(t, "sweep", 0, noSweep)), author: author{preview: model.New(), delivery: true, tenants: tenants},
 		spared: map[fsm.MessageID]bool{}, notBefore: map[fsm.MessageID]int64{}, backoff: map[fsm.MessageID]fsm.Backoff{}, grants: map[queueKey]auditedGrant{},
@@ -509,7 +513,7 @@ func audit(t *rapid.T, tenants bool) {
 	}
 	a.author.adapter = oneOf(t, "adapter", false, false, true)
 	a.machine.lean = oneOf(t, "lean", 0, 2)
-	a.machine.receiveLimit = oneOf(t, "receive limit", 0, 0, 1, 2)
+	a.machine.receiveLimit = receiveLimit
 	a.machine.take(a.machine.m)
 	setup := append(firstCommands(), deliverySetup(t)...)
 	if tenants {

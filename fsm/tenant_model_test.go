@@ -226,4 +226,4 @@ func (a *auditor) auditTenants(before, after view) {
 	}
 }
 
-func TestTenantRules(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, true) }) }
+func TestTenantRules(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, true, 0) }) }

@@ -122,7 +122,7 @@ var MachineBugs = []Bug{
 	{Name: "dead-lettered-copy-not-counted", Test: topics, Says: "DeadLettered is", Edits: []Edit{{"fsm/topic_publish.go", "s.DeadLettered++", unless}}},
 	{Name: "raise-revives-expired-messages", Test: "TestMachineIsLikeTheModel", Says: "never sweeps", Edits: []Edit{{"fsm/message_retention_raise.go", "startMs < q.raise.firstSavedMs()", disabled}}},
 	{Name: "continued-restart-dropped", Test: likeModel, Says: "never sweeps", Edits: []Edit{{"fsm/message_retention_restart.go", "next, x, stored := q.continueRestart()", "OLD; if BUG && m.catchUpWork == 1 { q.restart = Restart{} }"}}},
-	{Name: "receive-continues-without-work", Test: tenants, Says: "failed after", Edits: []Edit{{"fsm/receive.go", "!q.applyOverdue(r.nowMs, r.work)", "OLD && !BUG"}}},
+	{Name: "receive-continues-without-work", Test: "TestTinyReceiveLimits", Says: "failed after", Edits: []Edit{{"fsm/receive.go", "!q.applyOverdue(r.nowMs, r.work)", "OLD && !BUG"}}},
 	{Name: "permit-for-an-absent-document-never-stale", Test: "TestMachineIsLikeTheModel", Says: "not 59", Edits: []Edit{{"fsm/document_permit.go", "d.version != listed.Version", "OLD && !(BUG && listed.Version == 0)"}}},
 	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/topic_publish.go", "s.Skipped++", unless}}},
 }

@@ -4,6 +4,7 @@ package soak
 
 import (
 	"flag"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -23,10 +24,6 @@ var (
 
 // tolerance is the fraction by which a measure may differ between the second cycle and the last.
 const tolerance = 0.1
-
-// expectedHeapMiB is what a node's heap gains in a cycle for known reasons. The history of the queues fills during
-// the first hour, and the Raft library never drops its idle connections to a replaced member, which have 256 KiB each.
-const expectedHeapMiB = 0.5
 
 // isTimed reports whether the machine is expected to carry the load, so that lateness means a fault.
 func isTimed() bool { return *maxWait > 0 }
@@ -77,11 +74,7 @@ func TestSoak(t *testing.T) {
 	for _, n := range c.steady() {
 		second, last := atRest[n][1], atRest[n][*cycles-1]
 		for _, m := range []measure{heap, goroutines, descriptors, series, disk, otherFiles, idleSize} {
-			mayGrow := tolerance
-			if m == heap {
-				mayGrow += expectedHeapMiB * float64(*cycles-2) / second[m]
-			}
-			if change := last[m]/second[m] - 1; change < -tolerance || change > mayGrow {
+			if change := last[m]/second[m] - 1; math.Abs(change) > tolerance {
 				t.Errorf("%s: %s changed by %+.0f%%, from %.4g after the second cycle to %.4g after the last", n.name, m, 100*change, second[m], last[m])
 			}
 		}

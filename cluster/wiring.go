@@ -68,6 +68,7 @@ func (n *Node) wirePeers() {
 		PingInterval: t.pingInterval, PeerTimeout: t.peerTimeout, GoneAfter: t.goneAfter,
 		WallClock: n.cfg.Clock, Applied: n.replica.AppliedIndex, Status: n.peerStatus, OnStatus: n.onPeerStatus,
 		CloseStalled: func(id member.ID, after time.Duration) { n.transport.CloseStalled(id, after) },
+		KeepPools:    func(members []member.ID) { n.transport.KeepPools(members) },
 		Disconnect:   func(id member.ID) { n.transport.Disconnect(id) },
 	})
 	n.checker = n.mesh.Checker()

@@ -42,6 +42,7 @@ type Config struct {
 	Status       func() Status                  // returns this node's status
 	OnStatus     func(member.ID, View)          // receives the status of each peer that the [Checker] accepts; the function must pass it on to [Mesh.SetView]
 	CloseStalled func(member.ID, time.Duration) // see [peer.Transport.CloseStalled]
+	KeepPools    func([]member.ID)              // see [peer.Transport.KeepPools]
 	Disconnect   func(member.ID)                // closes the Raft connections with a member
 }
 
@@ -340,6 +341,7 @@ func (m *Mesh) Run(stop <-chan struct{}) {
 	for {
 		members := m.cfg.Raft.Peers()
 		m.keep(members)
+		m.cfg.KeepPools(members)
 		for _, id := range members {
 			if m.Silence(id) > m.cfg.PeerTimeout {
 				m.cfg.CloseStalled(id, m.cfg.PeerTimeout)

@@ -29,7 +29,7 @@ type sentHeartbeat struct {
 func (t *Transport) heartbeat(id raft.ServerID, to raft.ServerAddress, a raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	grace := t.config.Grace(member.ID(id))
 	if grace == 0 {
-		return t.NetworkTransport.AppendEntries(id, to, &a, resp)
+		return t.pools.to(id).AppendEntries(id, to, &a, resp)
 	}
 	stored, _ := t.heartbeats.Load(id)
 	h, _ := stored.(*sentHeartbeat)
@@ -42,7 +42,7 @@ func (t *Transport) heartbeat(id raft.ServerID, to raft.ServerAddress, a raft.Ap
 		t.heartbeats.Store(id, h)
 		go func() {
 			defer close(h.done)
-			h.err = t.NetworkTransport.AppendEntries(id, to, &a, &h.response)
+			h.err = t.pools.to(id).AppendEntries(id, to, &a, &h.response)
 		}()
 	}
 	var renew <-chan time.Time

@@ -16,7 +16,7 @@ import (
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	stored, ok := data.(*storage.StoredSnapshot)
 	if !ok {
-		return t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
+		return t.pools.to(id).InstallSnapshot(id, to, args, resp, data)
 	}
 	open := stored.Whole
 	if t.config.MayOutline(member.ID(id)) {
@@ -28,5 +28,5 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	}
 	defer stream.Close()
 	args.Size = bytes
-	return t.NetworkTransport.InstallSnapshot(id, to, args, resp, stream)
+	return t.pools.to(id).InstallSnapshot(id, to, args, resp, stream)
 }

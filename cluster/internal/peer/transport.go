@@ -17,9 +17,6 @@ const MaxAppendBytes = 1 << 20
 
 const appendRetryInterval = 100 * time.Millisecond
 
-// maxPooled is how many idle connections the Raft library keeps for each member.
-const maxPooled = 4
-
 // TransportConfig is what a [Transport] needs.
 type TransportConfig struct {
 	Self     raft.ServerAddress
@@ -72,10 +69,12 @@ type TransportConfig struct {
 //   - It lets an election run for as long as it makes progress; see [campaign].
 //   - It delivers all incoming requests through an [inbox].
 //   - It has its own [pipeline].
+//   - It sends all other requests through [pools].
 type Transport struct {
 	*raft.NetworkTransport
 	config TransportConfig
 	stream *streamLayer
+	pools  *pools
 	inbox  *inbox
 	delays delays
 
@@ -89,9 +88,9 @@ func NewTransport(c TransportConfig) *Transport {
 	t := &Transport{config: c}
 	t.stream = &streamLayer{dialer: c.Dialer, acceptor: c.Acceptor, locate: c.Locate, awaitFsync: c.AwaitFsync, open: make(map[*raftConn]struct{})}
 	t.inbox = newInbox(&t.config)
-	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: appendListener{t.stream, t.inbox}, MaxPool: maxPooled, Timeout: c.Timeout, Logger: c.Logger, MsgpackUseNewTimeFormat: true,
-	})
+	library := raft.NetworkTransportConfig{Stream: appendListener{t.stream, t.inbox}, Timeout: c.Timeout, Logger: c.Logger, MsgpackUseNewTimeFormat: true}
+	t.pools = newPools(library)
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&library)
 	t.NetworkTransport.SetHeartbeatHandler(t.inbox.heartbeat)
 	return t
 }
@@ -151,7 +150,7 @@ func (t *Transport) appendPart(id raft.ServerID, to raft.ServerAddress, a raft.A
 	commit := min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries))) // Commit no further than this part, because the follower's later entries may conflict.
 	for {
 		a.LeaderCommitIndex = t.config.FsyncedUpTo(commit)
-		err := t.NetworkTransport.AppendEntries(id, to, &a, resp)
+		err := t.pools.to(id).AppendEntries(id, to, &a, resp)
 		if err == nil || !t.replicates(id, a.Term) {
 			return err
 		}
@@ -196,7 +195,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 	return c.ask(&ballot{voter: member.ID(id)}, func() error {
 		for begun := time.Now(); ; {
 			asked := time.Now()
-			err := t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+			err := t.pastBrokenConnections(func() error { return t.pools.to(id).RequestVote(id, to, args, resp) })
 			timedOut := err != nil && time.Since(asked) >= t.config.Timeout
 			needed := c.isCandidate() && t.config.Raft.Load().CurrentTerm() == args.Term
 			if !timedOut || !needed || !t.config.MayVote(member.ID(id)) || time.Since(begun) > maxVoteTime {
@@ -209,7 +208,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return t.inbox.campaign.ask(&ballot{member.ID(id), args}, func() error {
-		return t.pastBrokenConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
+		return t.pastBrokenConnections(func() error { return t.pools.to(id).RequestPreVote(id, to, args, resp) })
 	})
 }
 
@@ -222,6 +221,11 @@ func (t *Transport) pastBrokenConnections(request func() error) error {
 		err = request()
 	}
 	return err
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *Transport) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return t.pools.to(id).TimeoutNow(id, to, args, resp)
 }
 
 // RequestElection sends a TimeoutNow request to a member. That member starts an election at once, and the
@@ -275,6 +279,9 @@ func (t *Transport) Disconnect(id member.ID) {
 	t.stream.closeWhere(func(c *raftConn) bool { return c.peer == id })
 }
 
+// KeepPools closes the idle connections to all but the given members.
+func (t *Transport) KeepPools(members []member.ID) { t.pools.keep(members) }
+
 // CloseStalled closes each connection with a member on which a request has made no progress for the given
 // time. Raft reads an incoming snapshot in its main goroutine, without a deadline. If the sender hangs
 // midway, this node cannot vote until the connection is closed.
@@ -290,5 +297,6 @@ func (t *Transport) CloseStalled(id member.ID, after time.Duration) {
 func (t *Transport) Shutdown() {
 	t.Close()
 	t.CloseStreams()
+	t.pools.close()
 	t.stream.closeWhere(func(*raftConn) bool { return true })
 }

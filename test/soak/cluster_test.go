@@ -65,6 +65,7 @@ func (c *cluster) troubled() *node { return c.nodes[2] }
 func startCluster(t *testing.T, out string) *cluster {
 	network := parts.LoopbackNetwork()
 	c := &cluster{t: t, out: out, home: t.TempDir(), balancer: network + "10", roots: x509.NewCertPool()}
+	c.environment = []string{"GODEBUG=memprofilerate=32768"} // The default is too coarse to explain a heap of a few MiB.
 	c.build()
 	prepare := []string{"cluster", "prepare", "prod", "--bootstrap", "manual", "--separate-keys"}
 	for _, number := range []string{"1", "2", "3"} {

@@ -113,7 +113,10 @@ func (y *cycle) freeze() {
 	y.docker("unpause", n.container)
 	y.awaitHealthy()
 	y.excused = append(y.excused, period{began, time.Now()})
-	y.lead(y.nodes[0]) // The nodes are compared in the same roles.
+	// The nodes are compared in the same roles. Both have led, whichever won the election, because a former
+	// leader keeps its connections.
+	y.lead(y.nodes[1])
+	y.lead(y.nodes[0])
 }
 
 func (c *cluster) reboot() {

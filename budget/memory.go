@@ -26,6 +26,13 @@ const (
 	restTimes = 20 // a pause lasts at least this many times as long as the preceding collection took
 )
 
+// The garbage collector aims below the limit by a margin. It does not count the program's global variables, and
+// large allocations can exceed its aim before a collection ends.
+const (
+	marginPart     = 16
+	maxMarginBytes = 4 << 20
+)
+
 // Memory tracks how much of a limit the process uses, as of the last garbage collection. It is
 // safe for concurrent use. A nil Memory has no limit.
 type Memory struct {
@@ -53,8 +60,8 @@ func Start(l Limit) *Memory {
 	if l.Size <= 0 {
 		return nil
 	}
-	debug.SetMemoryLimit(int64(l.Size))
 	m := New(int64(l.Size), live)
+	debug.SetMemoryLimit(m.limit - m.Share(marginPart, maxMarginBytes))
 	m.afterCollection()
 	go m.run()
 	return m

@@ -29,11 +29,14 @@ func (n *Node) advanceTime(stop <-chan struct{}) {
 		step = timeStep
 		wasAhead = n.logAhead(wasAhead)
 		n.batcher.AwaitFutures()
-		if !n.raft.Serving() || !n.batcher.Idle() || !n.replica.Due(0) {
+		if !n.raft.Serving() || !n.replica.Due(0) {
 			continue
 		}
 		if n.replica.Due(backlogAge) {
 			step = backlogStep
+		}
+		if !n.batcher.Idle() { // The previous empty entry may still be in flight.
+			continue
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), n.cfg.tuning.confirmTimeout)
 		if n.confirmer.Await(ctx) {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -197,7 +198,7 @@ func (f *reference) idle() error {
 		return errors.New("a job or a dead letter still waits for " + show(tasks))
 	}
 	if dueMs, ok := f.machine.NextDueMs(); ok && dueMs < time.Now().UnixMilli() {
-		return errors.New("an expiry is overdue")
+		return fmt.Errorf("an expiry is overdue by %d ms", time.Now().UnixMilli()-dueMs)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ func Start(l Limit) *Memory {
 		return nil
 	}
 	m := New(int64(l.Size), live)
-	debug.SetMemoryLimit(m.limit - m.Share(marginPart, maxMarginBytes))
+	debug.SetMemoryLimit(m.limit - m.margin())
 	m.afterCollection()
 	go m.run()
 	return m
@@ -90,6 +90,16 @@ func (m *Memory) Share(part, most int64) int64 {
 		return most
 	}
 	return min(most, m.limit/part)
+}
+
+func (m *Memory) margin() int64 { return m.Share(marginPart, maxMarginBytes) }
+
+// MakeRoom collects garbage if one large allocation would otherwise take the process beyond its limit. Go would
+// allocate first, and collect afterward.
+func (m *Memory) MakeRoom(bytes int64) {
+	if m != nil && bytes > m.margin() && occupied()+bytes > m.limit-m.margin() {
+		runtime.GC()
+	}
 }
 
 // Used returns the bytes in use, including reserved ones.
@@ -237,4 +247,11 @@ func live() int64 {
 		beside -= min(heap.Value.Uint64(), beside)
 	}
 	return int64(marked + beside)
+}
+
+// occupied returns the memory that the runtime cannot reuse or release before the next garbage collection.
+func occupied() int64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64() - samples[1].Value.Uint64() - samples[2].Value.Uint64())
 }

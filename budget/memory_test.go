@@ -148,3 +148,19 @@ func TestHeadroomThatMayBeUsedUpIsMeasuredAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestMakeRoomCollectsOnlyForALargeAllocationThatDoesNotFit(t *testing.T) {
+	const limit = 1 << 30
+	for _, c := range []struct {
+		limit, bytes int64
+		collections  uint32
+	}{{limit, limit / 2, 0}, {limit, limit - maxMarginBytes, 1}, {1000, 1000 / marginPart, 0}} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		New(c.limit, live).MakeRoom(c.bytes)
+		runtime.ReadMemStats(&after)
+		if got := after.NumForcedGC - before.NumForcedGC; got != c.collections {
+			t.Errorf("%+v: %d collections", c, got)
+		}
+	}
+}

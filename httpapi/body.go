@@ -156,6 +156,7 @@ func (c *request) readUpTo(maxBytes int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.s.memory.MakeRoom(c.bytesIn)
 	whole := make([]byte, c.bytesIn)
 	rest := whole[copy(whole, head):]
 	for _, piece := range pieces {

@@ -59,8 +59,7 @@ slow) ## The other Go tests: processes, the simulator, the manual, the browser, 
   go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers ./... "$@"
   ;;
 race) ## The quick tests of concurrent code, with the race detector
-  # These long simulations test rules instead of concurrency, so only race-slow repeats them.
-  TEST_TIER=quick race_test -skip '^Test(GeneratedSituations|GeneratedPriorities|AuthorsWithoutACluster)$' "$@"
+  TEST_TIER=quick race_test "$@"
   go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
   ;;
 compose) ## The image and the Compose file, through kills, pauses and partitions

@@ -187,15 +187,6 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	return max(0, 100-100*float64(own*s.tenants)/float64(all))
 }
 
-// releasedLosses are the results of log version 31 that miss their limits. Its rules are released, so these can
-// only be kept from getting worse.
-var releasedLosses = map[tenantScenario]float64{
-	{crew{kind: overSQS, workers: 1, slots: 1}, afterScaleDown, 2, 1000, "5%"}:     21.5,
-	{crew{kind: receiveLoop, workers: 1, slots: 1}, afterScaleDown, 2, 1000, "5%"}: 21.5,
-	{crew{kind: overSQS, workers: 6, slots: 1}, whileScalingUp, 2, 1000, "hang"}:   54.8,
-	{crew{kind: overSQS, workers: 6, slots: 1}, whileScalingUp, 5, 1000, "hang"}:   70.2,
-}
-
 func TestGeneratedTenants(t *testing.T) {
 	worst := scenario.Worst{}
 	for _, s := range scenario.Sample(tenantScenarios(), 12) {
@@ -218,7 +209,7 @@ func TestGeneratedTenants(t *testing.T) {
 		default:
 			name, limit = "abandoned leases, several consumers", lost.Latest+20
 		}
-		if worst.Add("percent of a share lost to "+name, lost); lost.New > max(limit, releasedLosses[s]) {
+		if worst.Add("percent of a share lost to "+name, lost); lost.New > limit {
 			t.Errorf("%+v loses these percentages of a share: %v", s, lost)
 		}
 	}

@@ -172,6 +172,18 @@ func (c *cluster) sampleAtRest(n *node, cycle int) sample {
 	return lowest
 }
 
+// liveHeap returns the bytes of a node's heap right after a garbage collection. The metric includes garbage.
+func (c *cluster) liveHeap(n *node) (size float64) {
+	_, err := c.get(n, "/debug/pprof/heap?gc=1") // The garbage in a sync.Pool survives one collection.
+	must(c.t, err)
+	profile, err := c.get(n, "/debug/pprof/heap?gc=1&debug=1")
+	must(c.t, err)
+	_, rest, _ := strings.Cut(string(profile), "# HeapAlloc = ")
+	_, err = fmt.Sscan(rest, &size)
+	must(c.t, err)
+	return size
+}
+
 // line names a measure of a node, or the latency of the whole cluster.
 type line struct {
 	source  string

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 )
@@ -94,6 +95,27 @@ func (c *cluster) sample(n *node) (sample, error) {
 	}
 	s[otherFiles] = s[disk] - s[raftLog]
 	return s, nil
+}
+
+// renewLogSegment passes messages through the cluster one at a time, until they have filled a segment of the log.
+// The open segment has buffers that grow with its largest write and its number of entries, by up to a tenth of a
+// resting node's heap. After this, they are the same wherever in a segment the load ended.
+func (c *cluster) renewLogSegment() {
+	const segmentBytes = 32 * mib
+	ctx, transport := c.t.Context(), c.transport()
+	defer transport.CloseIdleConnections()
+	api, err := c.client(transport)
+	must(c.t, err)
+	for range segmentBytes / backlogBytes {
+		_, err := api.Send(ctx, "backlog", client.Message{Payload: payload("filler", backlogBytes)})
+		must(c.t, err)
+		d, err := api.Receive(ctx, "backlog", time.Second)
+		must(c.t, err)
+		if d == nil {
+			c.t.Fatal("the message that was just sent did not arrive")
+		}
+		must(c.t, api.Ack(ctx, d.Lease))
+	}
 }
 
 // awaitRest waits until a node without messages has deleted their payloads. It does so once it has been idle for

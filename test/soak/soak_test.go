@@ -54,6 +54,7 @@ func TestSoak(t *testing.T) {
 	atRest := map[*node][]sample{}
 	for number := 1; number <= *cycles; number++ {
 		runCycle(c, r, number, *rate)
+		c.renewLogSegment()
 		loadEnded := time.Now()
 		for _, n := range c.steady() {
 			c.awaitRest(n, number, loadEnded)

@@ -126,7 +126,7 @@ releases) ## The programs, manuals and public tests of every release
 upgrades) ## Upgrades from every release through every mix of old and new nodes, with rollbacks
   long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@" ;;
 runbooks) ## The systemd runbooks in long random sequences
-  long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 "$@" ;;
+  long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 -parallel 3 "$@" ;;
 schedules) ## A schedule through 20 leader kills, 20 partitions and a full restart
   long_test . ./cmd/spoolraft -run TestScheduleThroughFaults -schedule-kills 20 "$@" ;;
 webhooks) ## 5,000 webhooks without retries, through HAProxy, ten rolling restarts and ten killed leaders

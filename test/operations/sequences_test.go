@@ -36,6 +36,7 @@ func TestSequences(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*sequences; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			t.Parallel()
 			s := &sequence{t: t, Rand: rand.New(rand.NewPCG(seed, 0)), manual: root, release: release}
 			s.draw(seed%2 == 1)
 			s.play(binary)

@@ -22,7 +22,7 @@ func (c controlPlane) checkSecretsScript(t *testing.T, shell *exec.Cmd) {
 	for _, step := range []string{"add", "use", "finish"} {
 		output(t, after("spoolraft cluster prepare prod --new-ca "+step))
 	}
-	const versions = "get secrets -o jsonpath={..resourceVersion}"
+	const versions = "get secrets -o jsonpath={.items[*].metadata.resourceVersion}"
 	before := c.kubectl(t, "", versions)
 	out, err := after("spoolraft cluster prepare prod --new-ca add; spoolraft cluster prepare prod --new-ca use").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "missed a step") || c.kubectl(t, "", versions) != before {

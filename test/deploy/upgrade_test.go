@@ -31,6 +31,7 @@ func (c controlPlane) checkUpgradeInPlace(t *testing.T) {
 		c.restrict(t, namespace)
 		output(t, c.helm(t, namespace, tt.from, tt.image))
 		c.awaitPods(t, namespace, "serve serve serve")
+		c.makeOnePodReady(t, namespace)
 		identities := "get statefulsets,pvc -o jsonpath={.items[*].metadata.uid} -n " + namespace
 		before := c.kubectl(t, "", identities)
 		for _, flag := range []string{"--reuse-values", "--reset-values"} {
@@ -43,6 +44,12 @@ func (c controlPlane) checkUpgradeInPlace(t *testing.T) {
 			}
 		}
 	}
+}
+
+// makeOnePodReady stands in for a kubelet. A ready pod tells the chart that a cluster has formed.
+func (c controlPlane) makeOnePodReady(t *testing.T, namespace string) {
+	c.kubectl(t, "", `patch pod shop-1 --subresource status -p {"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}} -n `+namespace)
+	c.kubectl(t, "", "wait statefulset/shop --for jsonpath={.status.readyReplicas}=1 --timeout 2m -n "+namespace)
 }
 
 func (c controlPlane) hasMode(t *testing.T, namespace, want string) {
@@ -67,8 +74,7 @@ func (c controlPlane) checkDefaultBootstrap(t *testing.T) {
 	c.awaitPods(t, namespace, "serve serve serve")
 	applyGives("auto") // This upgrade may repair an installation that never started.
 
-	kubectl(`patch pod shop-1 --subresource status -p {"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}}`)
-	kubectl("wait statefulset/shop --for jsonpath={.status.readyReplicas}=1 --timeout 2m")
+	c.makeOnePodReady(t, namespace)
 	applyGives("manual")
 	uninstall()
 	kubectl("delete pods --all")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -297,7 +298,7 @@ func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Con
 
 // until polls the cluster's status until the function done reports true or the timeout passes. It returns
 // the last status. It prints the text that done returns whenever that text changes. It keeps polling if a
-// node temporarily fails to respond.
+// request fails temporarily.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
 	var said progressFilter
 	for end := time.Now().Add(w.timeout); ; {
@@ -305,7 +306,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 		what := ""
 		if o, err = w.once(); err == nil {
 			ok, what = done(o)
-		} else if call := (*client.Error)(nil); !errors.As(err, &call) || call.Outcome == client.Refused {
+		} else if !isTemporary(err) {
 			return o, err
 		} else {
 			what = term.OneLine(err)
@@ -320,6 +321,17 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 			return o, exit.Failure{Err: context.Cause(ctx)}
 		}
 	}
+}
+
+// isTemporary reports whether a failed request may succeed later. For example, a node that has yet to join the
+// cluster cannot check a stored API key, and responds with 503.
+func isTemporary(err error) bool {
+	call, ok := errors.AsType[*client.Error](err)
+	if !ok {
+		return false
+	}
+	asksForRetry := call.Status == http.StatusServiceUnavailable || call.Status == http.StatusTooManyRequests
+	return asksForRetry || call.Outcome != client.Refused
 }
 
 // progressFilter suppresses repeated progress messages. A message that differs from the previous one only

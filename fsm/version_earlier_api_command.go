@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/spoolraft/spoolraft/internal/decode"
@@ -57,10 +59,14 @@ func DecodeResults(data []byte, n int) ([]Result, error) {
 		return nil, ErrMalformed
 	}
 	rs := make([]Result, n)
-	return rs, DecodeSharedResults(data, "", func(yield func(*Result) bool) {
+	err := DecodeSharedResults(data, "", func(yield func(*Result) bool) {
 		for i := 0; i < n && yield(&rs[i]); i++ {
 		}
 	})
+	if err != nil && !errors.Is(err, ErrMalformed) {
+		err = fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	return rs, err
 }
 
 // Texts yields, for each message that the batch would add, the string that is stored for it: the trace

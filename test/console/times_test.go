@@ -51,6 +51,7 @@ func TestTimesPrioritiesAndRunNow(t *testing.T) {
 		t.Fatalf("the delayed messages are %+v, %v; want one for %v", page.Items, err, due)
 	}
 
+	b.await("a list without the message that ran", `![...document.querySelectorAll('td')].some(cell => cell.innerText.trim().startsWith('1-1'))`)
 	b.pressIn("1-2", "Run now")
 	b.click("dialog button.main")
 	if d := receive(); string(d.Payload) != "reminder" || d.Priority != 7 {

@@ -99,14 +99,13 @@ func (c *cluster) sample(n *node) (sample, error) {
 
 // renewLogSegment passes messages through the cluster one at a time, until they have filled a segment of the log.
 // The open segment has buffers that grow with its largest write and its number of entries, by up to a tenth of a
-// resting node's heap. After this, they are the same wherever in a segment the load ended.
+// resting node's heap. After this, that segment holds none of the load's writes.
 func (c *cluster) renewLogSegment() {
-	const segmentBytes = 32 * mib
 	ctx, transport := c.t.Context(), c.transport()
 	defer transport.CloseIdleConnections()
 	api, err := c.client(transport)
 	must(c.t, err)
-	for range segmentBytes / backlogBytes {
+	for range storage.DefaultTuning().Segment / backlogBytes {
 		_, err := api.Send(ctx, "backlog", client.Message{Payload: payload("filler", backlogBytes)})
 		must(c.t, err)
 		d, err := api.Receive(ctx, "backlog", time.Second)

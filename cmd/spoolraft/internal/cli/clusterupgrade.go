@@ -1,15 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 )
 
 func clusterFinishUpgradeCommand() *cobra.Command {
@@ -28,9 +29,9 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 	}
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		version, err := api.FinishUpgrade(c.Context())
-		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Status == http.StatusNotFound {
-			if o, unknown := api.Cluster(c.Context()); unknown == nil {
-				return exit.Failure{Err: fmt.Errorf("nothing was changed, because the node that was asked runs a release before 0.8.0. Upgrade every node first:%s", versionsOf(o))}
+		if metStoppedOrOldNode(err) {
+			if o, unknown := r.status(c.Context(), api); unknown == nil {
+				return exit.Failure{Err: fmt.Errorf("nothing was changed, because a node is down or runs a release before 0.8.0. Start or upgrade it, and then retry: %s", versionsAndStates(o))}
 			}
 		}
 		if err != nil || r.json {
@@ -41,9 +42,20 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 	})
 }
 
-func versionsOf(o client.Cluster) (list string) {
-	for _, n := range o.Nodes {
-		list += fmt.Sprintf(" %s (%s)", n.Name, term.OrDash(n.Version))
+// metStoppedOrOldNode reports whether a request changed nothing, and ended at a node that could not explain why.
+// The client tries each address, and returns only the last error.
+func metStoppedOrOldNode(err error) bool {
+	call, ok := errors.AsType[*client.Error](err)
+	if !ok || call.Outcome == client.Unknown {
+		return false
 	}
-	return list
+	return call.Status == 0 || call.Status == http.StatusNotFound
+}
+
+func versionsAndStates(o client.Cluster) string {
+	var nodes []string
+	for _, n := range o.Nodes {
+		nodes = append(nodes, fmt.Sprintf("%s is %s, with version %s", n.Name, stateOf(n), cmp.Or(n.Version, "unknown")))
+	}
+	return strings.Join(nodes, "; ")
 }

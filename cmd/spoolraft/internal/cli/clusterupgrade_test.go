@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+func TestFinishUpgradeNamesTheMemberAtTheLastAddress(t *testing.T) {
+	serve := func(replies ...reply) string {
+		server := httptest.NewServer(&fake{t: t, replies: replies})
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	pending := refusal(503, "upgrade_pending")
+	mixed := clusterReply(true, 2, 2, nodeJSON(1, "leader", true), strings.Replace(nodeJSON(2, "voter", true), "v1.0.0", "0.7.0", 1))
+	for want, addresses := range map[string]string{
+		"n3 is not heard of for 1m1s":  serve(pending, twoOfThree) + "," + parts.RefusingURL(t),
+		"n2 is up, with version 0.7.0": serve(pending, mixed) + "," + serve(refusal(404, ""), mixed),
+	} {
+		got := runAlone("", []string{"cluster", "finish-upgrade", "--key", "secret", "--api", addresses})
+		if got.code != exit.Failed || !strings.Contains(got.stderr, want) {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}

@@ -56,7 +56,8 @@ node trails the leader. CLOCK is how far its clock is ahead of the leader's. Of 
 The exit code is 0 if a quorum of the voters is healthy and writes are not stalled, and 1
 otherwise. With --wait, it is 0 as soon as every node is healthy and no broken link or
 slow disk lowers the number that may fail, and 1 if that takes too long. It is always 1
-if the nodes report a second cluster, or if different clusters answer at the --api addresses.`,
+if the nodes report a second cluster, or if different clusters answer at the --api addresses.
+It is 4 if the last request for the status was refused.`,
 		Example: `  spoolraft cluster status
   spoolraft cluster status --wait 1m
   spoolraft cluster status --json`,

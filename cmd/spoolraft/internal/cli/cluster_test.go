@@ -120,6 +120,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"add, the new node cannot check the key", "cluster add n3", []reply{refusal(503, ""), three, refusal(503, ""), three}, 0, 4, "waiting: "},
 		{"unavailable at first", "cluster status --wait 1m", []reply{refusal(503, ""), refusal(429, ""), three}, 0, 3, "waiting: "},
 		{"unavailable for long", "cluster status --wait 1s", []reply{refusal(503, "")}, exit.Refused, -1, "The server says so"},
+		{"the key cannot be checked for a while", "cluster status --wait 1m", []reply{refusal(503, ""), three}, 0, 2, "use an admin key from the nodes' key file"},
 		{"unavailable and no wait", "cluster status", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
 		{"add to dev", "cluster add n4", []reply{{status: 200, body: `{"healthy":true,"nodes":[{"name":"n1"}]}`}}, exit.Failed, 1, "spoolraft dev"},
 		{"remove what", "cluster remove", nil, exit.Usage, 0, "spoolraft cluster remove NODE"},

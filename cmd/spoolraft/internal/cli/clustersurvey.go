@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -88,7 +89,18 @@ func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster
 			r.answer.body.Store(v.body) // for --json
 		}
 	}
-	return best.Cluster, best.err
+	return best.Cluster, explainUncheckedKey(best.err)
+}
+
+// explainUncheckedKey adds advice to a 503. A node needs no leader for its status, but may need one to check a key.
+func explainUncheckedKey(err error) error {
+	call, ok := errors.AsType[*client.Error](err)
+	if !ok || call.Status != http.StatusServiceUnavailable {
+		return err
+	}
+	explained := *call
+	explained.Message += " A node without a leader may be unable to check a stored API key. If this lasts, use an admin key from the nodes' key file."
+	return &explained
 }
 
 // survey asks all of the command's addresses at once, until a view suffices. A single address is not asked again.

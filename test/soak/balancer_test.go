@@ -5,6 +5,7 @@ package soak
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -54,4 +55,14 @@ func (c *cluster) startBalancer() {
 	must(c.t, err)
 	config := c.write("haproxy.cfg", strings.NewReplacer(local...).Replace(string(shipped)+tcpRules))
 	c.launch("haproxy", testtool.Command(c.t, testtool.HAProxy, "-f", config))
+}
+
+// awaitDropped waits until the balancer no longer sends requests to a stopped node.
+func (c *cluster) awaitDropped(n *node) {
+	c.expect("the balancer has dropped "+n.name, time.Now().Add(patience), func() bool {
+		log, err := os.ReadFile(filepath.Join(c.out, "haproxy.log"))
+		must(c.t, err)
+		lastReport := func(state string) int { return strings.LastIndex(string(log), "Server api/"+n.name+" is "+state) }
+		return lastReport("DOWN") > lastReport("UP")
+	})
 }

@@ -128,6 +128,7 @@ func (c *cluster) reboot() {
 func (c *cluster) replace() {
 	n := c.troubled()
 	c.stop(n)
+	c.awaitDropped(n) // The manual asks for this, because an empty node cannot serve until it has joined.
 	must(c.t, os.RemoveAll(n.dataDir))
 	c.start(n, c.current)
 	c.cli("cluster", "add", n.name)

@@ -19,6 +19,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -397,6 +398,9 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	for _, n := range nodes {
 		find(n, 20) // Once payload 20 is on disk, the files with earlier payloads are complete.
 	}
+	for _, n := range nodes { // A running node could repair its copy before the other copy is damaged.
+		n.Signal(t, syscall.SIGSTOP)
+	}
 	flip := func(path string, data []byte, at int) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if errors.Is(err, os.ErrNotExist) { // The node has truncated its log.
@@ -420,6 +424,9 @@ func damagePayloads(t *testing.T, nodes []*parts.Node, _ server) {
 	}
 	path, _, _ := find(nodes[0], 10)
 	must(t, errors.Join(os.Remove(path), os.Mkdir(path, 0o700)))
+	for _, n := range nodes {
+		n.Signal(t, syscall.SIGCONT)
+	}
 	await.Until(t, "a backup has read the payloads", func() bool {
 		backup, err := clientOf(t, nodes[0]).Backup(t.Context())
 		if err != nil {

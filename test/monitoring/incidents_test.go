@@ -352,6 +352,9 @@ func stallFollower(t *testing.T, nodes []*parts.Node, s server) {
 		must(t, err)
 	}
 	await.Until(t, "the status names the node and its error", func() bool {
+		// A node that joins late can store all of those messages in its first log file. Only its next write fails.
+		_, err := c.Send(t.Context(), "orders", client.Message{})
+		must(t, err)
 		now, err := c.Cluster(t.Context())
 		return err == nil && now.MayFail == 0 && slices.ContainsFunc(now.Nodes, func(n client.Node) bool {
 			return n.Name == nodes[2].Name && n.Behind == "log_write_failed" && strings.Contains(n.BehindDetail, "no space left")

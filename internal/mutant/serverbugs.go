@@ -165,7 +165,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"cluster/internal/mesh/votes.go", "!m.electsSoonerWithout(id, own)", "(BUG || OLD)"}},
 }, {
 	Name: "entries-unchecked", Breaks: "log entries are read without verifying their checksums",
-	Run: "--workload keyed-send --faults bitflip-log --time 28s --every 2s --rate 150 --seed 1", Checkers: []string{"hashes", "log", "messages"},
+	Run: "--workload bulk --faults bitflip-log --time 28s --every 2s --rate 10 --seed 1", Checkers: []string{"hashes", "log", "messages"},
 	Edits: []Edit{{"cluster/storage/logstore.go", "binary.BigEndian.Uint32(sum) != logSum(l)", disabled}},
 }, {
 	Name: "expired-ack", Breaks: "an expired lease can still settle its message",

@@ -293,7 +293,12 @@ type watcher struct {
 	timeout time.Duration
 }
 
-const watchEvery = 300 * time.Millisecond
+const (
+	watchEvery = 300 * time.Millisecond
+	// refusalPatience is how long every request may be refused before a watcher gives up. Without a quorum, a node
+	// may never be able to check a stored API key.
+	refusalPatience = 5 * time.Second
+)
 
 func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Context(), w.api) }
 
@@ -302,15 +307,20 @@ func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Con
 // request fails temporarily.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
 	var said progressFilter
+	lastUnrefused := time.Now()
 	for end := time.Now().Add(w.timeout); ; {
 		var ok bool
 		what := ""
-		if o, err = w.once(); err == nil {
+		if o, err = w.once(); !isRefusal(err) {
+			lastUnrefused = time.Now()
+		}
+		switch {
+		case err == nil:
 			ok, what = done(o)
-		} else if !isTemporary(err) {
-			return o, err
-		} else {
+		case isTemporary(err) && time.Since(lastUnrefused) < refusalPatience:
 			what = term.OneLine(err)
+		default:
+			return o, err
 		}
 		if ok || time.Until(end) < watchEvery {
 			return o, err
@@ -322,6 +332,11 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 			return o, exit.Failure{Err: context.Cause(ctx)}
 		}
 	}
+}
+
+func isRefusal(err error) bool {
+	call, ok := errors.AsType[*client.Error](err)
+	return ok && call.Outcome == client.Refused
 }
 
 // isTemporary reports whether a failed request may succeed later. For example, a node that has yet to join the

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -139,6 +140,30 @@ func TestClusterExitCodes(t *testing.T) {
 			}
 			if tt.requests >= 0 && len(requests) != tt.requests {
 				t.Errorf("%d requests, want %d", len(requests), tt.requests)
+			}
+		})
+	}
+}
+
+func TestOnlyLastingRefusalsEndAWait(t *testing.T) {
+	t.Parallel()
+	polls := int(refusalPatience/watchEvery) + 2
+	for name, tt := range map[string]struct {
+		replies []reply
+		code    int
+		advises bool
+	}{
+		"a node keeps refusing": {slices.Repeat([]reply{refusal(503, "")}, polls), exit.Refused, true},
+		"another node responds": {slices.Repeat([]reply{noLeader, refusal(503, "")}, polls/2+1), exit.Done, true},
+		"a proxy has no node":   {slices.Repeat([]reply{{status: 503, body: "No server is available."}}, polls), exit.Done, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(&fake{t: t, replies: append(tt.replies, three)})
+			defer server.Close()
+			got := runAlone("", []string{"cluster", "status", "--wait", "10m", "--key", "secret", "--api", server.URL})
+			if got.code != tt.code || strings.Contains(got.stderr, "key file") != tt.advises {
+				t.Errorf("got %+v, want exit code %d and advice on keys: %t", got, tt.code, tt.advises)
 			}
 		})
 	}

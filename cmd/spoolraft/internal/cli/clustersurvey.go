@@ -92,10 +92,10 @@ func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster
 	return best.Cluster, explainUncheckedKey(best.err)
 }
 
-// explainUncheckedKey adds advice to a 503. A node needs no leader for its status, but may need one to check a key.
+// explainUncheckedKey adds advice to a node's 503. A node needs no leader for its status, but may need one to check a key.
 func explainUncheckedKey(err error) error {
 	call, ok := errors.AsType[*client.Error](err)
-	if !ok || call.Status != http.StatusServiceUnavailable {
+	if !ok || !isRefusal(err) || call.Status != http.StatusServiceUnavailable {
 		return err
 	}
 	explained := *call

@@ -31,7 +31,7 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 		version, err := api.FinishUpgrade(c.Context())
 		if metStoppedOrOldNode(err) {
 			if o, unknown := r.status(c.Context(), api); unknown == nil {
-				return exit.Failure{Err: fmt.Errorf("nothing was changed, because a node is down or runs a release before 0.8.0. Start or upgrade it, and then retry: %s", versionsAndStates(o))}
+				return exit.Failure{Err: fmt.Errorf("nothing was changed. Every member must be up and run 0.8.0 or later. Check them and the --api addresses, and then retry: %s", versionsAndStates(o))}
 			}
 		}
 		if err != nil || r.json {

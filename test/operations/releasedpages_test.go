@@ -33,6 +33,9 @@ func TestReleasedPages(t *testing.T) {
 			for _, output := range exclusions(t, r, "output") {
 				text = regexp.MustCompile(output).ReplaceAllString(text, "${1}...")
 			}
+			for _, command := range exclusions(t, r, "stderr") {
+				text = regexp.MustCompile(`(?m)^\$ `+command+`$`).ReplaceAllString(text, "${0} 2> /dev/null")
+			}
 			must(t, os.WriteFile(path, []byte(text), 0o600))
 			name := strings.TrimPrefix(path, source+"/docs/")
 			if !runsByItself(text) || slices.Contains(excluded, name) {

@@ -194,7 +194,8 @@ func channelStatusCommand() *cobra.Command {
 		Use:   "status NAME",
 		Short: "Show the status of a channel on one node",
 		Long: `Show the status of a channel on the node that receives the request. The exit code is 1 if
-the channel is quarantined on that node.`,
+the channel is quarantined on that node. The outcomes of past deliveries go to standard error,
+so that a script does not take them for the current state. --json includes them.`,
 		Example: `  spoolraft channel status payments
   spoolraft channel status payments --api http://10.0.0.2:8080/v1`,
 		Args: cobra.ExactArgs(1),
@@ -207,7 +208,7 @@ the channel is quarantined on that node.`,
 		if r.json {
 			err = r.printResponse(c, nil)
 		} else {
-			err = cmp.Or(table(c.OutOrStdout(), statusRows(s)), printOutcomes(c.OutOrStdout(), s.Outcomes))
+			err = cmp.Or(table(c.OutOrStdout(), statusRows(s)), printOutcomes(c.ErrOrStderr(), s.Outcomes))
 		}
 		if err == nil && s.State == "quarantined" {
 			err = exit.Failure{Err: fmt.Errorf("channel %s is quarantined on this node: %s", s.Name, s.Reason)}

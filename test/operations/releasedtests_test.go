@@ -110,6 +110,7 @@ func TestReleasedTypeScriptTests(t *testing.T) {
 		succeed(t, inDir(t, root, env, "make", "-s", "typescript"))
 		useToday(t, dir, "clients/typescript/dist")
 		useToday(t, dir, "clients/typescript/package.json")
+		must(t, os.Symlink(filepath.Join(checkout(t), "clients/typescript/node_modules"), filepath.Join(dir, "../node_modules")))
 		args := append([]string{"--test", "--test-reporter=spec", "--test-timeout=600000"}, slices.Sorted(maps.Keys(files))...)
 		succeed(t, inDir(t, filepath.Dir(dir), env, testtool.Need(t, testtool.Node), args...))
 	})

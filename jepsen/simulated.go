@@ -25,9 +25,9 @@ var simulatorFailure = regexp.MustCompile(`(?m)^FAILED seed=(\d+) rule=(\w+) cpu
 // simulate runs generated schedules with the bug until one breaks a rule that the bug names.
 func (p *planted) simulate(ctx context.Context, m mutant.Bug) (finding, error) {
 	f, dir := finding{bug: m}, filepath.Join(p.out, m.Name+"-simulator")
-	first := max(p.seed, 1)
-	for next := first; f.by == nil && f.tries < simulatedRuns; next = f.seed + 1 {
-		cmd := exec.CommandContext(ctx, p.binary(mutant.Simulator), "-seed", fmt.Sprint(next), "-runs", fmt.Sprint(simulatedRuns-f.tries), "-time", "1h", "-out", dir)
+	first, deadline := max(p.seed, 1), time.Now().Add(time.Hour)
+	for next := first; f.by == nil && f.tries < simulatedRuns && time.Now().Before(deadline); next = f.seed + 1 {
+		cmd := exec.CommandContext(ctx, p.binary(mutant.Simulator), "-seed", fmt.Sprint(next), "-runs", fmt.Sprint(simulatedRuns-f.tries), "-time", time.Until(deadline).String(), "-out", dir)
 		cmd.Env = append(os.Environ(), mutant.Switch(m.Name))
 		out, err := cmd.Output()
 		if ctx.Err() != nil {

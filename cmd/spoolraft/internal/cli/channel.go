@@ -208,7 +208,8 @@ so that a script does not take them for the current state. --json includes them.
 		if r.json {
 			err = r.printResponse(c, nil)
 		} else {
-			err = cmp.Or(table(c.OutOrStdout(), statusRows(s)), printOutcomes(c.ErrOrStderr(), s.Outcomes))
+			err = table(c.OutOrStdout(), statusRows(s))
+			_ = printOutcomes(c.ErrOrStderr(), s.Outcomes) // An unwritable standard error does not fail a command.
 		}
 		if err == nil && s.State == "quarantined" {
 			err = exit.Failure{Err: fmt.Errorf("channel %s is quarantined on this node: %s", s.Name, s.Reason)}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -57,7 +56,7 @@ The exit code is 0 if a quorum of the voters is healthy and writes are not stall
 otherwise. With --wait, it is 0 as soon as every node is healthy and no broken link or
 slow disk lowers the number that may fail, and 1 if that takes too long. It is always 1
 if the nodes report a second cluster, or if different clusters answer at the --api addresses.
-It is 4 if the last request for the status was refused.`,
+It is 4 if a request for the status is refused.`,
 		Example: `  spoolraft cluster status
   spoolraft cluster status --wait 1m
   spoolraft cluster status --json`,
@@ -293,34 +292,24 @@ type watcher struct {
 	timeout time.Duration
 }
 
-const (
-	watchEvery = 300 * time.Millisecond
-	// refusalPatience is how long every request may be refused before a watcher gives up. Without a quorum, a node
-	// may never be able to check a stored API key.
-	refusalPatience = 5 * time.Second
-)
+const watchEvery = 300 * time.Millisecond
 
 func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Context(), w.api) }
 
 // until polls the cluster's status until the function done reports true or the timeout passes. It returns
 // the last status. It prints the text that done returns whenever that text changes. It keeps polling if a
-// request fails temporarily.
+// node temporarily fails to respond.
 func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Cluster, err error) {
 	var said progressFilter
-	lastUnrefused := time.Now()
 	for end := time.Now().Add(w.timeout); ; {
 		var ok bool
 		what := ""
-		if o, err = w.once(); !isRefusal(err) {
-			lastUnrefused = time.Now()
-		}
-		switch {
-		case err == nil:
+		if o, err = w.once(); err == nil {
 			ok, what = done(o)
-		case isTemporary(err) && time.Since(lastUnrefused) < refusalPatience:
-			what = term.OneLine(err)
-		default:
+		} else if call := (*client.Error)(nil); !errors.As(err, &call) || call.Outcome == client.Refused {
 			return o, err
+		} else {
+			what = term.OneLine(err)
 		}
 		if ok || time.Until(end) < watchEvery {
 			return o, err
@@ -332,22 +321,6 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 			return o, exit.Failure{Err: context.Cause(ctx)}
 		}
 	}
-}
-
-func isRefusal(err error) bool {
-	call, ok := errors.AsType[*client.Error](err)
-	return ok && call.Outcome == client.Refused
-}
-
-// isTemporary reports whether a failed request may succeed later. For example, a node that has yet to join the
-// cluster cannot check a stored API key, and responds with 503.
-func isTemporary(err error) bool {
-	call, ok := errors.AsType[*client.Error](err)
-	if !ok {
-		return false
-	}
-	asksForRetry := call.Status == http.StatusServiceUnavailable || call.Status == http.StatusTooManyRequests
-	return asksForRetry || call.Outcome != client.Refused
 }
 
 // progressFilter suppresses repeated progress messages. A message that differs from the previous one only

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 
@@ -118,10 +117,8 @@ func TestClusterExitCodes(t *testing.T) {
 		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, exit.Failed, 1, "operation_unconfirmed"},
 		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to join"},
 		{"add, the new node answers alone", "cluster add n2 --wait 0", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true))}, exit.Failed, 1, "no cluster that n2 could join"},
-		{"add, the new node cannot check the key", "cluster add n3", []reply{refusal(503, ""), three, refusal(503, ""), three}, 0, 4, "waiting: "},
-		{"unavailable at first", "cluster status --wait 1m", []reply{refusal(503, ""), refusal(429, ""), three}, 0, 3, "waiting: "},
-		{"unavailable for long", "cluster status --wait 1s", []reply{refusal(503, "")}, exit.Refused, -1, "The server says so"},
-		{"the key cannot be checked for a while", "cluster status --wait 1m", []reply{refusal(503, ""), three}, 0, 2, "use an admin key from the nodes' key file"},
+		{"add, the key cannot be checked", "cluster add n3", []reply{refusal(503, ""), three}, exit.Refused, 1, "use an admin key from the nodes' key file"},
+		{"the key cannot be checked", "cluster status --wait 1m", []reply{refusal(503, ""), three}, exit.Refused, 1, "use an admin key from the nodes' key file"},
 		{"unavailable and no wait", "cluster status", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
 		{"add to dev", "cluster add n4", []reply{{status: 200, body: `{"healthy":true,"nodes":[{"name":"n1"}]}`}}, exit.Failed, 1, "spoolraft dev"},
 		{"remove what", "cluster remove", nil, exit.Usage, 0, "spoolraft cluster remove NODE"},
@@ -145,27 +142,10 @@ func TestClusterExitCodes(t *testing.T) {
 	}
 }
 
-func TestOnlyLastingRefusalsEndAWait(t *testing.T) {
-	t.Parallel()
-	polls := int(refusalPatience/watchEvery) + 2
-	for name, tt := range map[string]struct {
-		replies []reply
-		code    int
-		advises bool
-	}{
-		"a node keeps refusing": {slices.Repeat([]reply{refusal(503, "")}, polls), exit.Refused, true},
-		"another node responds": {slices.Repeat([]reply{noLeader, refusal(503, "")}, polls/2+1), exit.Done, true},
-		"a proxy has no node":   {slices.Repeat([]reply{{status: 503, body: "No server is available."}}, polls), exit.Done, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			server := httptest.NewServer(&fake{t: t, replies: append(tt.replies, three)})
-			defer server.Close()
-			got := runAlone("", []string{"cluster", "status", "--wait", "10m", "--key", "secret", "--api", server.URL})
-			if got.code != tt.code || strings.Contains(got.stderr, "key file") != tt.advises {
-				t.Errorf("got %+v, want exit code %d and advice on keys: %t", got, tt.code, tt.advises)
-			}
-		})
+func TestAWaitOutlastsAProxyWithoutNodes(t *testing.T) {
+	got, _ := run(t, "", []string{"cluster", "status", "--wait", "1m"}, reply{status: 503, body: "No server is available."}, three)
+	if got.code != exit.Done || strings.Contains(got.stderr, "key file") {
+		t.Errorf("got %+v, want success without advice on keys", got)
 	}
 }
 

@@ -27,7 +27,7 @@ it on an empty directory, before or after this command. A node with the name of 
 member replaces that member.
 
 The exit code is 0 once the node is a voter, and 1 if that takes longer than --wait or
-there is a second cluster. It is 4 if the last request for the status was refused.`,
+there is a second cluster. It is 4 if a request for the status is refused.`,
 		Example: `  spoolraft cluster add n4
   spoolraft cluster add n4 --wait 0   # only print the instructions`,
 		Args: cobra.ExactArgs(1),

@@ -95,7 +95,7 @@ func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster
 // explainUncheckedKey adds advice to a node's 503. A node needs no leader for its status, but may need one to check a key.
 func explainUncheckedKey(err error) error {
 	call, ok := errors.AsType[*client.Error](err)
-	if !ok || !isRefusal(err) || call.Status != http.StatusServiceUnavailable {
+	if !ok || call.Outcome != client.Refused || call.Status != http.StatusServiceUnavailable {
 		return err
 	}
 	explained := *call

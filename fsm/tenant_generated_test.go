@@ -1,9 +1,11 @@
 package fsm_test
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -187,30 +189,39 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	return max(0, 100-100*float64(own*s.tenants)/float64(all))
 }
 
+// TestGeneratedTenants requires exactly the results of a00a0305, because released rules cannot change. It logs the
+// scenarios that miss their goal, which only a new log version can improve.
 func TestGeneratedTenants(t *testing.T) {
+	released, err := os.ReadFile("testdata/tenants_released.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
 	worst := scenario.Worst{}
 	for _, s := range scenario.Sample(tenantScenarios(), 12) {
 		lost := underEachRule(func(rules fsm.Version) float64 { return s.lostShare(t, rules) })
-		name, limit := "", lost.Better()+20
+		if line := fmt.Appendf(nil, "\n%v: %.4f %.4f %.4f\n", s, lost.Older, lost.Latest, lost.New); !bytes.Contains(released, line) {
+			t.Errorf("these results differ from the released ones:%s", line)
+		}
+		name, goal := "", lost.Better()+20
 		// TENANTS.md lists the cases that are not compared with both releases.
 		switch worker := s.kind == ownWorker; {
 		case s.looksLone():
-			name, limit = "a hanging tenant, two consumers that look like one", 100
+			name, goal = "a hanging tenant, two consumers that look like one", 100
 		case s.failure == "hang" && worker:
-			name, limit = "a hanging tenant, workers", min(limit, lost.Latest)
+			name, goal = "a hanging tenant, workers", min(goal, lost.Latest)
 		case s.failure == "hang":
-			name, limit = "a hanging tenant, other consumers", min(limit, lost.Latest+5)
+			name, goal = "a hanging tenant, other consumers", min(goal, lost.Latest+5)
 		case worker && s.lone():
-			name, limit = "a crash or nothing, one worker slot", lost.Latest
+			name, goal = "a crash or nothing, one worker slot", lost.Latest
 		case worker:
 			name = "a crash or nothing, several worker slots"
 		case s.lone():
-			name, limit = "abandoned leases, one consumer", min(limit, 50)
+			name, goal = "abandoned leases, one consumer", min(goal, 50)
 		default:
-			name, limit = "abandoned leases, several consumers", lost.Latest+20
+			name, goal = "abandoned leases, several consumers", lost.Latest+20
 		}
-		if worst.Add("percent of a share lost to "+name, lost); lost.New > limit {
-			t.Errorf("%+v loses these percentages of a share: %v", s, lost)
+		if worst.Add("percent of a share lost to "+name, lost); lost.New > goal {
+			t.Logf("%+v misses the goal of %.4g percent: %v", s, goal, lost)
 		}
 	}
 	worst.Log(t)

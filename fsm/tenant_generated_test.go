@@ -189,14 +189,15 @@ func (s tenantScenario) lostShare(t *testing.T, rules fsm.Version) float64 {
 	return max(0, 100-100*float64(own*s.tenants)/float64(all))
 }
 
-// TestGeneratedTenants requires exactly the results of a00a0305, because released rules cannot change. It logs the
-// scenarios that miss their goal, which only a new log version can improve.
+// TestGeneratedTenants requires exactly the results of a00a0305, because released rules cannot change. That release
+// misses four goals, which only a new log version can meet.
 func TestGeneratedTenants(t *testing.T) {
+	const releasedMisses = 4
 	released, err := os.ReadFile("testdata/tenants_released.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	worst := scenario.Worst{}
+	worst, misses := scenario.Worst{}, 0
 	for _, s := range scenario.Sample(tenantScenarios(), 12) {
 		lost := underEachRule(func(rules fsm.Version) float64 { return s.lostShare(t, rules) })
 		if line := fmt.Appendf(nil, "\n%v: %.4f %.4f %.4f\n", s, lost.Older, lost.Latest, lost.New); !bytes.Contains(released, line) {
@@ -222,7 +223,11 @@ func TestGeneratedTenants(t *testing.T) {
 		}
 		if worst.Add("percent of a share lost to "+name, lost); lost.New > goal {
 			t.Logf("%+v misses the goal of %.4g percent: %v", s, goal, lost)
+			misses++
 		}
+	}
+	if misses > releasedMisses {
+		t.Errorf("%d scenarios miss their goal, want at most %d", misses, releasedMisses)
 	}
 	worst.Log(t)
 }

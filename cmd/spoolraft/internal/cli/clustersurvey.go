@@ -78,18 +78,39 @@ func certificateProblemOf(o client.Cluster) string {
 
 // status returns the status of the first node that responds, unless another address speaks better for the cluster.
 func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster, error) {
-	var best nodeView
-	best.Cluster, best.err = api.Cluster(ctx)
+	best, others := r.firstView(ctx, api)
 	if best.standing() == serving {
 		return best.Cluster, nil
 	}
-	for _, v := range r.survey(ctx, searchTimeout, func(v nodeView) bool { return v.standing() == serving }) {
-		if v.standing() > best.standing() {
+	if someUntried := 1+len(others) < len(r.addresses()); someUntried {
+		others = r.survey(ctx, searchTimeout, func(v nodeView) bool { return v.standing() == serving })
+	}
+	for _, v := range others {
+		// A refusal ends a wait and says what to correct, so only a status may replace it.
+		hidesRefusal := isRefusal(best.err) && v.err != nil
+		if v.standing() > best.standing() && !hidesRefusal {
 			best = v
 			r.answer.body.Store(v.body) // for --json
 		}
 	}
 	return best.Cluster, explainUncheckedKey(best.err)
+}
+
+// firstView requests the status with the client's own failover. It also returns the failures that the client passed over.
+func (r *remote) firstView(ctx context.Context, api *client.Client) (first nodeView, passedOver []nodeView) {
+	failures := make(chan *client.Error, len(r.addresses()))
+	r.onFailover = func(e *client.Error) { failures <- e }
+	defer func() { r.onFailover = nil }()
+	first.Cluster, first.err = api.Cluster(ctx)
+	for len(failures) > 0 {
+		passedOver = append(passedOver, nodeView{err: <-failures})
+	}
+	return first, passedOver
+}
+
+func isRefusal(err error) bool {
+	call, ok := errors.AsType[*client.Error](err)
+	return ok && call.Outcome == client.Refused
 }
 
 // explainUncheckedKey adds advice to a node's 503. A node needs no leader for its status, but may need one to check a key.

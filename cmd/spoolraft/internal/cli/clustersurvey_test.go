@@ -6,26 +6,40 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
+func serveStatus(t *testing.T, r reply, requests *atomic.Int32) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.Header().Set("Content-Type", "application/json")
+		for name, value := range r.header {
+			w.Header().Set(name, value)
+		}
+		w.WriteHeader(r.status)
+		io.WriteString(w, r.body)
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func untrustedServer(t *testing.T) *httptest.Server {
+	server := httptest.NewUnstartedServer(nil)
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	return server
+}
+
 func TestStatusSpeaksForTheCluster(t *testing.T) {
 	serve := func(status int, body string) string {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(status)
-			io.WriteString(w, body)
-		}))
-		t.Cleanup(server.Close)
-		return server.URL
+		return serveStatus(t, reply{status: status, body: body}, new(atomic.Int32))
 	}
-	untrusted := httptest.NewUnstartedServer(nil)
-	untrusted.Config.ErrorLog = log.New(io.Discard, "", 0)
-	untrusted.StartTLS()
-	defer untrusted.Close()
+	untrusted := untrustedServer(t)
 	var (
 		healthy  = serve(200, three.body)
 		empty    = serve(200, `{"seenBy":"n4","warnings":["restore it, or run cluster bootstrap"]}`)
@@ -54,5 +68,37 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 	for _, other := range []string{empty, cutOff, down} {
 		check(other, untrusted.URL, exit.Failed, "certificate")
 		check(other, rejected, exit.Failed, "certificate problem: n1 rejects n3")
+	}
+}
+
+// Without any status, the client's own failover decides, as in a00a0305: it ends at a 401 or 403, and otherwise at the
+// last address. A node may need seconds for a 503, so no address is asked twice once all have failed.
+func TestFailuresAtEveryAddress(t *testing.T) {
+	var requests atomic.Int32
+	refusing := func(status int) string { return serveStatus(t, refusal(status, ""), &requests) }
+	addresses := map[string]string{
+		"401": refusing(401), "403": refusing(403), "503": refusing(503), "down": parts.RefusingURL(t), "untrusted": untrustedServer(t).URL,
+	}
+	for a := range addresses {
+		for b := range addresses {
+			for c := range addresses {
+				order := strings.Join([]string{a, b, c}, ",")
+				rejectsKey := strings.Contains(order, "40")
+				args := []string{"cluster", "status", "--key", "secret", "--api", addresses[a] + "," + addresses[b] + "," + addresses[c]}
+				code, want := exit.Failed, "connection refused"
+				if rejectsKey || c == "503" {
+					args, code, want = append(args, "--wait", "5s"), exit.Refused, "The server says so"
+				} else if strings.Contains(order, "untrusted") {
+					want = "certificate"
+				}
+				requests.Store(0)
+				if got := runAlone("", args); got.code != code || !strings.Contains(got.stderr, want) {
+					t.Errorf("%s: got %+v, want exit code %d and %q", order, got, code, want)
+				}
+				if n := int(requests.Load()); !rejectsKey && n != strings.Count(order, "503") {
+					t.Errorf("%s: the refusing nodes got %d requests", order, n)
+				}
+			}
+		}
 	}
 }

@@ -39,6 +39,7 @@ type remote struct {
 
 	retryFor   time.Duration // how long to retry; if 0, the client only fails over to another node, and only if the failed attempt had no effect
 	onRetry    func(*client.Error)
+	onFailover func(*client.Error) // is called if there are no retries; unlike onRetry, it may change between requests
 	onWarning  func(string)
 	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
@@ -140,9 +141,13 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 	if r.timeout <= 0 {
 		return nil, exit.Usagef("--timeout must be at least 1s")
 	}
+	onRetry := r.onRetry
+	if r.retryFor == 0 && onRetry == nil {
+		onRetry = r.noteFailover
+	}
 	api, err := client.New(client.Config{
 		Nodes: nodes, InOrder: true, Key: r.key, Spool: r.spool,
-		Timeout: r.wholeTimeout, StallTimeout: time.Duration(r.timeout), RetryFor: cmp.Or(r.retryFor, -1), OnRetry: r.onRetry,
+		Timeout: r.wholeTimeout, StallTimeout: time.Duration(r.timeout), RetryFor: cmp.Or(r.retryFor, -1), OnRetry: onRetry,
 		Repeatable: r.repeatable, OnWarning: r.onWarning,
 		Transport: &r.answer,
 	})
@@ -150,6 +155,12 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 		return nil, exit.UsageError{Text: err.Error()}
 	}
 	return api, nil
+}
+
+func (r *remote) noteFailover(e *client.Error) {
+	if r.onFailover != nil {
+		r.onFailover(e)
+	}
 }
 
 // transport is the HTTP transport that the commands share.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
@@ -46,6 +47,27 @@ func TestClosedLogAndHangupDoNotStopANode(t *testing.T) {
 	logged("after a hangup")
 	if p.Stop(t, syscall.SIGTERM) != 0 {
 		t.Errorf("it ended with %v", cmd.ProcessState)
+	}
+}
+
+func TestChannelStatusSurvivesAClosedStandardError(t *testing.T) {
+	needsProcesses(t)
+	t.Parallel()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"name":"pay","state":"loaded","outcomes":{"counts":{"channel_quarantined":2}}}`)
+	}))
+	defer node.Close()
+	reader, stderr, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	reader.Close()
+	defer stderr.Close()
+	cmd := exec.Command(binary, "channel", "status", "pay", "--api", node.URL, "--key", "secret")
+	cmd.Stderr, cmd.Env = stderr, cleanEnv()
+	if out, err := cmd.Output(); err != nil || !strings.Contains(string(out), "loaded") {
+		t.Errorf("it printed %q, and ended with %v", out, err)
 	}
 }
 

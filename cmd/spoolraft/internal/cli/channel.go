@@ -209,7 +209,9 @@ so that a script does not take them for the current state. --json includes them.
 			err = r.printResponse(c, nil)
 		} else {
 			err = table(c.OutOrStdout(), statusRows(s))
-			_ = printOutcomes(c.ErrOrStderr(), s.Outcomes) // An unwritable standard error does not fail a command.
+			// A reader such as "grep -q" may be gone by now, and an unwritable standard error does not fail the command.
+			defer exit.SurviveClosedPipes()()
+			_ = printOutcomes(c.ErrOrStderr(), s.Outcomes)
 		}
 		if err == nil && s.State == "quarantined" {
 			err = exit.Failure{Err: fmt.Errorf("channel %s is quarantined on this node: %s", s.Name, s.Reason)}

@@ -40,6 +40,14 @@ func (i Interruption) Raise() {
 	}
 }
 
+// SurviveClosedPipes makes a write to a closed pipe return an error instead of killing the process with SIGPIPE,
+// until the caller calls restore.
+func SurviveClosedPipes() (restore func()) {
+	pipes := make(chan os.Signal, 1)
+	signal.Notify(pipes, syscall.SIGPIPE) // Use Notify instead of Ignore, because child processes would inherit an ignored signal.
+	return func() { signal.Stop(pipes) }
+}
+
 // UntilSignal returns a context that is canceled by the first stop signal. A second signal ends the
 // process. Until the caller calls the returned function, writing to a closed pipe returns an error instead
 // of killing the process with SIGPIPE.
@@ -51,8 +59,7 @@ func UntilSignal(parent context.Context) (ctx context.Context, stop context.Canc
 // beforeExit must return quickly.
 func UntilSignalThen(parent context.Context, beforeExit func()) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
-	signals, pipes := make(chan os.Signal, 2), make(chan os.Signal, 1)
-	signal.Notify(pipes, syscall.SIGPIPE) // Use Notify instead of Ignore, because child processes would inherit an ignored signal.
+	signals, restorePipes := make(chan os.Signal, 2), SurviveClosedPipes()
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	if !signal.Ignored(syscall.SIGHUP) { // Under nohup, SIGHUP must stay ignored.
 		signal.Notify(signals, syscall.SIGHUP)
@@ -65,7 +72,7 @@ func UntilSignalThen(parent context.Context, beforeExit func()) (ctx context.Con
 		}
 	}()
 	return ctx, sync.OnceFunc(func() {
-		signal.Stop(pipes)
+		restorePipes()
 		signal.Stop(signals)
 		close(signals)
 		cancel(nil)

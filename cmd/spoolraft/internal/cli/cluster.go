@@ -306,7 +306,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 		what := ""
 		if o, err = w.once(); err == nil {
 			ok, what = done(o)
-		} else if call := (*client.Error)(nil); !errors.As(err, &call) || call.Outcome == client.Refused {
+		} else if !errors.As(err, new(*client.Error)) || refusalOf(err) != nil {
 			return o, err
 		} else {
 			what = term.OneLine(err)

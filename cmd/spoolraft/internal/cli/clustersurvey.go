@@ -77,8 +77,12 @@ func certificateProblemOf(o client.Cluster) string {
 }
 
 // status returns the status of the first node that responds, unless another address speaks better for the cluster.
+// A refusal is final, because it says what to correct, and the search could wait for a frozen node.
 func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster, error) {
 	best, others := r.firstView(ctx, api)
+	if refusal := refusalOf(best.err); refusal != nil {
+		return best.Cluster, explainUncheckedKey(*refusal)
+	}
 	if best.standing() == serving {
 		return best.Cluster, nil
 	}
@@ -86,21 +90,19 @@ func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster
 		others = r.survey(ctx, searchTimeout, func(v nodeView) bool { return v.standing() == serving })
 	}
 	for _, v := range others {
-		// A refusal ends a wait and says what to correct, so only a status may replace it.
-		hidesRefusal := isRefusal(best.err) && v.err != nil
-		if v.standing() > best.standing() && !hidesRefusal {
+		if v.standing() > best.standing() {
 			best = v
 			r.answer.body.Store(v.body) // for --json
 		}
 	}
-	return best.Cluster, explainUncheckedKey(best.err)
+	return best.Cluster, best.err
 }
 
 // firstView requests the status with the client's own failover. It also returns the failures that the client passed over.
 func (r *remote) firstView(ctx context.Context, api *client.Client) (first nodeView, passedOver []nodeView) {
 	failures := make(chan *client.Error, len(r.addresses()))
-	r.onFailover = func(e *client.Error) { failures <- e }
-	defer func() { r.onFailover = nil }()
+	r.failovers.Store(&failures)
+	defer r.failovers.Store(nil)
 	first.Cluster, first.err = api.Cluster(ctx)
 	for len(failures) > 0 {
 		passedOver = append(passedOver, nodeView{err: <-failures})
@@ -108,20 +110,20 @@ func (r *remote) firstView(ctx context.Context, api *client.Client) (first nodeV
 	return first, passedOver
 }
 
-func isRefusal(err error) bool {
-	call, ok := errors.AsType[*client.Error](err)
-	return ok && call.Outcome == client.Refused
+// refusalOf returns the client's error if a node has refused the request, and nil otherwise.
+func refusalOf(err error) *client.Error {
+	if call, ok := errors.AsType[*client.Error](err); ok && call.Outcome == client.Refused {
+		return call
+	}
+	return nil
 }
 
 // explainUncheckedKey adds advice to a node's 503. A node needs no leader for its status, but may need one to check a key.
-func explainUncheckedKey(err error) error {
-	call, ok := errors.AsType[*client.Error](err)
-	if !ok || call.Outcome != client.Refused || call.Status != http.StatusServiceUnavailable {
-		return err
+func explainUncheckedKey(refusal client.Error) error {
+	if refusal.Status == http.StatusServiceUnavailable {
+		refusal.Message += " A node without a leader may be unable to check a stored API key. If this lasts, use an admin key from the nodes' key file."
 	}
-	explained := *call
-	explained.Message += " A node without a leader may be unable to check a stored API key. If this lasts, use an admin key from the nodes' key file."
-	return &explained
+	return &refusal
 }
 
 // survey asks all of the command's addresses at once, until a view suffices. A single address is not asked again.

@@ -5,6 +5,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -45,7 +46,6 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 		empty    = serve(200, `{"seenBy":"n4","warnings":["restore it, or run cluster bootstrap"]}`)
 		cutOff   = serve(200, `{"clusterId":"c1","seenBy":"n3"}`)
 		rejected = serve(200, `{"clusterId":"c1","seenBy":"n3","warnings":["certificate problem: n1 rejects n3"]}`)
-		keyless  = serve(401, `{"kind":"unauthorized","message":"The key is unknown."}`)
 		down     = parts.RefusingURL(t)
 	)
 	check := func(a, b string, code int, want string, flags ...string) {
@@ -59,7 +59,7 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 			}
 		}
 	}
-	for _, other := range []string{empty, cutOff, rejected, keyless, down, untrusted.URL} {
+	for _, other := range []string{empty, cutOff, rejected, down, untrusted.URL} {
 		check(other, healthy, exit.Done, " leads, 3 of 3")
 		check(other, healthy, exit.Done, "votersWell", "--json")
 	}
@@ -100,5 +100,27 @@ func TestFailuresAtEveryAddress(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// As in a00a0305, a rejected key ends the command, which therefore never waits for a frozen node at a later address.
+func TestRejectedKeyEndsTheSearch(t *testing.T) {
+	var laterRequests atomic.Int32
+	healthy := serveStatus(t, three, &laterRequests)
+	for _, status := range []int{401, 403} {
+		addresses := serveStatus(t, refusal(status, ""), new(atomic.Int32)) + "," + healthy
+		for _, command := range [][]string{{"status"}, {"status", "--wait", "5s"}, {"add", "n4"}, {"remove", "n3"}} {
+			got := runAlone("", slices.Concat([]string{"cluster"}, command, []string{"--key", "secret", "--api", addresses}))
+			if n := laterRequests.Swap(0); got.code != exit.Refused || n > 0 {
+				t.Errorf("%v after a %d: got %+v, and %d requests at the later address", command, status, got, n)
+			}
+		}
+	}
+}
+
+func TestStatusPassesOverALaterNodeThatRejectsTheKey(t *testing.T) {
+	addresses := serveStatus(t, three, new(atomic.Int32)) + "," + serveStatus(t, refusal(401, ""), new(atomic.Int32))
+	if got := runAlone("", []string{"cluster", "status", "--key", "secret", "--api", addresses}); got.code != exit.Done {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -39,7 +39,7 @@ type remote struct {
 
 	retryFor   time.Duration // how long to retry; if 0, the client only fails over to another node, and only if the failed attempt had no effect
 	onRetry    func(*client.Error)
-	onFailover func(*client.Error) // is called if there are no retries; unlike onRetry, it may change between requests
+	failovers  atomic.Pointer[chan *client.Error] // if set, receives the failures that a client without retries passes over
 	onWarning  func(string)
 	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
@@ -158,8 +158,8 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 }
 
 func (r *remote) noteFailover(e *client.Error) {
-	if r.onFailover != nil {
-		r.onFailover(e)
+	if failures := r.failovers.Load(); failures != nil {
+		*failures <- e
 	}
 }
 

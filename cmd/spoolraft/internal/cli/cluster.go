@@ -69,7 +69,7 @@ It is 4 if a request for the status is refused.`,
 		if err != nil {
 			return err
 		}
-		o.Warnings = append(o.Warnings, r.addressWarnings(c.Context(), o)...)
+		o = r.surveyed(c.Context(), o)
 		if r.json {
 			err = r.printResponse(c, nil)
 		} else {
@@ -294,7 +294,9 @@ type watcher struct {
 
 const watchEvery = 300 * time.Millisecond
 
-func (w watcher) once() (client.Cluster, error) { return w.remote.status(w.c.Context(), w.api) }
+func (w watcher) once() (client.Cluster, error) {
+	return w.remote.status(w.c.Context(), w.api, time.Now())
+}
 
 // until polls the cluster's status until the function done reports true or the timeout passes. It returns
 // the last status. It prints the text that done returns whenever that text changes. It keeps polling if a
@@ -304,7 +306,7 @@ func (w watcher) until(done func(client.Cluster) (bool, string)) (o client.Clust
 	for end := time.Now().Add(w.timeout); ; {
 		var ok bool
 		what := ""
-		if o, err = w.once(); err == nil {
+		if o, err = w.remote.status(w.c.Context(), w.api, end); err == nil {
 			ok, what = done(o)
 		} else if !errors.As(err, new(*client.Error)) || refusalOf(err) != nil {
 			return o, err

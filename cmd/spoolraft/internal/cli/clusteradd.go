@@ -52,10 +52,11 @@ there is a second cluster. It is 4 if a request for the status is refused.`,
 			return nil
 		}
 		o, err = w.until(func(o client.Cluster) (bool, string) { return votes(o, name), progress(o, name) })
-		o.Warnings = append(o.Warnings, r.addressWarnings(c.Context(), o)...)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		o = r.surveyed(c.Context(), o)
+		switch {
 		case splitOf(o) != "":
 			return exit.Failure{Err: errors.New(splitOf(o))}
 		case !votes(o, name):

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
@@ -14,7 +13,6 @@ const (
 	waitsPrefix    = "restored, recovered or left-over data waits"
 	leftOverPrefix = "this node is left over"
 	splitPrefix    = "split brain: " // begins the warning of the nodes, and that of the CLI
-	splitTimeout   = 2 * time.Second // how long a node may take to name its cluster
 )
 
 // splitOf returns the status's warning of a second cluster, or "" if it has none.

@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cluster/storage"
 )
 
 const (
-	// searchTimeout is how long a node may take to give a better status than the first one.
-	searchTimeout = 5 * time.Second
+	// surveyTimeout is how long a node may take to respond when the CLI asks all addresses at once.
+	surveyTimeout = 2 * time.Second
 	// certificatePrefix begins the warnings of rejected certificates, both the nodes' and the CLI's.
 	certificatePrefix = "certificate problem: "
 )
@@ -36,7 +37,6 @@ type standing int
 const (
 	noResponse standing = iota
 	outsideCluster
-	badCertificate // The cluster may serve there, so this says more than a node that waits to join it.
 	withoutLeader
 	withLeader
 	serving
@@ -44,8 +44,6 @@ const (
 
 func (v nodeView) standing() standing {
 	switch {
-	case v.certificateProblem() != "":
-		return badCertificate
 	case v.err != nil:
 		return noResponse
 	case v.ClusterID == "" || isLeftOver(v.Cluster):
@@ -76,39 +74,58 @@ func certificateProblemOf(o client.Cluster) string {
 	return ""
 }
 
-// status returns the status of the first node that responds, unless another address speaks better for the cluster.
-// A refusal is final, because it says what to correct, and the search could wait for a frozen node.
-func (r *remote) status(ctx context.Context, api *client.Client) (client.Cluster, error) {
-	best, others := r.firstView(ctx, api)
-	if refusal := refusalOf(best.err); refusal != nil {
-		return best.Cluster, explainUncheckedKey(*refusal)
+// status returns the status of the first node that responds. If that node does not serve, status looks for a better
+// one until searchEnd. A frozen node makes the search slow, so it uses only time that the command would spend waiting.
+func (r *remote) status(ctx context.Context, api *client.Client, searchEnd time.Time) (client.Cluster, error) {
+	o, err := r.firstStatus(ctx, api)
+	timeout := min(time.Until(searchEnd), surveyTimeout)
+	if isLeftOver(o) { // Its status describes a cluster that no longer exists, so no command can use it.
+		timeout = surveyTimeout
 	}
-	if best.standing() == serving {
-		return best.Cluster, nil
+	isServing := func(v nodeView) bool { return v.standing() == serving }
+	if err != nil || isServing(nodeView{Cluster: o}) || timeout <= 0 {
+		return o, err
 	}
-	if someUntried := 1+len(others) < len(r.addresses()); someUntried {
-		others = r.survey(ctx, searchTimeout, func(v nodeView) bool { return v.standing() == serving })
+	return r.bestStatus(o, r.survey(ctx, timeout, isServing)), nil
+}
+
+// firstStatus requests the status with the client's own failover. If that fails, a refusal says best what to correct,
+// and then a rejected certificate at any address.
+func (r *remote) firstStatus(ctx context.Context, api *client.Client) (client.Cluster, error) {
+	r.rejectedCertificate.Store(nil)
+	o, err := api.Cluster(ctx)
+	if refusal := refusalOf(err); refusal != nil {
+		return o, explainUncheckedKey(*refusal)
 	}
-	for _, v := range others {
+	if rejection := r.rejectedCertificate.Load(); err != nil && rejection != nil && ctx.Err() == nil {
+		return o, rejection
+	}
+	return o, err
+}
+
+// bestStatus returns the status o, unless one of the views speaks better for the cluster.
+func (r *remote) bestStatus(o client.Cluster, views []nodeView) client.Cluster {
+	best := nodeView{Cluster: o}
+	for _, v := range views {
 		if v.standing() > best.standing() {
 			best = v
 			r.answer.body.Store(v.body) // for --json
 		}
 	}
-	return best.Cluster, best.err
+	for _, v := range views {
+		problem := v.certificateProblem()
+		if problem != "" && !slices.Contains(best.Warnings, problem) {
+			// The cluster may serve at that address, so a node must not suggest a restore or a bootstrap.
+			if best.ClusterID == "" {
+				best.Warnings = slices.DeleteFunc(best.Warnings, suggestsRecovery)
+			}
+			best.Warnings = append(best.Warnings, problem)
+		}
+	}
+	return best.Cluster
 }
 
-// firstView requests the status with the client's own failover. It also returns the failures that the client passed over.
-func (r *remote) firstView(ctx context.Context, api *client.Client) (first nodeView, passedOver []nodeView) {
-	failures := make(chan *client.Error, len(r.addresses()))
-	r.failovers.Store(&failures)
-	defer r.failovers.Store(nil)
-	first.Cluster, first.err = api.Cluster(ctx)
-	for len(failures) > 0 {
-		passedOver = append(passedOver, nodeView{err: <-failures})
-	}
-	return first, passedOver
-}
+func suggestsRecovery(warning string) bool { return strings.Contains(warning, storage.SeeRecovery) }
 
 // refusalOf returns the client's error if a node has refused the request, and nil otherwise.
 func refusalOf(err error) *client.Error {
@@ -157,21 +174,23 @@ func (r *remote) viewAt(ctx context.Context, address string) nodeView {
 	return nodeView{o, address, apart.answer.body.Load(), err}
 }
 
-// addressWarnings returns the problems that the status o lacks, because only the command's other addresses show them.
-func (r *remote) addressWarnings(ctx context.Context, o client.Cluster) []string {
-	views := r.survey(ctx, splitTimeout, func(nodeView) bool { return false })
-	warnings := compareClusters(views)
+// surveyed asks all of the command's addresses. It returns the best of their statuses and o, with the problems that only
+// the other addresses show.
+func (r *remote) surveyed(ctx context.Context, o client.Cluster) client.Cluster {
+	views := r.survey(ctx, surveyTimeout, func(nodeView) bool { return false })
+	o = r.bestStatus(o, views)
+	o.Warnings = append(o.Warnings, compareClusters(views)...)
 	for _, v := range views {
 		waitsOutside := v.err == nil && v.ClusterID == "" && o.ClusterID != ""
 		peerProblem := certificateProblemOf(v.Cluster)
+		namesPeerProblem := func(warning string) bool { return strings.Contains(warning, peerProblem) }
 		switch {
-		case v.standing() == badCertificate:
-			warnings = append(warnings, v.certificateProblem())
-		case peerProblem != "" && certificateProblemOf(o) == "" && !slices.Contains(warnings, peerProblem):
-			warnings = append(warnings, peerProblem)
+		case peerProblem != "" && !slices.ContainsFunc(o.Warnings, namesPeerProblem):
+			o.Warnings = append(o.Warnings, peerProblem)
 		case waitsOutside:
-			warnings = append(warnings, v.SeenBy+" at "+v.address+" is running, but has not joined this cluster: check its log, its --join addresses and its gossip keys")
+			o.Warnings = append(o.Warnings, v.SeenBy+" at "+v.address+
+				" is running, but has not joined this cluster yet. If this lasts, check its log, its --join addresses and its gossip keys")
 		}
 	}
-	return warnings
+	return o
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -43,7 +44,7 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 	untrusted := untrustedServer(t)
 	var (
 		healthy  = serve(200, three.body)
-		empty    = serve(200, `{"seenBy":"n4","warnings":["restore it, or run cluster bootstrap"]}`)
+		empty    = serve(200, `{"seenBy":"n4","warnings":["restore it, or run cluster bootstrap. `+storage.SeeRecovery+`"]}`)
 		cutOff   = serve(200, `{"clusterId":"c1","seenBy":"n3"}`)
 		rejected = serve(200, `{"clusterId":"c1","seenBy":"n3","warnings":["certificate problem: n1 rejects n3"]}`)
 		down     = parts.RefusingURL(t)
@@ -69,6 +70,13 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 		check(other, untrusted.URL, exit.Failed, "certificate")
 		check(other, rejected, exit.Failed, "certificate problem: n1 rejects n3")
 	}
+	check(empty, untrusted.URL, exit.Failed, "rejects the API certificate at "+untrusted.URL, "--wait", "1s")
+	check(rejected, untrusted.URL, exit.Failed, "n1 rejects n3")
+
+	const reason = "1 of 3 voters responds"
+	joining := serve(200, `{"seenBy":"n4","warnings":["`+reason+`"]}`)
+	check(joining, untrusted.URL, exit.Failed, reason)
+	check(joining, untrusted.URL, exit.Failed, `"seenBy"`, "--json")
 }
 
 // Without any status, the client's own failover decides, as in a00a0305: it ends at a 401 or 403, and otherwise at the
@@ -122,5 +130,40 @@ func TestStatusPassesOverALaterNodeThatRejectsTheKey(t *testing.T) {
 	addresses := serveStatus(t, three, new(atomic.Int32)) + "," + serveStatus(t, refusal(401, ""), new(atomic.Int32))
 	if got := runAlone("", []string{"cluster", "status", "--key", "secret", "--api", addresses}); got.code != exit.Done {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// A frozen node delays each survey, so a command that has no time to wait makes no more of them than in a00a0305.
+func TestSurveysWithoutALeader(t *testing.T) {
+	const leaderless = `{"clusterId":"c1","seenBy":"n1","nodes":[{"name":"n1","gossipAddress":"n1:7946"},{"name":"n2"}]}`
+	status := reply{status: 200, body: leaderless}
+	for _, c := range []struct {
+		command      string
+		firstReplies []reply
+		surveys      int32
+	}{
+		{"status", []reply{status, status}, 1},
+		{"add n4 --wait 0", []reply{status}, 0},
+		{"remove n2", []reply{status, refusal(409, "")}, 0},
+	} {
+		var laterRequests atomic.Int32
+		first := httptest.NewServer(&fake{t: t, replies: c.firstReplies})
+		t.Cleanup(first.Close)
+		addresses := first.URL + "," + serveStatus(t, status, &laterRequests)
+		got := runAlone("", strings.Fields("cluster "+c.command+" --key secret --api "+addresses))
+		if n := laterRequests.Load(); n != c.surveys {
+			t.Errorf("%s: the later address got %d requests, want %d: %+v", c.command, n, c.surveys, got)
+		}
+	}
+}
+
+func TestAWaitFindsTheNodeWithALeader(t *testing.T) {
+	cutOff := reply{status: 200, body: `{"clusterId":"c1","seenBy":"n3"}`}
+	addresses := serveStatus(t, cutOff, new(atomic.Int32)) + "," + serveStatus(t, three, new(atomic.Int32))
+	for _, command := range []string{"status", "add n2"} {
+		got := runAlone("", strings.Fields("cluster "+command+" --wait 1m --key secret --api "+addresses))
+		if got.code != exit.Done || got.stderr != "" {
+			t.Errorf("%s: got %+v", command, got)
+		}
 	}
 }

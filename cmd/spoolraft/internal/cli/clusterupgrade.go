@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,7 +31,7 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, _ []string) error {
 		version, err := api.FinishUpgrade(c.Context())
 		if metStoppedOrOldNode(err) {
-			if o, unknown := r.status(c.Context(), api); unknown == nil {
+			if o, unknown := r.status(c.Context(), api, time.Now().Add(surveyTimeout)); unknown == nil {
 				return exit.Failure{Err: fmt.Errorf("nothing was changed. Every member must be up and run 0.8.0 or later. Check them and the --api addresses, and then retry: %s", versionsAndStates(o))}
 			}
 		}

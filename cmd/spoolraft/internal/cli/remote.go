@@ -39,10 +39,13 @@ type remote struct {
 
 	retryFor   time.Duration // how long to retry; if 0, the client only fails over to another node, and only if the failed attempt had no effect
 	onRetry    func(*client.Error)
-	failovers  atomic.Pointer[chan *client.Error] // if set, receives the failures that a client without retries passes over
 	onWarning  func(string)
 	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
+
+	// rejectedCertificate is the last such failure from which a client without retries failed over. The client returns
+	// only the error of the last address.
+	rejectedCertificate atomic.Pointer[client.Error]
 }
 
 const (
@@ -158,8 +161,8 @@ func (r *remote) clientOf(nodes []string) (*client.Client, error) {
 }
 
 func (r *remote) noteFailover(e *client.Error) {
-	if failures := r.failovers.Load(); failures != nil {
-		*failures <- e
+	if errors.As(e, new(*tls.CertificateVerificationError)) {
+		r.rejectedCertificate.Store(e)
 	}
 }
 

@@ -294,8 +294,13 @@ type watcher struct {
 
 const watchEvery = 300 * time.Millisecond
 
+// once returns the status without waiting. Any member's status will do, so it searches only if the first node is none.
 func (w watcher) once() (client.Cluster, error) {
-	return w.remote.status(w.c.Context(), w.api, time.Now())
+	o, err := w.remote.firstStatus(w.c.Context(), w.api)
+	if err == nil && isFromOutside(o) {
+		o = w.remote.search(w.c.Context(), o, surveyTimeout)
+	}
+	return o, err
 }
 
 // until polls the cluster's status until the function done reports true or the timeout passes. It returns
@@ -357,7 +362,7 @@ func (w watcher) note(what string) { fmt.Fprintln(w.c.ErrOrStderr(), what) }
 // unreachable node is the old one, and selects it. It returns "" unless exactly one node matches.
 func (w watcher) instanceOf(name string) (string, error) {
 	o, err := w.once()
-	if err != nil {
+	if err != nil || isFromOutside(o) { // A replacement that has not joined yet lists itself, but not the old node.
 		return "", err
 	}
 	found := named(o, name)

@@ -37,9 +37,7 @@ there is a second cluster. It is 4 if a request for the status is refused.`,
 	return r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		w := watcher{c, &r, api, time.Duration(wait)}
 		name := args[0]
-		// Wait for a status that is healthy or lists other nodes. If the nodes have just started, the first
-		// response may come from the new node, which does not know any other node yet.
-		o, err := w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, problems(o) })
+		o, err := w.statusWithPeers(name)
 		if err != nil {
 			return err
 		}
@@ -67,6 +65,15 @@ there is a second cluster. It is 4 if a request for the status is refused.`,
 		_, err = fmt.Fprintf(c.OutOrStdout(), "%s votes. %s\n", name, describe(o))
 		return exit.OutputError(err)
 	})
+}
+
+// statusWithPeers waits for a status that is healthy or lists other nodes than the named one. If the nodes have just
+// started, the first response may come from the new node, which does not know any other node yet.
+func (w watcher) statusWithPeers(name string) (client.Cluster, error) {
+	if w.timeout == 0 {
+		return w.once()
+	}
+	return w.until(func(o client.Cluster) (bool, string) { return o.Healthy || len(othersOf(o, name)) > 0, problems(o) })
 }
 
 // votes reports whether the cluster is healthy and the named node is a reachable voter.

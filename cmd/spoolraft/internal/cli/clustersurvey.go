@@ -21,6 +21,7 @@ const (
 	surveyTimeout = 2 * time.Second
 	// certificatePrefix begins the warnings of rejected certificates, both the nodes' and the CLI's.
 	certificatePrefix = "certificate problem: "
+	ownRejection      = certificatePrefix + "this command rejects the API certificate at "
 )
 
 // nodeView is the response of one address to a request for the status.
@@ -46,7 +47,7 @@ func (v nodeView) standing() standing {
 	switch {
 	case v.err != nil:
 		return noResponse
-	case v.ClusterID == "" || isLeftOver(v.Cluster):
+	case isFromOutside(v.Cluster):
 		return outsideCluster
 	case v.Healthy:
 		return serving
@@ -56,10 +57,13 @@ func (v nodeView) standing() standing {
 	return withoutLeader
 }
 
+// isFromOutside reports whether a status comes from a node that does not know the cluster's members.
+func isFromOutside(o client.Cluster) bool { return o.ClusterID == "" || isLeftOver(o) }
+
 // certificateProblem returns a warning if this command has rejected the certificate at the address.
 func (v nodeView) certificateProblem() string {
 	if rejected, ok := errors.AsType[*tls.CertificateVerificationError](v.err); ok {
-		return fmt.Sprintf("%sthis command rejects the API certificate at %s: %v", certificatePrefix, v.address, rejected.Err)
+		return fmt.Sprintf("%s%s: %v", ownRejection, v.address, rejected.Err)
 	}
 	return ""
 }
@@ -74,19 +78,22 @@ func certificateProblemOf(o client.Cluster) string {
 	return ""
 }
 
-// status returns the status of the first node that responds. If that node does not serve, status looks for a better
-// one until searchEnd. A frozen node makes the search slow, so it uses only time that the command would spend waiting.
+// status returns the status of the first node that responds, or a better one that a search finds before searchEnd.
 func (r *remote) status(ctx context.Context, api *client.Client, searchEnd time.Time) (client.Cluster, error) {
 	o, err := r.firstStatus(ctx, api)
-	timeout := min(time.Until(searchEnd), surveyTimeout)
-	if isLeftOver(o) { // Its status describes a cluster that no longer exists, so no command can use it.
-		timeout = surveyTimeout
-	}
-	isServing := func(v nodeView) bool { return v.standing() == serving }
-	if err != nil || isServing(nodeView{Cluster: o}) || timeout <= 0 {
+	if err != nil {
 		return o, err
 	}
-	return r.bestStatus(o, r.survey(ctx, timeout, isServing)), nil
+	return r.search(ctx, o, min(time.Until(searchEnd), surveyTimeout)), nil
+}
+
+// search looks for a better status than o. It takes the whole timeout if no node serves and one is frozen.
+func (r *remote) search(ctx context.Context, o client.Cluster, timeout time.Duration) client.Cluster {
+	isServing := func(v nodeView) bool { return v.standing() == serving }
+	if isServing(nodeView{Cluster: o}) || timeout <= 0 {
+		return o
+	}
+	return r.bestStatus(o, r.survey(ctx, timeout, isServing))
 }
 
 // firstStatus requests the status with the client's own failover. If that fails, a refusal says best what to correct,
@@ -179,13 +186,14 @@ func (r *remote) viewAt(ctx context.Context, address string) nodeView {
 func (r *remote) surveyed(ctx context.Context, o client.Cluster) client.Cluster {
 	views := r.survey(ctx, surveyTimeout, func(nodeView) bool { return false })
 	o = r.bestStatus(o, views)
+	firstProblem := certificateProblemOf(o)
+	namesPeerProblem := firstProblem != "" && !strings.HasPrefix(firstProblem, ownRejection)
 	o.Warnings = append(o.Warnings, compareClusters(views)...)
 	for _, v := range views {
 		waitsOutside := v.err == nil && v.ClusterID == "" && o.ClusterID != ""
 		peerProblem := certificateProblemOf(v.Cluster)
-		namesPeerProblem := func(warning string) bool { return strings.Contains(warning, peerProblem) }
 		switch {
-		case peerProblem != "" && !slices.ContainsFunc(o.Warnings, namesPeerProblem):
+		case peerProblem != "" && !namesPeerProblem && !slices.Contains(o.Warnings, peerProblem):
 			o.Warnings = append(o.Warnings, peerProblem)
 		case waitsOutside:
 			o.Warnings = append(o.Warnings, v.SeenBy+" at "+v.address+

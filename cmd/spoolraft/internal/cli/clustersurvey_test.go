@@ -72,6 +72,7 @@ func TestStatusSpeaksForTheCluster(t *testing.T) {
 	}
 	check(empty, untrusted.URL, exit.Failed, "rejects the API certificate at "+untrusted.URL, "--wait", "1s")
 	check(rejected, untrusted.URL, exit.Failed, "n1 rejects n3")
+	check(healthy, untrusted.URL+","+rejected, exit.Done, "n1 rejects n3")
 
 	const reason = "1 of 3 voters responds"
 	joining := serve(200, `{"seenBy":"n4","warnings":["`+reason+`"]}`)
@@ -165,5 +166,34 @@ func TestAWaitFindsTheNodeWithALeader(t *testing.T) {
 		if got.code != exit.Done || got.stderr != "" {
 			t.Errorf("%s: got %+v", command, got)
 		}
+	}
+}
+
+// The replacement of n1 has not joined yet, and lists only itself.
+func TestCommandsBesideAnEmptyReplacement(t *testing.T) {
+	var removal atomic.Value
+	serve := func(status string) string {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodDelete {
+				removal.Store(r.URL.RawQuery)
+				w.WriteHeader(http.StatusNoContent)
+				return
+			}
+			io.WriteString(w, status)
+		}))
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	empty := serve(`{"seenBy":"n1","nodes":[{"name":"n1","instance":"new","reachable":true}]}`)
+	member := serve(`{"clusterId":"c1","seenBy":"n2","nodes":[{"name":"n1","instance":"dead"},{"name":"n2","gossipAddress":"n2:7946"}]}`)
+	for addresses, want := range map[string]string{empty + "," + member: "instance=dead", empty: ""} {
+		got := runAlone("", []string{"cluster", "remove", "n1", "--key", "secret", "--api", addresses})
+		if query := removal.Swap("none"); got.code != exit.Done || query != want {
+			t.Errorf("got %+v and the query %q, want %q", got, query, want)
+		}
+	}
+	got := runAlone("", []string{"cluster", "add", "n1", "--wait", "0", "--key", "secret", "--api", empty + "," + member})
+	if got.code != exit.Done || !strings.Contains(got.stderr, "--join n2:7946") {
+		t.Errorf("got %+v", got)
 	}
 }

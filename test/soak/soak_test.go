@@ -4,7 +4,6 @@ package soak
 
 import (
 	"flag"
-	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -21,9 +20,6 @@ var (
 	backlogMiB = flag.Int("backlog-mib", 768, "size of the queue's backlog in each cycle")
 	prebuilt   = flag.String("binary", "", "absolute path of the server's binary (default: build it)")
 )
-
-// tolerance is the fraction by which a measure may differ between the second cycle and the last.
-const tolerance = 0.1
 
 // isTimed reports whether the machine is expected to carry the load, so that lateness means a fault.
 func isTimed() bool { return *maxWait > 0 }
@@ -73,11 +69,8 @@ func TestSoak(t *testing.T) {
 		}
 	}
 	for _, n := range c.steady() {
-		second, last := atRest[n][1], atRest[n][*cycles-1]
-		for _, m := range []measure{heap, goroutines, descriptors, series, disk, otherFiles, idleSize} {
-			if change := last[m]/second[m] - 1; math.Abs(change) > tolerance {
-				t.Errorf("%s: %s changed by %+.0f%%, from %.4g after the second cycle to %.4g after the last", n.name, m, 100*change, second[m], last[m])
-			}
+		for _, change := range lastingChanges(atRest[n]) {
+			t.Errorf("%s: %s", n.name, change)
 		}
 	}
 }

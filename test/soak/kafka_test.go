@@ -19,7 +19,7 @@ import (
 const (
 	partitions = 24
 	// copies is how often a record repeats its payload, so that it expands to many times its size in Kafka.
-	copies = 64
+	copies = 128
 )
 
 // topic is a Kafka topic that a channel copies into the queue "records".

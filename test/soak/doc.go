@@ -17,9 +17,9 @@
 //
 // A cycle ends when all queues are empty. The test then accounts for its own messages one by one, and for those of
 // "spoolraft bench" by their number. Two nodes restart only in the first cycle, and are measured once they have
-// deleted the consumed payloads. The last cycle is compared with the second. After those two, the test also
-// measures a backup, once the nodes have forgotten the load. Cycles that end right after their steps are too short
-// for the comparison: their heaps depend on the last batches and on when tables shrink.
+// deleted the consumed payloads. The last cycle is compared with the second, by the rules in growth_test.go. After
+// those two, the test also measures a backup, once the nodes have forgotten the load. Cycles that end right after their
+// steps are too short for the comparison: their heaps depend on the last batches and on when tables shrink.
 //
 // The directory out/soak gets the samples, their plot and all logs. To explain a difference, it also gets
 // the metrics, the list of files, and the heap and goroutine profiles from the end of each cycle.

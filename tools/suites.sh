@@ -37,6 +37,16 @@ race_test() {
   go_test . -race -p 3 ./cluster ./httpapi "${packages[@]}" "$@"
 }
 
+# quick_packages prints the packages with an event that matches a pattern, in the suite "quick" of this run of test.sh.
+quick_packages() { grep -hsoE "$1" out/test/quick-*.json | cut -d '"' -f 8 | sort -u; }
+
+# slow_packages prints all packages, except those in which the suite "quick" has left nothing to test.
+slow_packages() {
+  go list -tags browser ./... | grep -vxFf <(quick_packages '"Action":"pass","Package":"[^"]+","Elapsed"')
+  quick_packages '"Action":"skip","Package":"[^"]+","Test"'
+  git grep -lF 'testtier.Runs(testtier.All)' -- '*_test.go' | sed -E 's|(.*)/.*|./\1|'
+}
+
 harness() {
   local command=$1
   shift
@@ -55,8 +65,9 @@ slow) ## The other Go tests: processes, the simulator, the manual, the browser, 
   need python3 -- make -s python-env
   need node npm -- make -s typescript
   build_server
+  read -ra packages <<<"$(slow_packages | xargs)"
   # These tests mostly wait, so more run at a time than there are cores. The longest start first, so that none ends up alone.
-  go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers ./... "$@"
+  go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers "${packages[@]}" "$@"
   ;;
 race) ## The quick tests of concurrent code, with the race detector
   TEST_TIER=quick race_test "$@"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/scenario"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const (
@@ -162,8 +163,18 @@ func near(margin float64) func(float64) float64 {
 // TestGeneratedSituations checks the outcomes in DESIGN.md, beside the rules of two releases. The nightly tier runs
 // every situation, and -v prints the worst results.
 func TestGeneratedSituations(t *testing.T) {
-	worst := scenario.Worst{}
-	for _, s := range scenario.Sample(situations(), 20) {
+	const quick = 4
+	sample, worst := scenario.Sample(situations(), 20), scenario.Worst{}
+	t.Run("first", func(t *testing.T) { checkSituations(t, sample[:quick], worst) })
+	t.Run("others", func(t *testing.T) {
+		testtier.Need(t, testtier.All, "simulates more situations")
+		checkSituations(t, sample[quick:], worst)
+	})
+	worst.Log(t)
+}
+
+func checkSituations(t *testing.T, sample []situation, worst scenario.Worst) {
+	for _, s := range sample {
 		c := comparison{
 			t: t, worst: worst,
 			older:   runTrial(t, s, &olderRule{dice: rand.New(rand.NewPCG(4, 5)), refusals: map[string]refusal{}}, fsm.FairShares),
@@ -181,7 +192,6 @@ func TestGeneratedSituations(t *testing.T) {
 			c.checkBadMessages(s)
 		}
 	}
-	worst.Log(t)
 }
 
 func (s situation) turnsAway() bool {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 var authorSeeds = flag.Uint64("author-seeds", 8, "how many seeds TestAuthorsWithoutACluster tries for each log version")
@@ -17,13 +16,9 @@ var authorSeeds = flag.Uint64("author-seeds", 8, "how many seeds TestAuthorsWith
 // Without nodes, the explorers' commands run a hundred times as fast, and so reach the rare states in which a run
 // would otherwise break the rule "model" once in a while.
 func TestAuthorsWithoutACluster(t *testing.T) {
-	const quickSeeds = 2
 	for _, rules := range []fsm.Version{29, fsm.LastVersion} { // An author uses the options of version 29.
 		for seed := range *authorSeeds {
 			t.Run(fmt.Sprint(rules, "/", seed), func(t *testing.T) {
-				if seed >= quickSeeds {
-					testtier.Need(t, testtier.All, "tries another seed")
-				}
 				synctest.Test(t, func(t *testing.T) { followAuthor(t, rules, seed) })
 			})
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/scenario"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const (
@@ -163,18 +162,8 @@ func near(margin float64) func(float64) float64 {
 // TestGeneratedSituations checks the outcomes in DESIGN.md, beside the rules of two releases. The nightly tier runs
 // every situation, and -v prints the worst results.
 func TestGeneratedSituations(t *testing.T) {
-	const quick = 4
-	sample, worst := scenario.Sample(situations(), 20), scenario.Worst{}
-	t.Run("first", func(t *testing.T) { checkSituations(t, sample[:quick], worst) })
-	t.Run("others", func(t *testing.T) {
-		testtier.Need(t, testtier.All, "simulates more situations")
-		checkSituations(t, sample[quick:], worst)
-	})
-	worst.Log(t)
-}
-
-func checkSituations(t *testing.T, sample []situation, worst scenario.Worst) {
-	for _, s := range sample {
+	worst := scenario.Worst{}
+	for _, s := range scenario.Sample(situations(), 20) {
 		c := comparison{
 			t: t, worst: worst,
 			older:   runTrial(t, s, &olderRule{dice: rand.New(rand.NewPCG(4, 5)), refusals: map[string]refusal{}}, fsm.FairShares),
@@ -192,6 +181,7 @@ func checkSituations(t *testing.T, sample []situation, worst scenario.Worst) {
 			c.checkBadMessages(s)
 		}
 	}
+	worst.Log(t)
 }
 
 func (s situation) turnsAway() bool {

@@ -15,7 +15,7 @@ import (
 
 // This file prints the notes that tell the user which messages a bulk read or move has left out.
 
-const perGroupAdvice = "An ordered group delivers no more until its earlier messages are settled, so add --per-group or --ack to get the rest"
+const perGroupAdvice = "An ordered group delivers no more until its earlier messages are settled. Settle these to get the rest, or use --per-group or --ack next time"
 
 // describeStates lists the number of messages in each state, such as "2 visible, 1 failed". It omits
 // states without messages.

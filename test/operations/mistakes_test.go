@@ -52,6 +52,19 @@ func (s *sequence) restoreATruncatedBackup() {
 	s.run(`mv whole.backup cluster.backup; [ "$(processes)" = "$before" ] || echo a node was stopped`)
 }
 
+// pasteWithOneCluster pastes the steps that end a split brain while both of their addresses lead to the kept
+// side. They must leave the saved side and every process alone.
+func (s *sequence) pasteWithOneCluster() {
+	const state = "$(processes; cksum other.backup 2>&1)"
+	s.run("before=%s", state)
+	save := s.blocks(root, "recovery.md", saveTheOtherSide, "console")[1]
+	for _, block := range []string{save, s.example(root, "recovery.md", resetTheOtherSide)} {
+		commands, _, _ := strings.Cut(block, "\nother.backup")
+		s.script += commands + "\nNothing was done. ...\n"
+	}
+	s.run(`[ "%s" = "$before" ] || echo a node was stopped or the backup was replaced`, state)
+}
+
 // resetAMajority resets the wrong nodes, which costs the quorum.
 func (s *sequence) resetAMajority() {
 	majority := shuffled(s, s.nodes)[(len(s.nodes)-1)/2:]

@@ -21,6 +21,9 @@ const (
 	fromBackup    = "From a backup, under systemd"
 	oldData       = "Old data"
 	undo          = "Undo a reset or a restore"
+
+	saveTheOtherSide  = "2. Save the other side"
+	resetTheOtherSide = "3. Stop it, and reset it"
 )
 
 // sections maps the headings of a release's maintenance.md to their places in today's manual.

@@ -311,9 +311,13 @@ func (s *sequence) endSplitBrain() {
 	s.run("KEEP=https://${NETWORK}%s:8443 OTHER=https://${NETWORK}%s:8443", nodes[0][1:], majority[0][1:])
 	s.run("OTHERS='%s' QUEUE=refunds", strings.Join(majority, " "))
 	s.run("eventually spoolraft send refunds kept --dedup-key kept --api $KEEP; eventually spoolraft send refunds other --dedup-key other --api $OTHER")
-	for _, heading := range []string{"2. Save the other side", "3. Stop it, and reset it", "4. Bring its messages back"} {
-		s.script += s.examples(root, "recovery.md", heading, "console")
-	}
+	s.script += s.example(root, "recovery.md", saveTheOtherSide)
+	s.run("other=$OTHER OTHER=$KEEP")
+	s.pasteWithOneCluster()
+	s.run("OTHER=$other")
+	s.script += s.examples(root, "recovery.md", saveTheOtherSide, "console") + s.example(root, "recovery.md", resetTheOtherSide)
+	s.pasteWithOneCluster()
+	s.script += s.examples(root, "recovery.md", "4. Bring its messages back", "console")
 	s.run("spoolraft recv refunds --count 9 --wait 0 --ack --raw --separator '\\n'\nbefore\nkept\nother")
 	s.run("spoolraft queue delete refunds --force > /dev/null; rm other.backup")
 }

@@ -113,6 +113,7 @@ func TestClusterExitCodes(t *testing.T) {
 		{"transfer to nobody", "cluster transfer n9", []reply{refusal(404, "node_not_found")}, exit.Refused, 1, "node_not_found"},
 		{"transfer, unknown", "cluster transfer", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "cluster status"},
 		{"add, nobody comes", "cluster add n4 --wait 1s", []reply{three}, exit.Failed, -1, "n4 is not a voter after 1s: n4 has not joined yet"},
+		{"add, in a split", "cluster add n4 --wait 1s", []reply{{status: 200, body: `{"warnings":["split brain: c2"],` + three.body[1:]}}, exit.Failed, -1, "waiting: n4 has not joined yet, and may belong to a second cluster"},
 		{"add, no answer at first", "cluster add n3", []reply{refusal(500, "operation_unconfirmed"), three, three}, 0, 3, "waiting: "},
 		{"add, no answer and no wait", "cluster add n3 --wait 0", []reply{refusal(500, "operation_unconfirmed")}, exit.Failed, 1, "operation_unconfirmed"},
 		{"add, the new node answers first", "cluster add n2", []reply{clusterReply(false, 0, 0, nodeJSON(2, "joining", true)), two}, 0, 3, "n2 is waiting to join"},

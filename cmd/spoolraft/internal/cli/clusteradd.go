@@ -96,6 +96,8 @@ func progress(o client.Cluster, name string) string {
 		return name + " is " + stateOf(found[0]) + "; a new node with its name would replace it"
 	case len(found) > 0:
 		return name + " is " + stateOf(found[0])
+	case splitOf(o) != "":
+		return name + " has not joined yet, and may belong to a second cluster; see spoolraft cluster status"
 	default:
 		return name + " has not joined yet"
 	}

@@ -269,7 +269,7 @@ func (r *trial) image(t *rapid.T) {
 
 func reading(t *rapid.T, img *fsm.Image, want *model.Model) func() string {
 	queries := append(listings(page(t)), lightQueries(want)...)
-	return func() string { return readsDiffer(want, queries, img.Read) }
+	return func() string { return readsDiffer(readModel(want, queries), img.Read) }
 }
 
 // writing takes two read-only copies of the same state, img and equal, and immediately writes a snapshot
@@ -318,6 +318,8 @@ func (r *trial) check(t *rapid.T) {
 	later := r.model.At(clock(t, r.model, r.model.NowMs()))
 	queries := append(listings(page(t)), lightQueries(r.model)...)
 	queries = slices.Concat(queries, searchesByStableID(r.model), trailSearches(r.model))
+	light := append(lightQueries(r.model), searchesByKey()...)
+	all, lightNow, lightLater := readModel(r.model, queries), readModel(r.model, light), readModel(later, light)
 	toReceive := map[string]receives{}
 	for _, queue := range queueNames {
 		toReceive[queue] = receivesFrom(r.model, queue)
@@ -326,14 +328,14 @@ func (r *trial) check(t *rapid.T) {
 		if s.m.NowMs() != r.model.NowMs() || s.m.AppliedIndex() != r.index || s.m.ClusterID() != "cluster" {
 			t.Fatalf("%s: at %d ms, index %d, of %q", s.name, s.m.NowMs(), s.m.AppliedIndex(), s.m.ClusterID())
 		}
-		compareLightReads(t, s, r.model, later)
+		compareLightReads(t, s, lightNow, lightLater)
 		for queue, want := range toReceive {
 			checkReceivable(t, s, queue, r.model.NowMs(), want)
 		}
 		if s.quiet {
 			continue
 		}
-		compareReads(t, s.name, r.model, queries, s.m.ImageAt(r.model.NowMs()).Read)
+		compareReads(t, s.name, all, s.m.ImageAt(r.model.NowMs()).Read)
 		if got := s.restored(t).Hash(); got != s.m.Hash() {
 			t.Fatalf("%s: restored with hash %x, kept up to date %x", s.name, got, s.m.Hash())
 		}

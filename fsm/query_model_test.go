@@ -70,25 +70,56 @@ func lightQueries(m *model.Model) []fsm.Query {
 	return slices.Concat(queries, documentQueries(), topicQueries(), searchesByID())
 }
 
-func compareReads(t *rapid.T, name string, want *model.Model, queries []fsm.Query, read func(fsm.Query) fsm.Answer) {
-	if difference := readsDiffer(want, queries, read); difference != "" {
-		t.Fatalf("%s at %d ms: %s", name, want.NowMs(), difference)
+// modelReads holds a model's answers to some queries, so that the model computes them once for all machines.
+type modelReads struct {
+	nowMs   int64
+	queries []fsm.Query
+	answers []fsm.Answer
+}
+
+func readModel(m *model.Model, queries []fsm.Query) modelReads {
+	reads := modelReads{m.NowMs(), queries, make([]fsm.Answer, len(queries))}
+	for i, q := range queries {
+		reads.answers[i] = m.Read(q)
+	}
+	return reads
+}
+
+func compareReads(t *rapid.T, name string, want modelReads, read func(fsm.Query) fsm.Answer) {
+	if difference := readsDiffer(want, read); difference != "" {
+		t.Fatalf("%s at %d ms: %s", name, want.nowMs, difference)
 	}
 }
 
 // readsDiffer describes the first answer that differs from the model's, or returns "".
-func readsDiffer(want *model.Model, queries []fsm.Query, read func(fsm.Query) fsm.Answer) string {
-	for _, q := range queries {
-		got := read(q)
+func readsDiffer(want modelReads, read func(fsm.Query) fsm.Answer) string {
+	var got fsm.Answer
+	for i, q := range want.queries {
+		got = read(q)
 		if err := got.Load(); err != nil {
 			return err.Error()
 		}
 		got.AppliedIndex = 0
-		if w := want.Read(q); !reflect.DeepEqual(got, w) {
-			return fmt.Sprintf("%s\n%s", show(q), contrast(got, w))
+		if !sameAnswer(&got, &want.answers[i]) {
+			return fmt.Sprintf("%s\n%s", show(q), contrast(got, want.answers[i]))
 		}
 	}
 	return ""
+}
+
+// sameAnswer is a faster reflect.DeepEqual for answers, in which most fields are zero.
+func sameAnswer(got, want *fsm.Answer) bool {
+	a, b := reflect.ValueOf(got).Elem(), reflect.ValueOf(want).Elem()
+	for i := range a.NumField() {
+		x, y := a.Field(i), b.Field(i)
+		if x.IsZero() && y.IsZero() {
+			continue
+		}
+		if !x.CanInterface() || !reflect.DeepEqual(x.Interface(), y.Interface()) {
+			return reflect.DeepEqual(got, want)
+		}
+	}
+	return true
 }
 
 // page generates a random query for one page of a listing, with random filters.
@@ -113,12 +144,10 @@ func page(t *rapid.T) fsm.Query {
 
 // compareLightReads compares the live machine's reads with the model's, as of now and of a
 // later time.
-func compareLightReads(t *rapid.T, s *subject, m, later *model.Model) {
-	before, queries := s.m.Hash(), append(lightQueries(m), searchesByKey()...)
-	compareReads(t, s.name, m, queries, func(q fsm.Query) fsm.Answer { return s.m.Read(m.NowMs(), q) })
-	compareReads(t, s.name+", read as of later", later, queries, func(q fsm.Query) fsm.Answer {
-		return s.m.Read(later.NowMs(), q)
-	})
+func compareLightReads(t *rapid.T, s *subject, now, later modelReads) {
+	before := s.m.Hash()
+	compareReads(t, s.name, now, func(q fsm.Query) fsm.Answer { return s.m.Read(now.nowMs, q) })
+	compareReads(t, s.name+", read as of later", later, func(q fsm.Query) fsm.Answer { return s.m.Read(later.nowMs, q) })
 	if s.m.Hash() != before {
 		t.Fatalf("%s: reading changed the hash", s.name)
 	}

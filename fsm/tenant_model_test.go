@@ -129,7 +129,7 @@ func TestManyTenantsAreLikeTheModel(t *testing.T) {
 				r.restart(t)
 			}
 			for _, s := range r.subjects {
-				compareReads(t, s.name, r.model, listings(page(t)), s.m.ImageAt(r.model.NowMs()).Read)
+				compareReads(t, s.name, readModel(r.model, listings(page(t))), s.m.ImageAt(r.model.NowMs()).Read)
 			}
 			for len(r.images) > 0 {
 				r.readImage(t)

@@ -21,10 +21,10 @@ need() { go run ./internal/testtool/need "$@"; }
 build_server() { GOGC=400 go run -exec true ./cmd/spoolraft; }
 
 # go_test runs the tests of a module, and keeps their events for the list of skipped tests. Vet is part of lint.
-# The compiler and the linker collect garbage less often, which saves CPU time. The tests keep the default.
+# The compiler and the linker collect garbage only near 1 GiB, which saves CPU time. The tests keep the default.
 go_test() {
   go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
-    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -toolexec 'env GOGC=400' -timeout 2h "${@:2}"
+    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -toolexec 'env GOGC=off GOMEMLIMIT=1GiB' -timeout 2h "${@:2}"
 }
 
 # long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.

@@ -22,13 +22,19 @@ func (p *plainTable) index(key uint64) (int, bool) {
 	return slices.BinarySearchFunc(p.want, key, func(r testRow, key uint64) int { return cmp.Compare(r.row[0], key) })
 }
 
-func (p *plainTable) put(r testRow) {
-	p.Set(&r.row, r.ref)
-	if i, found := p.index(r.row[0]); found {
-		p.want[i] = r
-	} else {
-		p.want = slices.Insert(p.want, i, r)
+// put sets rows with different keys.
+func (p *plainTable) put(rows []testRow) {
+	var added []testRow
+	for _, r := range rows {
+		p.Set(&r.row, r.ref)
+		if i, found := p.index(r.row[0]); found {
+			p.want[i] = r
+		} else {
+			added = append(added, r)
+		}
 	}
+	p.want = append(p.want, added...)
+	slices.SortFunc(p.want, func(a, b testRow) int { return cmp.Compare(a.row[0], b.row[0]) })
 }
 
 func (p *plainTable) check(t *testing.T, random *rand.Rand) {
@@ -82,12 +88,14 @@ func TestTableIsLikeASortedSlice(t *testing.T) {
 			if last, _ := now.MaxKey(); round%2 == 0 {
 				key = last.First + 1
 			}
-			for range 3_000 {
+			rows := make([]testRow, 3_000)
+			for i := range rows {
 				key += step
-				now.put(testRow{[8]uint64{
+				rows[i] = testRow{[8]uint64{
 					key, 7, key * 1000, random.Uint64N(3), random.Uint64() >> random.UintN(64), uint64(random.Uint32()), ^key, uint64(round),
-				}, random.IntN(1 + round%3)})
+				}, random.IntN(1 + round%3)}
 			}
+			now.put(rows)
 		default:
 			from, share := random.IntN(len(now.want)/4+1), []int{50, 97, 10, 100}[round%4]
 			if round%20 == 19 {

@@ -29,7 +29,7 @@ func lastingChanges(atRest []sample) (changes []string) {
 	// A node deletes only whole segments. Its log at rest takes two, or three if it starts late in a segment.
 	const usualSegments = 3
 	segments := func(s sample) float64 { return math.Round(s[raftLog] * mib / float64(storage.DefaultTuning().Segment)) }
-	if segments(last) > max(segments(second), usualSegments) {
+	if added := segments(last) - segments(second); added > 1 || added > 0 && segments(last) > usualSegments {
 		report(raftLog, second[raftLog])
 	}
 
@@ -55,6 +55,7 @@ func TestLastingChanges(t *testing.T) {
 		{"the log starts late in a segment", raftLog, []float64{96.03, 64.05, 96.04, 96.04, 96.07}, false},
 		{"the log starts early in a segment", raftLog, []float64{96.03, 96.05, 96.04, 96.04, 64.03}, false},
 		{"the log keeps old segments", raftLog, []float64{64, 64, 96, 96, 128}, true},
+		{"a short log grows by two segments", raftLog, []float64{32, 32, 64, 64, 96}, true},
 		{"the log keeps one old segment", raftLog, []float64{96, 96, 96, 96, 128}, true},
 		{"the last snapshot is late", otherFiles, []float64{0.44, 0.44, 0.44, 0.42, 0.38}, false},
 		{"the second snapshot is late", otherFiles, []float64{0.44, 0.38, 0.44, 0.42, 0.44}, false},

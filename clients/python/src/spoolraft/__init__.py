@@ -10,7 +10,7 @@ from ._errors import BatchError, Cancelled, Error, OutcomeUnknown, Permanent, Re
 from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlement
 from ._worker import Worker, run_workers
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "AsyncClient",

@@ -25,7 +25,16 @@ func TestTheProgramSendsAndProcessesAMessage(t *testing.T) {
 	_, program, _ := strings.Cut(string(page), "```python\n")
 	program, _, _ = strings.Cut(program, "```")
 	program = strings.ReplaceAll(program, "http://127.0.0.1:8080", parts.StartCluster(t, 1)[0].URL)
+	runUntil(t, program, "mailing ada@example.com\n")
 
+	// A second run stores nothing, so a worker with one slot begins with a later message.
+	sendAnother := strings.NewReplacer("def handle", "client.send('mails', {'to': 'next'})\ndef handle", "concurrency=8", "concurrency=1")
+	runUntil(t, sendAnother.Replace(program), "mailing next\n")
+}
+
+// runUntil runs a Python program until it has printed its first line, and then interrupts it.
+func runUntil(t *testing.T, program, firstLine string) {
+	t.Helper()
 	python := exec.CommandContext(t.Context(), "../../out/python/venv/bin/python", "-B", "-c", program)
 	python.Env, python.Stderr = append(os.Environ(), "PYTHONPATH=../../clients/python/src"), os.Stderr
 	output, input, err := os.Pipe()
@@ -36,7 +45,7 @@ func TestTheProgramSendsAndProcessesAMessage(t *testing.T) {
 	python.Stdout = input
 	process := parts.Launch(t, python)
 	input.Close()
-	if line, err := bufio.NewReader(output).ReadString('\n'); line != "mailing ada@example.com\n" {
+	if line, err := bufio.NewReader(output).ReadString('\n'); line != firstLine {
 		t.Fatalf("the program printed %q: %v", line, err)
 	}
 	if code := process.Stop(t, syscall.SIGINT); code != 0 {

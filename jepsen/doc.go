@@ -5,14 +5,15 @@
 // It uses only HTTP and imports no server code. These are its internal packages:
 //
 //	history   records the operations and faults of a run
-//	dice      derives random choices from one seed
 //	client    sends requests and classifies their outcomes
 //	workload  defines what clients do
 //	nemesis   injects faults
 //	deploy    starts and controls clusters
-//	proxy     simulates network faults
 //	fusefs    simulates disk faults and power loss
 //	checker   finds violations in a history
 //	report    writes the summary and the HTML report
 //	runner    executes a run from start to end
+//
+// It shares two packages with other tests: internal/proxy simulates network faults, and internal/dice derives random
+// choices from one seed.
 package main

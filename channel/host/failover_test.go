@@ -2,7 +2,6 @@ package host_test
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -21,52 +20,17 @@ import (
 	"github.com/spoolraft/spoolraft/channel/redis"
 	"github.com/spoolraft/spoolraft/channel/redis/redistest"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
-// relay is a stable address in front of a server, like that of a managed Redis.
-type relay struct {
-	net.Listener
-	target  atomic.Value // the address that new connections go to
-	stalled atomic.Bool  // if set, data from the server is dropped
-}
-
-func newRelay(t *testing.T, target string) *relay {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+// relay returns a stable address in front of a server, like that of a managed Redis, for the named caller.
+func relay(t *testing.T, network *proxy.Mesh, caller string, server *redistest.Server) string {
+	address, err := network.Listen(caller, "primary", server.Address(), proxy.As(caller))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close() })
-	r := &relay{Listener: l}
-	r.target.Store(target)
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go r.serve(client)
-		}
-	}()
-	return r
-}
-
-func (r *relay) serve(client net.Conn) {
-	defer client.Close()
-	server, err := net.Dial("tcp", r.target.Load().(string))
-	if err != nil {
-		return
-	}
-	go func() { _, _ = io.Copy(server, client); server.Close() }()
-	for buffer := make([]byte, 32<<10); ; {
-		n, err := server.Read(buffer)
-		if err != nil {
-			return
-		}
-		if !r.stalled.Load() {
-			_, _ = client.Write(buffer[:n])
-		}
-	}
+	return address
 }
 
 // traffic sends deliveries to a channel from several concurrent clients, each delivery with a new
@@ -132,9 +96,10 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			const clients = 8
+			network := proxy.New(1)
+			t.Cleanup(network.Close)
 			primary := redistest.Start(t, "--repl-diskless-sync-delay", "0")
-			replication, endpoint := newRelay(t, primary.Address()), newRelay(t, primary.Address())
-			address, port, _ := net.SplitHostPort(replication.Addr().String())
+			address, port, _ := net.SplitHostPort(relay(t, network, "replica", primary))
 			replica := redistest.Start(t, "--replicaof", address, port)
 			admin := goredis.NewClient(&goredis.Options{Addr: replica.Address()})
 			defer admin.Close()
@@ -153,7 +118,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			r := &rig{T: t, node: newNode(t, false)}
 			r.host = host.Start(host.Config{Node: r.node, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Logger: slog.New(slog.DiscardHandler)})
 			defer r.host.Close(t.Context())
-			r.connector("redis://" + endpoint.Addr().String())
+			r.connector("redis://" + relay(t, network, "node", primary))
 			r.put(fsm.ChannelDocument, "in", `{"deduplication": {"header": "Idempotency-Key", "connector": "store", "on_backend_error": "`+policy+`"},
 				"steps": [{"http": {"url": "`+server.URL+`", "key_header": "K"}}]}`)
 			r.becomes("in", host.StateLoaded)
@@ -163,7 +128,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			tr.flow(t, 100)
 			_, replicated := tr.progress()
 			replicate("caught up")
-			replication.stalled.Store(true)
+			network.Set(proxy.Link{From: "primary", To: "replica"}, proxy.Condition{Cut: true})
 			if err := r.deliver("in", "lost"); err != nil {
 				t.Fatal(err)
 			}
@@ -178,7 +143,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			if err := admin.ReplicaOf(t.Context(), "NO", "ONE").Err(); err != nil {
 				t.Fatal(err)
 			}
-			endpoint.target.Store(replica.Address())
+			network.Retarget("node", replica.Address())
 			await.Until(t, "the new primary is in use", func() bool { return r.host.Degraded()["in"] == "" })
 			tr.flow(t, 100)
 			stop()

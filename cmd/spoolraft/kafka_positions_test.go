@@ -1,21 +1,16 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	api "github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -23,7 +18,7 @@ import (
 // topic, while the channels (pipelines) that read those topics have a backlog. Every record that Kafka
 // still holds must be delivered.
 func testKafkaPositions(t *testing.T) {
-	var network peerNetwork
+	network := newPeerNetwork(t)
 	r := newKafkaRig(t, 1, network.start)
 
 	b := r.newBacklog("recreated", 1)
@@ -65,9 +60,9 @@ func testKafkaPositions(t *testing.T) {
 	b.awaitMembers(3)
 	all := b.produce("record", 450)
 	b.awaitBegun()
-	network.isolate(r.nodes[2].id)
+	network.isolate(r.nodes[2], proxy.Condition{ResetChance: 1})
 	b.check(all, false)
-	network.isolate("")
+	network.Clear()
 	b.awaitMembers(3)
 
 	b = r.newBacklog("restored", 1)
@@ -193,81 +188,5 @@ func (b *backlog) check(want []string, healthy bool) {
 		if repeats > 0 && (healthy || queue == b.once) {
 			b.Errorf("%s has %d repeats", queue, repeats)
 		}
-	}
-}
-
-// peerNetwork relays the connections between nodes, and can cut one node off.
-type peerNetwork struct {
-	mu       sync.Mutex
-	isolated string
-	cut      map[string][]net.Conn // open connections, indexed by the node id of either end
-}
-
-func (n *peerNetwork) start(t testing.TB, members []*member, _ ...string) {
-	t.Helper()
-	n.cut = map[string][]net.Conn{}
-	for _, m := range members {
-		relay, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		context.AfterFunc(t.Context(), func() { relay.Close() })
-		go func() {
-			for caller, err := relay.Accept(); err == nil; caller, err = relay.Accept() {
-				go n.relay(caller, m)
-			}
-		}()
-		m.start("--advertise", relay.Addr().String())
-	}
-	for _, m := range members {
-		m.awaitReady()
-	}
-}
-
-func (n *peerNetwork) relay(caller net.Conn, to *member) {
-	defer caller.Close()
-	var preamble bytes.Buffer
-	if !n.admit(caller, callerOf(io.TeeReader(caller, &preamble)), to.id) {
-		return
-	}
-	callee, err := net.Dial("tcp", to.peer)
-	if err != nil {
-		return
-	}
-	go func() {
-		defer callee.Close()
-		_, _ = io.Copy(callee, io.MultiReader(&preamble, caller))
-	}()
-	_, _ = io.Copy(caller, callee)
-}
-
-// callerOf returns the id of the node that opened a peer connection. Such a connection starts with
-// a header, the cluster's id and that node's id.
-func callerOf(r io.Reader) string {
-	read := func(n byte) []byte {
-		b := make([]byte, n)
-		_, _ = io.ReadFull(r, b) // A broken connection fails again when it is relayed.
-		return b
-	}
-	read(6)
-	read(read(1)[0])
-	id, _, _ := strings.Cut(string(read(read(1)[0])), "/")
-	return id
-}
-
-func (n *peerNetwork) admit(c net.Conn, from, to string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.cut[from], n.cut[to] = append(n.cut[from], c), append(n.cut[to], c)
-	return from != n.isolated && to != n.isolated
-}
-
-// isolate cuts off a node, or none if id is empty.
-func (n *peerNetwork) isolate(id string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.isolated = id
-	for _, c := range n.cut[id] {
-		c.Close()
 	}
 }

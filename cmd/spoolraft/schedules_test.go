@@ -1,20 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"flag"
-	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	api "github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -33,19 +30,8 @@ func TestScheduleThroughFaults(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var network partition
-	members, relays := newMembers(t), map[*member]string{}
-	for _, m := range members {
-		relays[m] = network.relay(t, m)
-	}
-	start := func(some ...*member) {
-		for _, m := range some {
-			m.start("--advertise", relays[m], "--queues", dir)
-		}
-		for _, m := range members {
-			m.awaitReady()
-		}
-	}
+	network, members := newPeerNetwork(t), newMembers(t)
+	start := func(some ...*member) { network.start(t, some, "--queues", dir) }
 	start(members...)
 	c := clientOf(t, members...)
 	declared := awaitTick(t, members, nil)
@@ -65,9 +51,9 @@ func TestScheduleThroughFaults(t *testing.T) {
 		awaitTick(t, members, m)
 		start(m)
 		m = leader(t, members)
-		network.isolated.Store(m)
+		network.isolate(m, proxy.Condition{Cut: true})
 		awaitTick(t, members, m)
-		network.isolated.Store(nil)
+		network.Clear()
 		awaitTick(t, []*member{m}, nil)
 	}
 	for _, m := range members {
@@ -109,47 +95,4 @@ func awaitTick(t *testing.T, members []*member, except *member) (s api.Schedule)
 		return s.LastTick.After(now)
 	})
 	return s
-}
-
-// partition holds back the peer traffic from and to one member, and delivers it late.
-type partition struct{ isolated atomic.Pointer[member] }
-
-// relay returns an address that leads to a member's peer port.
-func (p *partition) relay(t *testing.T, to *member) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			go p.carry(t.Context(), in, to.peer)
-		}
-	}()
-	return l.Addr().String()
-}
-
-func (p *partition) carry(ctx context.Context, in net.Conn, address string) {
-	defer in.Close()
-	preamble := make([]byte, 1024) // It has the ids of both ends.
-	n, _ := in.Read(preamble)
-	preamble = preamble[:n]
-	out, err := net.Dial("tcp", address)
-	if err != nil {
-		return
-	}
-	pass := func(to net.Conn, from io.Reader) {
-		defer to.Close()
-		for buffer := make([]byte, 32<<10); ; {
-			n, readErr := from.Read(buffer)
-			for m := p.isolated.Load(); m != nil && bytes.Contains(preamble, []byte(m.id+"/")) && sleep.For(ctx, 20*time.Millisecond); {
-				m = p.isolated.Load()
-			}
-			if _, err := to.Write(buffer[:n]); err != nil || readErr != nil {
-				return
-			}
-		}
-	}
-	go pass(out, io.MultiReader(bytes.NewReader(preamble), in))
-	pass(in, out)
 }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/fusefs"
 )
 

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/proxy"
 	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
-	"github.com/spoolraft/spoolraft/jepsen/internal/proxy"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/dice"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/deploy"
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 

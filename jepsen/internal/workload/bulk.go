@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 

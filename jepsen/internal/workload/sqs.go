@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/client"
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/dice"
 	"github.com/spoolraft/spoolraft/jepsen/internal/history"
 )
 

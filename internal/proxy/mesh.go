@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/dice"
 )
 
 // Link is one direction between two parties. A party is a named end of a connection, such as a node.

@@ -1,4 +1,5 @@
-// Package proxy injects network faults between nodes, and between clients and nodes.
+// Package proxy is the TCP relay of the tests and the fault harness. It injects network faults between nodes, and
+// between clients and servers.
 //
 // Each node has one listener in front of its peer port. The proxy identifies the source of a connection by
 // asking the kernel which process owns the other end, so it needs no knowledge of the protocol. Faults are

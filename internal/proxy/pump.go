@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spoolraft/spoolraft/jepsen/internal/dice"
+	"github.com/spoolraft/spoolraft/internal/dice"
 )
 
 // chunkBytes is the maximum size of one read.

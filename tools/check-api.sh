@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks that programs written against a release still compile. It runs apidiff on every
-# importable package, once for each release in internal/releases/releases.txt.
+# importable package, once for each release in internal/releases/releases.txt. With TEST_TIER=ci, it takes only
+# the latest, because a new machine must compile each release first.
 #
 # A file in tools/api-exceptions, named after a release, lists the incompatible changes that are
 # accepted, exactly as this script prints them. Lines that start with # give the reasons.
@@ -19,15 +20,15 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/spoolraft-test/api-$(go env GOVERSION | ca
 mkdir -p "$cache"
 
 describe_release() {
-  mkdir "$work/$1"
-  git archive "$1" | tar -x -C "$work/$1"
-  (cd "$work/$1" && "$apidiff" -m -w "$work/$1.api" "$module")
+  source=$(go run ./internal/releases/source "$1")
+  (cd "$source" && "$apidiff" -m -w "$work/$1.api" "$module")
   mv "$work/$1.api" "$cache/$1"
 }
 
 "$apidiff" -m -w "$work/current" "$module"
 
 releases=$(grep -v '^#' internal/releases/releases.txt)
+[ "${TEST_TIER:-}" != ci ] || releases=$(tail -n 1 <<<"$releases")
 status=0
 while read -r release commit _; do
   if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then

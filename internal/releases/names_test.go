@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -54,6 +55,7 @@ func TestVariablesAreKept(t *testing.T) {
 	} {
 		var kept []string
 		inText := regexp.MustCompile(pattern)
+		testtier.NeverCache()
 		for path := range strings.FieldsSeq(Latest().git(t, "ls-files", "--full-name", "-co", "--exclude-standard", ":/"+pathspec)) {
 			if !strings.HasSuffix(path, "_test.go") {
 				kept = append(kept, inText.FindAllString(current(t, path), -1)...)
@@ -85,6 +87,7 @@ func TestChartValuesAreKept(t *testing.T) {
 		}
 		checkValues(t, "", parse(released), parse(current(t, file)))
 		var templates string
+		testtier.NeverCache()
 		for path := range strings.FieldsSeq(r.git(t, "ls-files", "--full-name", "-co", ":/deploy/helm/templates")) {
 			templates += current(t, path)
 		}

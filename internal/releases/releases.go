@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 //go:embed releases.txt
@@ -58,6 +60,7 @@ func Each(t *testing.T, test func(*testing.T, Release)) {
 func (r Release) Need(t testing.TB) {
 	t.Helper()
 	if err := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}").Run(); err != nil {
+		testtier.NeverCache() // The history may be fetched later.
 		t.Skipf("release %s is not in the Git history (%v): clone the whole repository, or run git fetch --unshallow", r.Name, err)
 	}
 }

@@ -17,11 +17,12 @@ type Tier string
 
 const (
 	Quick   Tier = "quick"   // make test: needs only Go and Git
-	All     Tier = "all"     // make test-all and CI: adds slow tests and those that need outside tools
+	CI      Tier = "ci"      // .ci/run: adds the main tests that start processes or need outside tools
+	All     Tier = "all"     // make test-all: adds slow tests, planted bugs and earlier releases
 	Nightly Tier = "nightly" // make nightly: adds what repeats the other tests at a high cost
 )
 
-var order = []Tier{Quick, All, Nightly}
+var order = []Tier{Quick, CI, All, Nightly}
 
 // Runs reports whether this run includes a tier. It panics if TEST_TIER names no tier, because a
 // misspelling would otherwise pass without running the tests.
@@ -35,6 +36,9 @@ func Runs(tier Tier) bool {
 	if !slices.Contains(order, selected) {
 		panic(fmt.Sprintf("TEST_TIER is %q, but must be one of %q", selected, order))
 	}
+	if selected != Quick {
+		NeverCache()
+	}
 	return slices.Index(order, tier) <= slices.Index(order, selected)
 }
 
@@ -45,6 +49,14 @@ func Need(t testing.TB, tier Tier, reason string) {
 	if _, isBenchmark := t.(*testing.B); !isBenchmark && !Runs(tier) {
 		t.Skipf("needs TEST_TIER=%s: %s", tier, reason)
 	}
+}
+
+// Cases returns how many generated cases a test tries: a few in the tiers before [All], and otherwise all.
+func Cases(few, all int) int {
+	if Runs(All) {
+		return all
+	}
+	return few
 }
 
 // inOtherProject reports whether the tests are those of a project that imports one of our helpers, such as

@@ -41,8 +41,9 @@ type Tool struct {
 func Need(t testing.TB, tool Tool) string {
 	t.Helper()
 	if !tool.quick {
-		testtier.Need(t, testtier.All, "runs "+tool.Name)
+		testtier.Need(t, testtier.CI, "runs "+tool.Name)
 	}
+	testtier.NeverCache()
 	path, err := Find(tool)
 	if err != nil {
 		t.Skip(err)

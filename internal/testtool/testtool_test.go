@@ -62,7 +62,7 @@ func TestAMissingToolIsNotInstalled(t *testing.T) {
 
 func TestTheQuickTierLeavesToolsAlone(t *testing.T) {
 	machineWith(t, map[string]string{"redis-server": ""})
-	for tier, want := range map[string]string{"": "needs TEST_TIER=all: runs redis-server", "all": "", "nightly": ""} {
+	for tier, want := range map[string]string{"": "needs TEST_TIER=ci: runs redis-server", "ci": "", "all": "", "nightly": ""} {
 		t.Setenv("TEST_TIER", tier)
 		r := &skipRecorder{TB: t}
 		if Need(r, Redis); r.reason != want {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const module = "github.com/spoolraft/spoolraft"
@@ -43,6 +45,7 @@ var goList = sync.OnceValues(exec.Command("go", "list", "-json", module+"/...").
 
 func list(t *testing.T) []*pkg {
 	t.Helper()
+	testtier.NeverCache()
 	out, err := goList()
 	if err != nil {
 		var exit *exec.ExitError

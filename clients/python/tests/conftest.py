@@ -150,7 +150,8 @@ def unpack_release(name: str, to: Path) -> None:
 
 
 def build(source: Path, work: Path) -> Path:
-    subprocess.run(["go", "build", "-o", work / "spoolraft", "./cmd/spoolraft"], cwd=source, check=True)
+    """Copies the server from Go's cache, in which go run keeps the linked program for all suites."""
+    subprocess.run(["go", "run", "-exec", "cp", "./cmd/spoolraft", work / "spoolraft"], cwd=source, check=True)
     return work / "spoolraft"
 
 
@@ -181,9 +182,13 @@ def cluster(binary: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
 
 @pytest.fixture(scope="session")
 def released_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[str]]:
-    source = tmp_path_factory.mktemp("release")
-    unpack_release("175251d", source)
-    with dev_cluster(build(source, source), source, 1) as nodes:
+    if os.environ.get("TEST_TIER") == "ci":
+        pytest.skip("needs TEST_TIER=all: builds an earlier release")
+    work = tmp_path_factory.mktemp("release")
+    unpack_release("175251d", work)  # This skips the test in a clone without the history.
+    command = ["go", "run", "./internal/releases/source", RELEASES["175251d"]]
+    source = Path(subprocess.check_output(command, cwd=ROOT, text=True).strip())
+    with dev_cluster(build(source, work), work, 1) as nodes:
         yield nodes
 
 

@@ -1,7 +1,6 @@
 package examples
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,8 +25,9 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	testtier.Need(t, testtier.All, "starts the binary")
-	w := &world{t: t, bin: t.TempDir()}
-	build := exec.Command("go", "build", "-o", w.bin, "./cmd/spoolraft", "./docs/examples/producer-right", "./docs/examples/producer-wrong")
+	server := parts.Build(t)
+	w := &world{t: t, bin: filepath.Dir(server)}
+	build := exec.Command("go", "build", "-o", w.bin, "./docs/examples/producer-right", "./docs/examples/producer-wrong")
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -35,7 +35,9 @@ func newWorld(t *testing.T) *world {
 	address := parts.FreeAddress(t)
 	w.api = "http://" + address + "/v1"
 	w.env = append(os.Environ(), "SPOOLER_API="+w.api, "SPOOLER_KEY=dev", "PATH="+w.bin+":"+os.Getenv("PATH"))
-	w.startDev(address)
+	dev := exec.Command(server, "dev", "--faults", "--listen", address, "--data", t.TempDir())
+	dev.Stderr = t.Output()
+	parts.Launch(t, dev).AwaitReady(t, "http://"+address)
 	return w
 }
 
@@ -44,35 +46,6 @@ func (w *world) in(t *testing.T) *world {
 	same := *w
 	same.t = t
 	return &same
-}
-
-// startDev returns once the server is ready.
-func (w *world) startDev(address string) {
-	w.t.Helper()
-	dev := exec.Command(filepath.Join(w.bin, "spoolraft"), "dev", "--faults", "--listen", address)
-	out, err := dev.StdoutPipe()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	dev.Stderr = os.Stderr
-	if err := dev.Start(); err != nil {
-		w.t.Fatal(err)
-	}
-	w.t.Cleanup(func() {
-		_ = dev.Process.Signal(os.Interrupt)
-		_ = dev.Wait()
-	})
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if strings.Contains(lines.Text(), "is ready") {
-			go func() {
-				for lines.Scan() {
-				}
-			}()
-			return
-		}
-	}
-	w.t.Fatal("dev ended before it was ready")
 }
 
 // run runs one of the programs to completion and returns its output.

@@ -16,25 +16,30 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-const (
-	dropRate = 0.05
-	// leaseSeconds is short, because the messages of a killed worker wait for that long.
-	leaseSeconds = 3
-)
+// leaseSeconds is short, because the messages of a killed worker wait for that long.
+const leaseSeconds = 3
 
 // faultyCluster is three nodes that drop some responses after they have processed the requests.
 type faultyCluster struct {
 	*client.Client
-	t       *testing.T
-	nodes   []*parts.Node
-	dropped map[string]uint64 // by operation, the successful responses that were dropped and have been counted
-	kills   int
+	t        *testing.T
+	nodes    []*parts.Node
+	dropped  map[string]uint64 // by operation, the successful responses that were dropped and have been counted
+	dropRate float64
+	kills    int
 }
 
 // startFaultyCluster drops responses to receives, to settlements and to the given kind of send.
 func startFaultyCluster(t *testing.T, send string) *faultyCluster {
+	return startClusterThatDrops(t, 0.05, send, "receives", "settlements")
+}
+
+func startClusterThatDrops(t *testing.T, rate float64, operations ...string) *faultyCluster {
 	nodes := parts.StartCluster(t, 3, "--faults")
-	c := &faultyCluster{Client: connect(t, nodes...), t: t, nodes: nodes, dropped: map[string]uint64{send: 0, "receives": 0, "settlements": 0}}
+	c := &faultyCluster{Client: connect(t, nodes...), t: t, nodes: nodes, dropped: map[string]uint64{}, dropRate: rate}
+	for _, operation := range operations {
+		c.dropped[operation] = 0
+	}
 	for _, n := range nodes {
 		c.dropResponses(n)
 	}
@@ -46,7 +51,7 @@ func startFaultyCluster(t *testing.T, send string) *faultyCluster {
 func (c *faultyCluster) dropResponses(n *parts.Node) {
 	node := connect(c.t, n)
 	for operation := range c.dropped {
-		for _, rule := range []client.FaultRule{{Count: 1}, {Probability: dropRate}} {
+		for _, rule := range []client.FaultRule{{Count: 1}, {Probability: c.dropRate}} {
 			rule.Fault, rule.Operation = "drop", operation
 			await.UntilState(c.t, n.Name+" accepts a rule", func() (bool, error) {
 				_, err := node.AddFault(c.t.Context(), rule)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 var binaryDir string
@@ -24,7 +26,7 @@ func TestMain(m *testing.M) {
 }
 
 var build = sync.OnceValue(func() error {
-	cmd := exec.Command("go", "build", "-o", binaryDir, "./cmd/spoolraft")
+	cmd := exec.Command("go", "run", "-exec", "cp", "./cmd/spoolraft", binaryDir) // Like parts.Build, this reuses the linked program.
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
@@ -71,13 +73,7 @@ func background(t *testing.T, cmd *exec.Cmd) (kill func()) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
 	cmd.Stdout, cmd.Stderr = log, log
-	must(t, cmd.Start())
-	kill = sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
 	t.Cleanup(func() {
-		kill()
 		defer log.Close()
 		if t.Failed() {
 			_, _ = log.Seek(0, io.SeekStart)
@@ -85,5 +81,5 @@ func background(t *testing.T, cmd *exec.Cmd) (kill func()) {
 			t.Logf("%s\n%s", cmd, text[max(0, len(text)-2<<10):])
 		}
 	})
-	return kill
+	return parts.Launch(t, cmd).Kill
 }

@@ -1,4 +1,2 @@
-// Package fanout tests publishing to a topic on real processes, while responses are lost and leaders are
-// killed. A message with a deduplication key must reach each subscribed queue exactly once. The package
-// has only tests. `make test-fanout` runs them with 20,000 publishes.
+// Package fanout is empty, and exists because releases had it. The test of publishes under faults is in test/applications.
 package fanout

@@ -53,13 +53,7 @@ scrape_configs:
 	}
 	process := exec.Command(binary, "--config.file", path, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", address, "--log.level", "warn")
 	process.Stdout, process.Stderr = t.Output(), t.Output()
-	if err := process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = process.Process.Kill()
-		_ = process.Wait()
-	})
+	parts.Launch(t, process)
 	return s
 }
 

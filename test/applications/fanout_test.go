@@ -1,4 +1,4 @@
-package fanout
+package applications
 
 import (
 	"encoding/json"
@@ -8,12 +8,9 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/testtier"
-	"github.com/spoolraft/spoolraft/test/await"
-	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 var (
@@ -24,7 +21,6 @@ var (
 const (
 	topic      = "orders"
 	publishers = 32
-	dropRate   = 0.2
 )
 
 // filters maps each subscribed queue to its filter. Only one queue has a filter, and that filter matches
@@ -32,23 +28,20 @@ const (
 // change. The filter makes the test cover that case.
 var filters = map[string]json.RawMessage{"audit": nil, "billing": json.RawMessage(`{"type": ["paid"]}`), "shipping": nil}
 
+// A keyed publish reaches each subscribed queue exactly once, while responses are lost and leaders are killed.
 func TestEachQueueGetsEachPublishOnce(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts the binary")
-	nodes := parts.StartCluster(t, 3, "--faults")
-	admin := connect(t, nodes...)
-	_, err := admin.CreateTopic(t.Context(), topic, client.TopicSettings{DedupWindowSeconds: new(86_400)})
+	c := startClusterThatDrops(t, 0.2, "publish")
+	_, err := c.CreateTopic(t.Context(), topic, client.TopicSettings{DedupWindowSeconds: new(86_400)})
 	must(t, err)
 	for queue, filter := range filters {
-		_, err = admin.CreateQueue(t.Context(), queue, client.Settings{LeaseTimeoutSeconds: new(0)})
+		_, err = c.CreateQueue(t.Context(), queue, client.Settings{LeaseTimeoutSeconds: new(0)})
 		must(t, err)
-		_, err = admin.Subscribe(t.Context(), topic, queue, client.SubscribeOptions{Filter: filter})
+		_, err = c.Subscribe(t.Context(), topic, queue, client.SubscribeOptions{Filter: filter})
 		must(t, err)
-	}
-	for _, n := range nodes {
-		dropResponses(t, n)
 	}
 
-	sent := publishAll(t, nodes, admin)
+	sent := publishAll(t, c)
 	duplicates, attempts := 0, 0
 	for _, s := range sent {
 		attempts += s.Attempts
@@ -63,7 +56,7 @@ func TestEachQueueGetsEachPublishOnce(t *testing.T) {
 
 	var firstOrder []int
 	for _, queue := range slices.Sorted(maps.Keys(filters)) {
-		order := receiveAll(t, admin, queue, sent)
+		order := receiveAll(t, c.Client, queue, sent)
 		distinct := len(slices.Compact(slices.Sorted(slices.Values(order))))
 		t.Logf("%s has %d messages: %d lost, %d duplicated", queue, len(order), len(sent)-distinct, len(order)-distinct)
 		if len(order) != len(sent) || distinct != len(sent) {
@@ -79,12 +72,12 @@ func TestEachQueueGetsEachPublishOnce(t *testing.T) {
 
 // publishAll publishes consecutive numbers, starting at 0, and returns the result of each publish. It
 // kills the leader at even intervals, while every publisher has a publish in progress.
-func publishAll(t *testing.T, nodes []*parts.Node, admin *client.Client) []client.Sent {
+func publishAll(t *testing.T, cluster *faultyCluster) []client.Sent {
 	sent := make([]client.Sent, *publishes)
 	var wg sync.WaitGroup
 	numbers := make(chan int)
 	for range publishers {
-		c := connect(t, nodes...)
+		c := connect(t, cluster.nodes...)
 		wg.Go(func() {
 			for n := range numbers {
 				text := strconv.Itoa(n)
@@ -100,43 +93,15 @@ func publishAll(t *testing.T, nodes []*parts.Node, admin *client.Client) []clien
 	defer close(numbers)
 	rounds := *kills + 1
 	for round := range rounds {
-		leader := awaitLeader(t, nodes, admin)
+		leader := cluster.awaitLeader()
 		for n := round * len(sent) / rounds; n < (round+1)*len(sent)/rounds; n++ {
 			numbers <- n
 		}
 		if round < *kills {
-			leader.Kill()
-			leader.Start(t)
-			dropResponses(t, leader)
+			cluster.crash(leader)
 		}
 	}
 	return sent
-}
-
-// awaitLeader waits until the cluster can survive the loss of a node, and then returns the leader.
-func awaitLeader(t *testing.T, nodes []*parts.Node, admin *client.Client) (leader *parts.Node) {
-	t.Helper()
-	await.UntilState(t, "all nodes are healthy", func() (bool, any) {
-		status, err := admin.Cluster(t.Context())
-		i := slices.IndexFunc(nodes, func(n *parts.Node) bool { return n.Name == status.Leader })
-		if err != nil || i < 0 || status.MayFail == 0 {
-			return false, []any{status, err}
-		}
-		leader = nodes[i]
-		return true, nil
-	})
-	return leader
-}
-
-// dropResponses makes a node lose some responses to publishes that it has processed. A node
-// forgets the rule when it restarts.
-func dropResponses(t *testing.T, n *parts.Node) {
-	t.Helper()
-	c := connect(t, n)
-	await.UntilState(t, n.Name+" accepts the rule", func() (bool, error) {
-		_, err := c.AddFault(t.Context(), client.FaultRule{Fault: "drop", Operation: "publish", Probability: dropRate})
-		return err == nil, err
-	})
 }
 
 // receiveAll receives all messages of a queue, and returns their numbers in order. Each message must have
@@ -157,19 +122,5 @@ func receiveAll(t *testing.T, c *client.Client, queue string, sent []client.Sent
 			}
 			numbers = append(numbers, n)
 		}
-	}
-}
-
-func connect(t *testing.T, nodes ...*parts.Node) *client.Client {
-	t.Helper()
-	c, err := client.New(client.Config{Nodes: parts.URLs(nodes), Key: "dev", RetryFor: 3 * time.Minute})
-	must(t, err)
-	return c
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

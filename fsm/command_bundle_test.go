@@ -69,7 +69,7 @@ func TestABundleIsLikeItsCommands(t *testing.T) {
 		{Op: fsm.OpInit, ClusterID: "c"}, fsm.AdoptRules(fsm.LastVersion, true),
 		{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: "q"},
 	}}
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		bundled, plain, nowMs := fsm.New(), fsm.New(), int64(startMs)
 		bundled.Apply(1, setup)
 		plain.Apply(1, setup)

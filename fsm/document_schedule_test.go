@@ -12,7 +12,7 @@ import (
 
 // TestSchedulesMatchTheModel also checks that the resulting state can be rebuilt from a snapshot's records.
 func TestSchedulesMatchTheModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	fsm.CheckProperty(t, func(rt *rapid.T) {
 		m, reference, nowMs := fsm.New(), model.New(), int64(startMs)
 		apply := func(c fsm.Command) {
 			b := fsm.Batch{NowMs: nowMs, Commands: []fsm.Command{c}}

@@ -1,6 +1,9 @@
 package fsm
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // SetSweepLimit sets how many overdue expiries the machine applies (sweeps) at the start of each batch: at
 // most n, plus a few for each command in the batch. A large negative n disables the sweep, so that a test
@@ -34,4 +37,12 @@ func NewSealer(s Secret) Sealer { return Sealer{s} }
 func ExhaustTenantIDs(m *Machine, queue string) {
 	q, _ := m.peek(DefaultSpool, queue, m.nowMs)
 	q.tenants.lastID = math.MaxUint32 - 1
+}
+
+// FinishOverdue applies all overdue expiries and restarts of retention, and returns their number.
+func FinishOverdue(m *Machine) int { return math.MaxInt - m.sweep(math.MaxInt) }
+
+// HasRaise reports whether any queue has a pending [Raise].
+func HasRaise(m *Machine) bool {
+	return slices.ContainsFunc(m.queues.Values(), func(q *queue) bool { return q.raise.pending() })
 }

@@ -12,7 +12,7 @@ import (
 // TestFailuresAreLikeTheModel lets consumers of every kind ack, postpone and abandon a backlog for many rounds.
 // The other generators seldom get as far as repeated expiries.
 func TestFailuresAreLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		do := func(afterMs int64, c fsm.Command) fsm.Result {
 			c.Spool = fsm.DefaultSpool

@@ -58,7 +58,7 @@ func (a *author) jobCommand(t *rapid.T, c fsm.Command) fsm.Command {
 // This test makes messages fail and move between queues, which independently drawn commands
 // rarely achieve.
 func TestMovesAreLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		do := func(afterMs int64, cs ...fsm.Command) {
 			for i := range cs {

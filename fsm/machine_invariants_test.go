@@ -498,10 +498,10 @@ func (a *auditor) drain(queue string) {
 	}
 }
 
-func TestInvariants(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, false, 0) }) }
+func TestInvariants(t *testing.T) { fsm.CheckProperty(t, func(t *rapid.T) { audit(t, false, 0) }) }
 
 func TestTinyReceiveLimits(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) { audit(t, oneOf(t, "tenants", true, false), oneOf(t, "receive limit", 1, 2)) })
+	fsm.CheckProperty(t, func(t *rapid.T) { audit(t, oneOf(t, "tenants", true, false), oneOf(t, "receive limit", 1, 2)) })
 }
 
 // audit applies and checks random commands, with or without tenants. A receive limit of 0 is the default.

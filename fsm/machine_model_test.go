@@ -344,7 +344,7 @@ func (r *trial) check(t *rapid.T) {
 }
 
 func TestMachineIsLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"":            r.check,
@@ -410,7 +410,7 @@ func (r *trial) bulk(t *rapid.T) {
 }
 
 func TestManyKeysAreLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		for range 3 {
 			r.bulk(t)
@@ -424,7 +424,7 @@ func TestManyKeysAreLikeTheModel(t *testing.T) {
 
 // TestNothingBeforeInit applies random commands to a machine that has not been initialized.
 func TestNothingBeforeInit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		m, like := fsm.New(), model.New()
 		a := author{preview: like.At(0)}
 		c := a.command(t)

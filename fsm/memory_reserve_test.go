@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const yearMs = 1000 * fsm.MaxRetentionSeconds
@@ -59,6 +60,7 @@ func (c *churn) settleAll(command func() fsm.Command) {
 // memory the stored messages may need as they change state. The heap size plus that reserve must never be
 // higher than it was right after the messages were accepted.
 func TestReserveCoversEveryState(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	const n = 12_800
 	payloads := strings.Repeat("x", 20_000)
 	for _, tt := range []struct {

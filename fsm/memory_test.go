@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // load drives a machine with many commands and adds up their estimated memory costs (see
@@ -86,6 +87,7 @@ func (l *load) growth(f func()) float64 {
 
 // TestBacklogMemory measures waiting messages whose payloads are on disk.
 func TestBacklogMemory(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	const n = 51_200
 	for _, tt := range []struct {
 		name  string

@@ -101,7 +101,7 @@ func TestMessagesAreLikeAMap(t *testing.T) {
 		plain plainMessages
 		nowMs int64
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	CheckProperty(t, func(t *rapid.T) {
 		epoch, number := uint64(1), uint64(0)
 		now := pair{newMessageStore(epoch), plainMessages{}, 1}
 		var images []pair

@@ -55,7 +55,7 @@ func TestPayloadsAreLikeAMap(t *testing.T) {
 		payloadStore
 		plain plainPayloads
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	CheckProperty(t, func(t *rapid.T) {
 		epoch, number := uint64(1), uint64(0)
 		now := pair{newPayloadStore(epoch), plainPayloads{}}
 		var images []pair

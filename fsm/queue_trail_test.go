@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -306,6 +307,7 @@ func TestQueuesShareTheRowsOfTheirTrails(t *testing.T) {
 
 // A node cannot refuse an ending, so its row must fit into what the message was charged.
 func TestEndingsNeedNoFurtherMemory(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	for _, messages := range []int{1, 25, 2000} {
 		r, random := newTrailRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 		var sent []fsm.Result

@@ -277,7 +277,7 @@ func deliverySetup(t *rapid.T) []fsm.Command {
 // TestDeliveryIsLikeTheModel concentrates on the features of log versions from 27 on. The cluster may
 // already hold messages and jobs when it upgrades to one of these versions.
 func TestDeliveryIsLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		if oneOf(t, "from version 26", true, false) {
 			r.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(26, false)}})

@@ -37,7 +37,7 @@ func trailSearches(m *model.Model) (queries []fsm.Query) {
 }
 
 func TestCoalescingIsLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		create := func(name, deadLetters string) fsm.Command {
 			return fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: name, Patch: fsm.FullPatch(fsm.Settings{

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 func newCoalescingRig(t *testing.T, how fsm.Coalescing) *rig {
@@ -127,6 +128,7 @@ func groupedSends(how fsm.Coalescing) (*fsm.Machine, func()) {
 }
 
 func TestReplacementsLeaveMemoryFlat(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	m, sendHundred := groupedSends(fsm.Throttle)
 	after := func(batches int) int64 {
 		for range batches {

@@ -88,7 +88,7 @@ func tenantListings() (queries []fsm.Query) {
 // that were sent before the upgrade must then belong to the unnamed tenant, which owns all messages
 // without a tenant.
 func TestTenantsAreLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		r.author.tenants, r.author.adapter = true, oneOf(t, "adapter", false, false, true)
 		r.apply(t, fsm.Batch{Commands: deliverySetup(t)})
@@ -226,4 +226,4 @@ func (a *auditor) auditTenants(before, after view) {
 	}
 }
 
-func TestTenantRules(t *testing.T) { rapid.Check(t, func(t *rapid.T) { audit(t, true, 0) }) }
+func TestTenantRules(t *testing.T) { fsm.CheckProperty(t, func(t *rapid.T) { audit(t, true, 0) }) }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // newCopyRig returns a trail rig whose queue q subscribes to a topic.
@@ -154,6 +155,7 @@ func (r *rig) publishToEach(queues, publishes int) (names []string) {
 
 // A lost copy takes a row in each of its queue's trails, and both must fit into what the copy was charged.
 func TestLostCopiesNeedNoFurtherMemory(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	for publishes, queues := range map[int]int{25: 1000, 2000: 50} { // Many queues outweigh the heap's noise.
 		r, random := newTrailRig(t, fsm.LastVersion), rand.New(rand.NewPCG(1, 2))
 		var leases []fsm.Result

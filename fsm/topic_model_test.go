@@ -215,7 +215,7 @@ func topicSetup(t *rapid.T) []fsm.Command {
 // quotas change. Some runs first try topic commands before the cluster has upgraded to log version
 // [fsm.Topics], which added topics.
 func TestTopicsAreLikeTheModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		r := newTrial(t)
 		r.author.topics = true
 		if seldom(t, "before adoption", 4) {

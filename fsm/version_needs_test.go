@@ -95,7 +95,7 @@ func everyCargo() []cargo {
 // Needs to return the highest of their versions. A lower result would let a command reach nodes that do
 // not understand it, so the nodes would diverge during an upgrade.
 func TestNeedsIsTheMaximum(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	fsm.CheckProperty(t, func(t *rapid.T) {
 		for op := fsm.OpInit; op <= fsm.LastOp; op++ {
 			c, want := fsm.Command{Op: op, Token: fsm.Token{Sort: fsm.Lease}, JobOrder: &fsm.JobOrder{}}, fsm.Version(op)
 			switch {

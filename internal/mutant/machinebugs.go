@@ -6,6 +6,7 @@ const (
 	moves     = "TestMovesAreLikeTheModel"
 	topics    = "TestTopicsAreLikeTheModel"
 	tenants   = "TestTenantRules"
+	overlaps  = "TestOverlappingWorkIsLikeTheModel"
 	released  = "TestGoldenSession26"
 )
 
@@ -125,4 +126,48 @@ var MachineBugs = []Bug{
 	{Name: "receive-continues-without-work", Test: "TestTinyReceiveLimits", Says: "failed after", Edits: []Edit{{"fsm/receive.go", "!q.applyOverdue(r.nowMs, r.work)", "OLD && !BUG"}}},
 	{Name: "permit-for-an-absent-document-never-stale", Test: "TestMachineIsLikeTheModel", Says: "not 59", Edits: []Edit{{"fsm/document_permit.go", "d.version != listed.Version", "OLD && !(BUG && listed.Version == 0)"}}},
 	{Name: "skipped-copy-not-counted", Test: topics, Says: "Skipped is", Edits: []Edit{{"fsm/topic_publish.go", "s.Skipped++", unless}}},
+
+	// These bugs remove each guard of catchUpFor in turn.
+	skipsCatchUp("OpRecover", "never sweeps"),
+	skipsCatchUp("OpWork", "never sweeps"),
+	skipsCatchUp("OpSetCaps", unbounded),
+	skipsCatchUp("OpUpdateSpool", unbounded),
+	skipsCatchUp("OpDeleteSpool", unbounded),
+	skipsCatchUp("OpCreateQueue", unbounded),
+	skipsCatchUp("OpUpdateQueue", unbounded),
+	skipsCatchUp("OpUpdateThisQueue", unbounded),
+	skipsCatchUp("OpPurge", unbounded),
+	skipsCatchUp("OpSend", unbounded),
+	skipsCatchUp("OpSendInOrder", unbounded),
+	skipsCatchUp("OpSendMany", unbounded),
+	skipsCatchUp("OpAckAndSend", unbounded),
+	skipsCatchUp("OpClaimAndSend", unbounded),
+	skipsCatchUp("OpMarkAndSend", unbounded),
+	inCatchUp("adoption-skips-catch-up", unbounded, "!m.hasOverdue()\n", enabled),
+	inCatchUp("first-adoption-is-unbounded", unbounded, "adopts && c.Rules >= BoundedWork", disabled),
+	inCatchUp("claim-skips-catch-up", unbounded, "!m.catchUpChannel(c)", disabled),
+	inCatchUp("catch-up-counts-one-copy", unbounded, "copies = uint64(subscriptions)", unless),
+	inCatchUp("earlier-versions-wait", needlessWait, "!bounded", disabled),
+	inCatchUp("repeated-adoption-waits", needlessWait, "c.Rules > m.rules", "(BUG || OLD)"),
+	inCatchUp("any-setting-waits", needlessWait, "!q.changesExpiry(next)", disabled),
+	inCatchUp("raise-waits", needlessWait, "q.raisesAtOnce(next)", disabled),
+	inCatchUp("raise-of-quotas-waits", needlessWait, "m.raisesLimitAtOnce(sp, c.Caps.", disabled),
+	inCatchUp("raise-of-a-spool-waits", needlessWait, "m.raisesLimitAtOnce(sp, c.changeOf", disabled),
+	inCatchUp("queue-within-the-quota-waits", needlessWait, "within(sp.caps.MaxQueues", disabled),
+	inCatchUp("send-within-the-quota-waits", needlessWait, "fits(sp.caps.MaxMessages", disabled),
+	inCatchUp("catch-up-of-a-missing-spool", "nil pointer", "!ok || fieldsOf", disabled),
+	inCatchUp("catch-up-to-update-no-queue", "nil pointer", "!ok {\n\t\t\treturn true", disabled),
+	inCatchUp("catch-up-to-purge-no-queue", "nil pointer", "!ok || m.catchUpQueue", disabled),
+	inCatchUp("catch-up-to-work-on-no-queue", "nil pointer", "!ok || m.finishRestart", disabled),
+}
+
+const unbounded, needlessWait = "does unbounded work", "waits without need"
+
+func inCatchUp(name, says, old, replacement string) Bug {
+	return Bug{Name: name, Test: overlaps, Says: says, Edits: []Edit{{"fsm/machine_catchup.go", old, replacement}}}
+}
+
+// skipsCatchUp lets the commands of one operation ignore the unfinished work of their spool.
+func skipsCatchUp(op, says string) Bug {
+	return inCatchUp(op+"-skips-catch-up", says, "sp, ok := m.spools.Get(c.Spool)", "if BUG && c.Op == "+op+" { return true }; OLD")
 }

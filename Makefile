@@ -44,13 +44,13 @@ image: ## Build the image (IMAGE, spoolraft:latest) from a binary built here; ne
 test: ## Run the quick tests, which need only Go
 	@tools/test.sh quick
 
-test-all: ## Run the tests of CI, and name those that lack a tool
+test-all: ## Run lint and all tests but the nightly ones, and name those that lack a tool
 	@tools/test.sh all
 
 test-%: ## Run one suite with ARGS, as in make test-python; make test-help lists the suites
 	@tools/test.sh $* -- $(ARGS)
 
-nightly: ## Run what is too slow for CI; takes hours, and needs root and Docker
+nightly: ## Run what is too slow for test-all; takes hours, and needs root and Docker
 	@tools/test.sh $(or $(NIGHTLY),nightly)
 
 simulate: ## Simulate clusters under faults with new seeds for SOAK (5m); ARGS=-help lists the options

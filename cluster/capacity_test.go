@@ -250,6 +250,7 @@ func TestAFollowerLearnsWhyTheLeaderRefused(t *testing.T) {
 // that a node has reserved for leasing, delaying or failing its stored messages. While that reserve lasts,
 // a nearly full node accepts even a repeatable release, which adds a receipt and frees no memory.
 func TestReceiptsBorrowTheReserve(t *testing.T) {
+	long(t)
 	virtual(t, func(t *testing.T) {
 		u := newUsage(map[string]int64{"a": 100})
 		c := newCluster(t, 1, func(name string, cfg *Config) { cfg.Memory = u.memory[name] })

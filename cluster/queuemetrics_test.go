@@ -145,6 +145,7 @@ func TestExpiryMetrics(t *testing.T) {
 // Only some of 10,000 queues get metrics of their own. The last queue must be among them, because it has a
 // failed message. A spool whose name sorts last must be reported too.
 func TestTenThousandQueues(t *testing.T) {
+	long(t)
 	virtual(t, func(t *testing.T) {
 		n := newCluster(t, 1, nil).nodes["a"]
 		for thousand := range 10 {

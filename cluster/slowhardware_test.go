@@ -186,6 +186,7 @@ func TestTheFasterDiskSucceedsTheLeader(t *testing.T) {
 }
 
 func TestEverythingWorksAtAllLimitsOfTheHardware(t *testing.T) {
+	long(t)
 	virtual(t, func(t *testing.T) {
 		c := newSlowCluster(t, 3, time.Second, 300*time.Millisecond)
 		for _, from := range c.names {

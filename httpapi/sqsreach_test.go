@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 func arnOf(queue string) string { return "arn:aws:sqs:us-east-1:000000000000:" + queue }
@@ -89,7 +90,7 @@ func (r *sqsRig) upgrade() { r.broker.apply(fsm.AdoptRules(fsm.LastVersion, fals
 // count every message, and each message must keep its MessageId. At the end, SQS requests alone must be
 // able to empty the queues.
 func TestSQSReachesEveryMessage(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range uint64(testtier.Cases(12, 60)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			w := &sqsWalk{sqsRig: newSQSRigAt(t, fsm.DeliveryOptions), Rand: rand.New(rand.NewPCG(seed, 0)), ids: map[string]string{}}
 			for _, name := range []string{"a", "b", "c"} {

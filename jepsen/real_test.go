@@ -39,7 +39,7 @@ const parallelRuns = 3
 // must find no violation. It also verifies that the harness or the simulator detects each planted bug that
 // is quick to find, and nothing while those bugs are off.
 func TestRealServer(t *testing.T) {
-	testtier.Need(t, testtier.All, "builds servers and starts processes")
+	testtier.Need(t, testtier.CI, "builds servers and starts processes")
 	t.Parallel()
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "spoolraft")
@@ -57,7 +57,15 @@ func TestRealServer(t *testing.T) {
 		})
 	}
 	for name, args := range shortRuns {
-		begin("clean "+name, func(t *testing.T) { testCleanRun(t, binary, args) })
+		begin("clean "+name, func(t *testing.T) {
+			if name != "keyed-send" {
+				testtier.Need(t, testtier.All, "runs another workload")
+			}
+			testCleanRun(t, binary, args)
+		})
+	}
+	if !testtier.Runs(testtier.All) { // The planted bugs need their own builds of the server and the simulator.
+		return
 	}
 	p, err := parsePlanted([]string{"--quick", "--tries", "8", "--out", dir}, io.Discard)
 	if err == nil {

@@ -2,13 +2,14 @@
 # Usage: suites.sh SUITE [ARGUMENT...]
 # Defines the test suites, and runs one with additional arguments. test.sh calls it.
 #
-# No suite sets a compiler flag other than -race, so that all share the build cache of a plain go test.
+# No suite sets a compiler flag other than -race, so that all share the build cache of go install and of a plain go test.
+# They share the server too, because go run keeps the linked program in that cache.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 suite=$1
 shift
 
-export TEST_TIER=all
+export TEST_TIER=${TEST_TIER:-all}
 # A program with the race detector otherwise sleeps for a second before it exits.
 export GORACE="${GORACE:-} atexit_sleep_ms=0"
 faults=${FAULTS:-kill-leader pause partition hung-fsync power-all wipe clock}
@@ -17,62 +18,133 @@ results=out/$suite-$(date +%Y%m%d-%H%M%S)
 
 need() { go run ./internal/testtool/need "$@"; }
 
-# Building the server first keeps the tests that need it from compiling the same packages at the same time.
-build_server() { GOGC=400 go run -exec true ./cmd/spoolraft; }
+compiler=(-toolexec "'$PWD/tools/test-compiler.sh'")
 
-# go_test runs the tests of a module, and keeps their events for the list of skipped tests. Vet is part of lint.
-# The compiler and the linker collect garbage only near 1 GiB, which saves CPU time. The tests keep the default.
+# Building the server first keeps the tests that need it from compiling the same packages at the same time.
+build_server() { go run "${compiler[@]}" -exec true ./cmd/spoolraft; }
+
+# go_test runs the tests of a module, and keeps their events for the summary. Vet is part of lint.
 go_test() {
   go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
-    --jsonfile "out/test/$suite-$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off -toolexec 'env GOGC=off GOMEMLIMIT=1GiB' -timeout 2h "${@:2}"
+    --jsonfile "out/test/$suite.$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}"
 }
 
 # long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.
-long_test() { TEST_TIER=nightly go -C "$1" test -count=1 -v -timeout 2h "${@:2}"; }
-
-# race_test tests the packages that start goroutines, but not those that only drive other processes.
-race_test() {
-  local packages
-  read -ra packages <<<"$(go list ./... | grep -vE '/(fsm|snapshot|stalecopy|docs|test)(/|$)' | xargs)"
-  go_test . -race -p 3 ./cluster ./httpapi "${packages[@]}" "$@"
+long_test() {
+  TEST_TIER=nightly go tool -modfile=tools/go.mod gotestsum --format standard-verbose --hide-summary all \
+    --jsonfile "out/test/$suite.$RANDOM.long" --raw-command -- go -C "$1" test -json -count=1 -timeout 2h "${@:2}"
 }
 
-# quick_packages prints the packages with an event that matches a pattern, in the suite "quick" of this run of test.sh.
-quick_packages() { grep -hsoE "$1" out/test/quick-*.json | cut -d '"' -f 8 | sort -u; }
+# packages_of prints the packages that belong to a suite. Each package with tests belongs to exactly one, unless its
+# tests need a build tag.
+packages_of() {
+  local all package owner
+  all=$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...) || return
+  for package in $all; do
+    package=${package#github.com/spoolraft/spoolraft/}
+    case $package in
+    test/readme) owner=packages ;;
+    test/recovery) owner=measure-recovery ;; # It has only a benchmark.
+    cmd/spoolraft | channel/kafka/kafkatest) owner=processes ;;
+    cluster/internal/sim) owner=simulator ;;
+    fsm/internal/effort | fsm/internal/planted) owner=model ;;
+    jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
+    test/workers) owner=workers ;;
+    test/monitoring) owner=alerts ;;
+    test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
+    test/applications | test/limits | test/proxies | docs/examples) owner=scenarios ;;
+    test/* | internal/test* | internal/filler | internal/goldenfile | internal/mutant | internal/releases) owner=rules ;;
+    cluster/internal/parttest | cluster/internal/simnet) owner=rules ;;
+    *) owner=packages ;;
+    esac
+    [ "$owner" != "$1" ] || echo "./$package"
+  done
+}
 
-# slow_packages prints all packages, except those in which the suite "quick" has left nothing to test.
-slow_packages() {
-  go list -tags browser ./... | grep -vxFf <(quick_packages '"Action":"pass","Package":"[^"]+","Elapsed"')
-  quick_packages '"Action":"skip","Package":"[^"]+","Test"'
-  git grep -lF 'testtier.Runs(testtier.All)' -- '*_test.go' | sed -E 's|(.*)/.*|./\1|'
+# test_packages tests the packages on standard input.
+test_packages() {
+  local packages
+  read -ra packages <<<"$(xargs)"
+  go_test . "${packages[@]}" "$@"
+}
+
+# concurrent_packages prints the packages that start goroutines, but not those that only drive other processes.
+concurrent_packages() {
+  echo ./cluster ./httpapi # The longest start first.
+  go list ./... | grep -vE '/(fsm|snapshot|stalecopy|docs|test)(/|$)'
 }
 
 harness() {
   local command=$1
   shift
-  make --no-print-directory build
-  go run ./jepsen "$command" --binary bin/spoolraft --out "$results" "$@"
+  go run ./jepsen "$command" --out "$results" "$@"
 }
 
 case $suite in
-## The suites of make test-all
-quick) ## The tests of a plain go test
+## The suite of make test
+quick) ## The quick tests of the product's packages, and three real nodes that lose their leader
   build_server
-  TEST_TIER=quick go_test . -p 4 ./... "$@"
+  # Many tests wait, so more packages run at a time than there are cores.
+  packages_of packages | TEST_TIER=quick test_packages -p 4 "$@"
   ;;
-slow) ## The other Go tests: processes, the simulator, the manual, the browser, Kafka and Redis
-  # Several packages use these, and would otherwise install them over each other.
+
+## The suites of .ci/run and make test-all. With TEST_TIER=ci, they run only what .ci/run does
+prepare) # Suites that run at the same time would otherwise install these over each other.
   need python3 -- make -s python-env
   need node npm -- make -s typescript
   build_server
-  read -ra packages <<<"$(slow_packages | xargs)"
-  # These tests mostly wait, so more run at a time than there are cores. The longest start first, so that none ends up alone.
-  go_test . -p 4 -tags browser ./cluster ./cmd/spoolraft ./jepsen ./test/operations ./test/console ./test/monitoring ./test/workers "${packages[@]}" "$@"
   ;;
-race) ## The quick tests of concurrent code, with the race detector
-  TEST_TIER=quick race_test "$@"
+processes) ## The binary, with Kafka, Redis, TLS, backups and upgrades
+  packages_of processes | test_packages "$@" ;;
+simulator) ## The simulator's saved schedules, and a generated one for each size of cluster
+  packages_of simulator | test_packages "$@" ;;
+harness) ## The fault harness, its short runs on real processes, and the planted bugs that it finds quickly
+  packages_of harness | test_packages "$@" ;;
+workers) ## The scenarios that all workers must pass
+  packages_of workers | test_packages "$@" ;;
+rules) ## The architecture, released names, our assumptions about the Raft library, and the tests' own helpers
+  packages_of rules | test_packages "$@" ;;
+manual) ## The manual's links, references, examples and runbooks
+  packages_of manual | test_packages "$@" ;;
+alerts) ## The alerts and the dashboard, with Prometheus
+  packages_of alerts | test_packages "$@" ;;
+python) ## The Python package
+  need python3 -- sh -c 'make -s python-env && cd clients/python &&
+    ../../tools/hide-tools.sh ../../out/python/venv/bin/python -B -m pytest -q -p no:cacheprovider --junitxml ../../out/test/python.xml "$@"' sh "$@" ;;
+typescript) ## The TypeScript package
+  export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft
+  go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY" # Unlike go build, go run caches the linked program.
+  need node npm -- sh -c 'make -s typescript && cd clients/typescript &&
+    node --test --test-reporter spec --test-reporter-destination stdout \
+      --test-reporter junit --test-reporter-destination ../../out/test/typescript.xml --test-timeout 600000 "$@" test/*.test.mjs' sh "$@"
+  ;;
+sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
+  # One case of Go CDK's suite needs two subscriptions, which a plain queue cannot have. It runs on the topics.
+  go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
+lint) ## The same as make lint
+  need python3 node npm shellcheck -- make --no-print-directory lint ;;
+
+## The samples that only .ci/run takes
+race-short) ## The quick tests of a node, its API, its channels and the Go client, with the race detector
+  TEST_TIER=quick go_test . -race -p 3 ./cluster ./httpapi ./client ./backlog ./channel ./channel/host ./cluster/waits ./cluster/internal/{peer,propose} "$@" ;;
+browser-short) ## One tour of the console in Chromium
+  go_test . -tags browser ./test/console -run '^TestConsole$' "$@" ;;
+compose-short) ## The Compose cluster, through the loss of its leader
+  TEST_TIER=ci go_test . -tags docker ./test/compose -run '^TestCompose$' "$@" ;;
+
+## The suites that make test-all adds
+packages) ## All tests of the product's packages, with every generated case and with real Kafka and Redis servers
+  packages_of packages | test_packages "$@" ;;
+race) ## The quick tests of all concurrent code, with the race detector
+  concurrent_packages | TEST_TIER=quick test_packages -race -p 3 "$@"
   go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
   ;;
+model) ## The state machine's planted bugs, and the bounds on its work
+  packages_of model | test_packages "$@" ;;
+scenarios) ## Example applications, proxies and full nodes, under faults
+  packages_of scenarios | test_packages "$@" ;;
+browser) ## The console in Chromium
+  go_test . -tags browser ./test/console "$@" ;;
 compose) ## The image and the Compose file, through kills, pauses and partitions
   go_test . -count=1 -tags docker ./test/compose "$@" ;;
 soak-short) ## One quick cycle of the soak: an operator's year under a light load, with no limit on lateness
@@ -81,23 +153,10 @@ clients) ## The OpenAPI document, against a node and generated clients
   need python3 node npm java javac mvn -- test/clients/run.sh ;;
 deploy) ## The Helm chart and the systemd units
   go_test test/deploy -count=1 ./... "$@" ;; # The cache would miss a change to the chart.
-python) ## The Python package
-  need python3 -- sh -c 'make -s python-env && cd clients/python &&
-    ../../tools/hide-tools.sh ../../out/python/venv/bin/python -B -m pytest -q -p no:cacheprovider "$@"' sh "$@" ;;
-typescript) ## The TypeScript package
-  export SPOOLRAFT_BINARY=$PWD/out/test/spoolraft
-  go run -exec cp ./cmd/spoolraft "$SPOOLRAFT_BINARY" # Unlike go build, go run caches the linked program.
-  need node npm -- sh -c 'make -s typescript && cd clients/typescript &&
-    node --test --test-reporter spec --test-timeout 600000 "$@" test/*.test.mjs' sh "$@"
-  ;;
-sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
-  # One case of Go CDK's suite needs two subscriptions, which a plain queue cannot have. It runs on the topics.
-  go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
 compare) ## The program behind make compare
   go_test test/compare ./... "$@" ;;
 docs) ## The manual's site, whose build fails on a broken link
   need python3 node npm -- make --no-print-directory docs ;;
-lint) make --no-print-directory lint ;;
 
 ## The suites of make nightly
 vulncheck) ## Go's vulnerability database
@@ -131,7 +190,9 @@ faults-delayed) ## FAULTS and more power losses, with LINKDELAY (5ms) between no
   harness matrix --workloads mixed,delivery --faults "$faults power-majority power-hung power-one,kill-leader lossy,transfer" -- \
     "${pace[@]}" --link-delay "${LINKDELAY:-5ms}" --fsync-delay 20ms "$@" ;;
 race-slow) ## The slow tests with the race detector, which also watches the servers of cmd/spoolraft
-  race_test -count=1 ./test/workers ./test/fanout "$@" ;;
+  concurrent_packages | test_packages ./test/workers -race -p 3 -count=1 "$@"
+  go_test . -race ./test/applications -run TestEachQueueGetsEachPublishOnce "$@"
+  ;;
 releases) ## The programs, manuals and public tests of every release
   long_test . ./cmd/spoolraft ./test/operations -run 'TestReleased|TestSafeguardsComeLater|TestOutsideCertificates' "$@" ;;
 upgrades) ## Upgrades from every release through every mix of old and new nodes, with rollbacks
@@ -146,7 +207,7 @@ sqs-clients) ## The SQS and SNS clients of every language, with their linters
   test/sqs/clients/lint.sh
   long_test test/sqs -run 'TestClients|TestTheDeathOfALeader' . -all-clients "$@"
   ;;
-workers) ## The scenarios for all workers, with STOPS (100) stops under load
+workers-long) ## The scenarios for all workers, with STOPS (100) stops under load
   long_test . ./test/workers -stops "${STOPS:-100}" "$@" ;;
 npm-git) ## The tutorial, with the TypeScript package from a Git URL
   FROM_GIT=1 long_test . ./test/operations -run TestPages/tutorial "$@" ;;
@@ -159,9 +220,9 @@ overload) ## Overloaded tenants with 200 seeds, and an overloaded cluster with r
   long_test . ./cluster -run TestThreeTimesTheCapacity "$@"
   ;;
 fanout) ## 20,000 keyed publishes, with dropped responses and killed leaders
-  long_test . ./test/fanout -publishes 20000 -kills 10 "$@" ;;
+  long_test . ./test/applications -run TestEachQueueGetsEachPublishOnce -publishes 20000 -kills 10 "$@" ;;
 applications) ## 10,000 orders through an outbox and an inbox, 100,000 coalescing edits and 1,000 Django tasks, with faults
-  long_test . ./test/applications -parallel 1 "$@" ;;
+  long_test . ./test/applications -skip TestEachQueueGetsEachPublishOnce -parallel 1 "$@" ;;
 django) ## The task backend on Django 6, with Django's own task API and with the backport, on three databases
   export TEST_TIER=nightly
   python=$(need python3.12) venv=$PWD/out/django

@@ -2,36 +2,55 @@
 # Usage: test.sh STAGE... [-- ARGUMENT...]
 # Runs stages in order, even after a failure. Then it prints their times, and the tests that lacked a tool.
 # A stage is a suite of suites.sh, or several with commas, of which three run at a time. Each suite gets the
-# arguments. The names all, ci and nightly stand for the lists below.
+# arguments. The names in stages_of stand for several stages.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 [ -z "${GO:-}" ] || PATH=$("$GO" env GOROOT)/bin:$PATH
 
-# The suites of the last stage mostly wait. Docker must not run beside the browser of the suite "slow", because
+# Within a stage, the longest suites start first, so that none ends up alone. Docker must not run beside the browser, because
 # Chromium drops its requests when a network interface appears. The soak runs alone, because compilers starve its load balancer.
-all=(quick slow race soak-short "compose,clients,deploy,python,sqs,typescript,compare,docs")
-nightly=(vulncheck platforms reach planted-fsm planted fuzz crashpoints faults faults-delayed race-slow releases upgrades runbooks
-  schedules webhooks sqs-clients workers npm-git limits generated overload fanout applications django django-outage kafka kubernetes restore soak)
-
-stages=()
-while [ $# -gt 0 ] && [ "$1" != -- ]; do
+# Each part of nightly is a job in .github/workflows/nightly.yml.
+stages_of() {
   case $1 in
-  all) stages+=("${all[@]}") ;;
-  ci) stages+=("${all[@]}" lint) ;;
-  nightly) stages+=("${nightly[@]}") ;;
-  help) exec tools/suites.sh help ;;
-  *) stages+=("${1#test-}") ;;
+  ci) echo quick prepare race-short processes,python,workers,sqs,simulator,typescript,browser-short,harness,rules,manual,alerts lint,compose-short ;;
+  all) echo prepare manual,processes,alerts,packages,harness,browser,workers,scenarios,simulator,model,rules race soak-short \
+    lint,compose,python,clients,deploy,sqs,typescript,compare,docs ;;
+  nightly) for part in builds simulator planted faults releases operations clients loads soak; do stages_of nightly-$part; done ;;
+  nightly-builds) echo vulncheck platforms fuzz ;;
+  nightly-simulator) echo reach crashpoints ;;
+  nightly-planted) echo planted-fsm planted ;;
+  nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;
+  nightly-releases) echo releases upgrades npm-git ;;
+  nightly-operations) echo runbooks kubernetes restore limits kafka ;;
+  nightly-clients) echo sqs-clients workers-long django ;;
+  nightly-loads) echo generated overload fanout applications django-outage ;;
+  nightly-soak) echo soak ;;
+  *) echo "${1#test-}" ;;
   esac
+}
+
+requested=${1:-help} stages=
+case $requested in
+help)
+  tools/suites.sh help
+  echo "The parts of make nightly:"
+  exec awk -F '\\) echo | ;;' 'sub(/^  nightly-/, "") { printf "  make test-nightly-%-11s %s\n", $1, $2 }' tools/test.sh
+  ;;
+ci | all | nightly*) export TEST_TIER=${requested/nightly*/all} ;; # A nightly suite raises the tier itself where it needs to.
+esac
+while [ $# -gt 0 ] && [ "$1" != -- ]; do
+  stages+=" $(stages_of "$1")"
   shift
 done
 [ $# = 0 ] || shift
 
 # shellcheck disable=SC2317 # xargs calls it.
 run_suite() {
-  local result=passed
+  local result=passed TIMEFORMAT='%0R %0U %0S' wall user system
   printf '\n== %s\n' "$1"
-  tools/suites.sh "$@" || result=FAILED
-  printf '%-16s %s in %d s\n' "$1" "$result" "$SECONDS" | tee -a out/test/times.txt
+  { time tools/suites.sh "$@" 2>&3 3>&- || result=FAILED; } 3>&2 2>"out/test/$1.time"
+  read -r wall user system < <(tail -n 1 "out/test/$1.time")
+  printf '%-16s %s in %4d s, with %4d s of CPU time\n' "$1" "$result" "$wall" $((user + system)) | tee -a out/test/times.txt
   [ "$result" = passed ]
 }
 export -f run_suite
@@ -45,23 +64,34 @@ skipped_go_tests() {
     END { finish(); for (reason in tests) print reason tests[reason] }'
 }
 
+# slowest_tests prints a suite's five slowest tests, from Go's events or from the JUnit report of pytest or Node.
+slowest_tests() {
+  {
+    grep -hs '"Test":.*"Elapsed":' "out/test/$1".*.{json,long} |
+      sed -E 's|.*"Package":"github.com/spoolraft/spoolraft/([^"]*)","Test":"(.*)","Elapsed":([0-9.]+).*|\3 \1 \2|' || true
+    grep -hso '<testcase [^>]*' "out/test/$1.xml" | sed -E 's/.* name="([^"]*)".* time="([0-9.]+)".*/\2 \1/' || true
+  } | LC_ALL=C sort -rn | LC_ALL=C awk 'NR <= 5 { seconds = $1; $1 = ""; printf "  %6.1f s %s\n", seconds, $0 }'
+}
+
 rm -rf out/test && mkdir -p out/test
 status=0
-for stage in "${stages[@]}"; do
+for stage in $stages; do
   tr , '\n' <<<"$stage" | xargs -P 3 -I @SUITE@ bash -c 'run_suite "$@"' bash @SUITE@ "$@" || status=1
 done
 
-printf '\n== summary, after %d s\n' $SECONDS
-cat out/test/times.txt
+printf '\n== summary, after %d s, with %d s of CPU time\n' $SECONDS "$(awk '{ sum += $7 } END { print sum }' out/test/times.txt)"
+while read -r line; do
+  echo "$line"
+  slowest_tests "${line%% *}"
+done <out/test/times.txt
 # Test scripts have already added their own lines.
 ! compgen -G 'out/test/*.json' >/dev/null || skipped_go_tests >>out/test/skipped.txt
 if [ -s out/test/skipped.txt ]; then
   printf '\nThese tests could not run here:\n'
   cat out/test/skipped.txt
 fi
-if [ "${stages[*]}" = quick ]; then
-  echo
-  echo 'Left to "make test-all": the slow tests of real processes, the simulator, the race detector, the manual,'
-  echo 'Compose, Helm, the browser, Kafka, Redis, the Python and TypeScript clients, and the AWS SDKs.'
-fi
+case $requested in
+quick) printf '\n%s\n' 'This leaves out lint, races, most tests of real processes, the simulator and the other clients, which .ci/run adds.' ;;
+ci) printf '\n%s\n' 'This leaves out the slow tests, planted bugs, earlier releases, the manual, alerts and Helm, which make test-all adds.' ;;
+esac
 exit $status

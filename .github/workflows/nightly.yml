@@ -5,10 +5,17 @@ on:
 permissions: {contents: read}
 jobs:
   nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        # tools/test.sh defines the parts.
+        part: [all, nightly-builds, nightly-simulator, nightly-planted, nightly-faults, nightly-releases, nightly-operations, nightly-clients, nightly-loads, nightly-soak]
     uses: ./.github/workflows/run.yml
     with:
-      targets: nightly
+      targets: test-${{ matrix.part }}
+      artifact: ${{ matrix.part }}
       keep: |
+        out/test
         out/simulate
         out/planted
         out/faults-*

@@ -5,6 +5,7 @@ permissions: {contents: read}
 jobs:
   ci:
     uses: ./.github/workflows/run.yml
+    with: {targets: test-all}
   build:
     needs: ci
     uses: ./.github/workflows/run.yml

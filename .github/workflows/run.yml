@@ -3,8 +3,9 @@ name: Run
 on:
   workflow_call:
     inputs:
-      targets: {type: string, description: The default is test-all and lint.}
+      targets: {type: string, description: The default is what every change must pass.}
       keep: {type: string, description: The files to keep as an artifact.}
+      artifact: {type: string, default: artifact, description: The name of that artifact.}
 jobs:
   run:
     runs-on: ubuntu-latest
@@ -31,4 +32,5 @@ jobs:
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() && inputs.keep }}
         with:
+          name: ${{ inputs.artifact }}
           path: ${{ inputs.keep }}

@@ -19,8 +19,11 @@ var releaseBuilds sync.Map
 func programOf(t *testing.T, r releases.Release) string {
 	t.Helper()
 	needsProcesses(t)
-	if fsm.Version(r.LogVersion)+1 < fsm.LastVersion { // CI keeps an upgrade that changes the log version.
+	if fsm.Version(r.LogVersion)+1 < fsm.LastVersion { // make test-all keeps an upgrade that changes the log version.
 		testtier.Need(t, testtier.Nightly, "builds an older release")
+	}
+	if r != releases.Latest() {
+		testtier.Need(t, testtier.All, "builds an earlier release")
 	}
 	r.Need(t)
 	build, _ := releaseBuilds.LoadOrStore(r, sync.OnceValues(func() (string, error) {

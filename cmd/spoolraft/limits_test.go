@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -316,6 +317,7 @@ const maxClients = 50
 // TestLimits checks each row of the table in docs/reference/limits.md, on a node with little
 // memory. Meanwhile another client sends messages, none of which may be rejected.
 func TestLimits(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	needsProcesses(t)
 	t.Parallel()
 	m := newMember(t, "n1")

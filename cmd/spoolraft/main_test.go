@@ -35,7 +35,7 @@ var buildBinary = sync.OnceValues(func() ([]byte, error) {
 
 func needsProcesses(t testing.TB) {
 	t.Helper()
-	testtier.Need(t, testtier.All, "starts real processes")
+	testtier.Need(t, testtier.CI, "starts real processes")
 	if out, err := buildBinary(); err != nil {
 		t.Fatalf("the binary does not build: %v\n%s", err, out)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
@@ -21,6 +22,7 @@ import (
 // messages must still be deduplicated and receivable, even after all nodes restart, and no node may
 // exceed its budget.
 func TestFullNodesStayWithinMemory(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	needsProcesses(t)
 	const (
 		budgetMiB = 64

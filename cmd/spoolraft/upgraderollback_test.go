@@ -21,15 +21,12 @@ import (
 // again and finishes. It holds the upgrade only if the release has an earlier log version.
 func TestUpgradeAndRollBack(t *testing.T) {
 	t.Parallel()
-	all := releases.All()
-	for i, from := range all {
+	for _, from := range releases.All() {
 		for _, size := range []int{1, 3} {
 			t.Run(fmt.Sprint(from.Name, "/", size), func(t *testing.T) {
-				tier := testtier.Nightly
-				if recent := i >= len(all)-2; recent && size == 3 {
-					tier = testtier.All
+				if size == 1 {
+					testtier.Need(t, testtier.Nightly, "repeats the upgrade with one node")
 				}
-				testtier.Need(t, tier, "runs a release")
 				upgradeAndRollBack(t, from, size)
 			})
 		}

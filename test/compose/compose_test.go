@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -17,12 +18,14 @@ const progress = 9
 
 // Producers send keyed messages while containers are killed, paused and disconnected.
 // Afterwards, every node must return the same id for each key, and each message must be stored
-// exactly once.
+// exactly once. In the tier of CI, the only fault is a killed leader.
 func TestCompose(t *testing.T) {
-	p := start(t)
+	p, thorough := start(t), testtier.Runs(testtier.All)
 	var harness sync.WaitGroup
 	defer harness.Wait()
-	harness.Go(func() { t.Run("fault harness", p.testHarness) }) // Both clusters mostly wait.
+	if thorough {
+		harness.Go(func() { t.Run("fault harness", p.testHarness) }) // Both clusters mostly wait.
+	}
 	p.awaitReady()
 	await.UntilState(p.t, "the queue created", func() (bool, string) {
 		a, err := p.call("n1", http.MethodPut, queuePath, []byte(`{"dedupWindowSeconds":3600}`))
@@ -44,7 +47,32 @@ func TestCompose(t *testing.T) {
 	p.mustRun("docker", "start", p.containers[leader])
 	p.awaitReady()
 
-	leader = p.leader()
+	if thorough {
+		p.disturb(through)
+	}
+
+	ids := map[string]string{}
+	for _, r := range producers {
+		for key, id := range r.stop(t) {
+			ids[key] = id
+		}
+	}
+	p.log("%d keys sent", len(ids))
+	p.checkRemembered(ids)
+	p.checkStored(ids)
+	if !thorough {
+		return
+	}
+	p.log("checked; now in place of the hosted service's image")
+	p.dropIn()
+	p.log("now encrypted, and with keys")
+	p.encrypt()
+	p.log("done")
+}
+
+// disturb applies the faults other than a killed leader, and calls through during each.
+func (p *project) disturb(through func()) {
+	leader := p.leader()
 	p.log("pause the leader, %s", leader)
 	p.mustRun("docker", "pause", p.containers[leader])
 	through()
@@ -67,21 +95,6 @@ func TestCompose(t *testing.T) {
 	p.run("restart", "--timeout", "30")
 	p.awaitReady()
 	through()
-
-	ids := map[string]string{}
-	for _, r := range producers {
-		for key, id := range r.stop(t) {
-			ids[key] = id
-		}
-	}
-	p.log("%d keys sent", len(ids))
-	p.checkRemembered(ids)
-	p.checkStored(ids)
-	p.log("checked; now in place of the hosted service's image")
-	p.dropIn()
-	p.log("now encrypted, and with keys")
-	p.encrypt()
-	p.log("done")
 }
 
 // cut disconnects a container from its network, runs the "meanwhile" callback, and reconnects the

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -39,7 +40,12 @@ type project struct {
 func start(t *testing.T) *project {
 	t.Helper()
 	p := newProject(t)
-	p.mustRun("make", "image", "IMAGE="+p.name+":test")
+	image := []string{"image", "IMAGE=" + p.name + ":test"}
+	if !testtier.Runs(testtier.All) {
+		// The real build, without cgo, would compile every package again. This one links those of the other tests.
+		image = append(image, "STATIC=go build -ldflags='-s -w -linkmode=external -extldflags=-static'")
+	}
+	p.mustRun("make", image...)
 	p.run("up", "--detach")
 	for _, service := range services {
 		p.containers[service] = p.run("ps", "--quiet", service)

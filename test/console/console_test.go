@@ -15,7 +15,7 @@ import (
 )
 
 func TestConsole(t *testing.T) {
-	testtier.Need(t, testtier.All, "starts the binary and a browser")
+	testtier.Need(t, testtier.CI, "starts the binary and a browser")
 	nodes := parts.StartClusterOf(t, binary(t), 3)
 	clientOf := func(spool string) *client.Client {
 		// The client uses only the nodes that do not serve the console in this test.

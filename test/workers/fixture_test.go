@@ -29,7 +29,7 @@ func (r *fatalRecorder) Fatalf(format string, args ...any) {
 }
 
 func TestGoFixture(t *testing.T) {
-	testtier.Need(t, testtier.All, "starts processes")
+	testtier.Need(t, testtier.CI, "starts processes")
 	t.Setenv("SPOOLRAFT_BINARY", parts.Build(t))
 	t.Run("dead-letters", drainDeadLetters)
 	t.Run("later", seeAndRunLater)

@@ -25,11 +25,15 @@ type target struct {
 }
 
 func TestWorkers(t *testing.T) {
-	testtier.Need(t, testtier.All, "starts processes")
-	parts.NeedRelease(t)
+	testtier.Need(t, testtier.CI, "starts processes")
 	binary := parts.Build(t)
-	release, err := parts.BuildCommit(parts.SecondRelease, t.TempDir())
-	must(t, err)
+	var release string
+	if testtier.Runs(testtier.All) {
+		parts.NeedRelease(t)
+		var err error
+		release, err = parts.BuildCommit(parts.SecondRelease, t.TempDir())
+		must(t, err)
+	}
 	kinds := workerKinds(t, binary)
 	all := together{t: t}
 	defer all.Wait()
@@ -69,9 +73,11 @@ func TestWorkers(t *testing.T) {
 		})
 	}
 	shared("current", binary, 3, false)
-	shared("175251d", release, 1, true)
+	if release != "" {
+		shared("175251d", release, 1, true)
+		all.run("rolling-upgrade", func(t *testing.T) { rollingRestart(t, kinds, release, binary) })
+	}
 	all.run("rolling-restart", func(t *testing.T) { rollingRestart(t, kinds, binary, binary) })
-	all.run("rolling-upgrade", func(t *testing.T) { rollingRestart(t, kinds, release, binary) })
 	all.run("hung-node", func(t *testing.T) { hungNode(t, kinds, binary) })
 	all.run("command", func(t *testing.T) { testCommand(t, binary) })
 }

@@ -46,6 +46,8 @@ func TestEveryHistory(t *testing.T) {
 			t.Parallel()
 			if testtier.Runs(testtier.Nightly) {
 				s.events, s.rebuildWithin = s.events+2, s.rebuildWithin+2
+			} else if !testtier.Runs(testtier.All) {
+				s.events, s.rebuildWithin = s.events-1, s.rebuildWithin-1
 			}
 			for outcome, history := range s.run(t) {
 				t.Errorf("%s: %s", outcome, history)

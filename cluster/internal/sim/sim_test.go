@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 
 func execute(t *testing.T, s Schedule) Report {
 	t.Helper()
-	testtier.Need(t, testtier.All, "starts a process")
+	testtier.Need(t, testtier.CI, "starts a process")
 	r, err := Execute(t.Context(), s)
 	if err != nil {
 		t.Fatal(err)

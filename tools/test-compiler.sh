@@ -1,0 +1,12 @@
+#!/bin/sh
+# The suites run Go's compiler and linker through this script, with go test -toolexec. It saves CPU time without
+# changing the generated code, so the suites share the build cache of go install and of a plain go test.
+
+# Collect garbage only near 1 GiB. The tests themselves keep the default.
+export GOGC=off GOMEMLIMIT=1GiB
+tool=$1
+shift
+case "$tool $TOOLEXEC_IMPORTPATH" in
+*/compile\ *.test\]) exec "$tool" -dwarf=false "$@" ;; # Only a test links this copy of a package, and go test drops the debugger's data.
+*) exec "$tool" "$@" ;;
+esac

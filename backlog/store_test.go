@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const most = 16 << 20
@@ -115,6 +116,7 @@ func TestSpilledPayloadsTakeNoMemory(t *testing.T) {
 }
 
 func TestScratch(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
 	files := func() int {

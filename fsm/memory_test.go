@@ -151,6 +151,7 @@ func TestRepeatMemory(t *testing.T) {
 // Footprint must not underestimate how much a command adds to the heap. A node uses the estimate to decide
 // when to measure its heap again, so a low estimate would delay that measurement.
 func TestFootprintCoversTheHeap(t *testing.T) {
+	testtier.Need(t, testtier.All, "measures the heap of large queues")
 	const n = 10_000
 	waiting := func(l *load) { l.fill(n, n) }
 	receive := func(l *load) { l.each(n, func(int) fsm.Command { return recv("q") }) }

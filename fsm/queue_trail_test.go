@@ -177,7 +177,7 @@ func (r *rig) endRandomly(random *rand.Rand, weights [4]int) map[fsm.MessageID]f
 }
 
 func TestATrailKnowsEverythingThatItKnewInTheLastRelease(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range uint64(testtier.Cases(1, 6)) {
 		known := map[fsm.Version]map[fsm.MessageID]bool{}
 		for _, rules := range []fsm.Version{fsm.WiderSearches - 1, fsm.LastVersion} {
 			r, random := newTrailRig(t, rules), rand.New(rand.NewPCG(seed, 2))

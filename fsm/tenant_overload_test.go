@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"strconv"
@@ -8,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 var (
-	overloadSeeds = flag.Uint64("overload-seeds", 8, "how many workloads TestOverload tries")
+	overloadSeeds = flag.Uint64("overload-seeds", 0, "how many workloads TestOverload tries; 0 leaves that to the tier")
 	poolRules     = flag.Uint("pool-rules", uint(fsm.LastVersion), "the log version under which simulated workers run, to compare schedulers")
 )
 
@@ -23,7 +25,7 @@ func perSecond(n, burst uint64) fsm.RateLimit {
 // lengths, workers crash, and the machine is restored from snapshots.
 func TestOverload(t *testing.T) {
 	worstPassed, worstWaitMs, worstShare := 0, int64(0), 1.0
-	for seed := range *overloadSeeds {
+	for seed := range cmp.Or(*overloadSeeds, uint64(testtier.Cases(2, 8))) {
 		p := newPool(t, seed, 2+int(seed%3), 4, func(s *fsm.Settings) {
 			s.LeaseTimeoutSeconds, s.RetentionSeconds, s.DeadLetterExpired, s.TenantConcurrency = 5, 60, true, uint32(seed&1*3)
 			if seed&2 != 0 {

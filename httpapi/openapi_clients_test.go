@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 // object is a part of the OpenAPI document.
@@ -42,6 +43,7 @@ const shifted = "the positional arguments have changed"
 
 // TestBreakingChanges checks that the comparison reports breaking changes and no others.
 func TestBreakingChanges(t *testing.T) {
+	testtier.Need(t, testtier.All, "parses the document for each change")
 	for _, tt := range []struct {
 		old, new string
 		breaks   bool

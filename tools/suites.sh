@@ -23,17 +23,14 @@ compiler=(-toolexec "'$PWD/tools/test-compiler.sh'")
 # Building the server first keeps the tests that need it from compiling the same packages at the same time.
 build_server() { go run "${compiler[@]}" -exec true ./cmd/spoolraft; }
 
-# go_test runs the tests of a module, and keeps their events for the summary. Vet is part of lint.
-go_test() {
-  go tool -modfile=tools/go.mod gotestsum --format pkgname --format-icons text --format-hide-empty-pkg --hide-summary skipped \
-    --jsonfile "out/test/$suite.$RANDOM.json" --raw-command -- tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}"
-}
+# report prints the results of go test -json, and keeps the events for the summary.
+report() { tee -a "out/test/$suite.json" | go run ./internal/testreport "$@"; }
+
+# go_test runs the tests of a module. Vet is part of lint.
+go_test() { tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}" | report -skipped out/test/skipped.txt; }
 
 # long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.
-long_test() {
-  TEST_TIER=nightly go tool -modfile=tools/go.mod gotestsum --format standard-verbose --hide-summary all \
-    --jsonfile "out/test/$suite.$RANDOM.long" --raw-command -- go -C "$1" test -json -count=1 -timeout 2h "${@:2}"
-}
+long_test() { TEST_TIER=nightly go -C "$1" test -json -count=1 -timeout 2h "${@:2}" | report -v; }
 
 # packages_of prints the packages that belong to a suite. Each package with tests belongs to exactly one, unless its
 # tests need a build tag.
@@ -45,7 +42,8 @@ packages_of() {
     case $package in
     test/readme) owner=packages ;;
     test/recovery) owner=measure-recovery ;; # It has only a benchmark.
-    cmd/spoolraft | channel/kafka/kafkatest) owner=processes ;;
+    cmd/spoolraft) owner=processes ;;
+    channel/kafka* | channel/redis) owner=connectors ;;
     cluster/internal/sim) owner=simulator ;;
     fsm/internal/effort | fsm/internal/planted) owner=model ;;
     jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
@@ -96,6 +94,8 @@ prepare) # Suites that run at the same time would otherwise install these over e
   ;;
 processes) ## The binary, with Kafka, Redis, TLS, backups and upgrades
   packages_of processes | test_packages "$@" ;;
+connectors) ## The channels' use of Kafka and Redis
+  packages_of connectors | test_packages "$@" ;;
 simulator) ## The simulator's saved schedules, and a generated one for each size of cluster
   packages_of simulator | test_packages "$@" ;;
 harness) ## The fault harness, its short runs on real processes, and the planted bugs that it finds quickly
@@ -126,14 +126,15 @@ lint) ## The same as make lint
 
 ## The samples that only .ci/run takes
 race-short) ## The quick tests of a node, its API, its channels and the Go client, with the race detector
-  TEST_TIER=quick go_test . -race -p 3 ./cluster ./httpapi ./client ./backlog ./channel ./channel/host ./cluster/waits ./cluster/internal/{peer,propose} "$@" ;;
+  TEST_TIER=quick go_test . -race -p 3 ./cluster ./httpapi ./client ./backlog ./channel ./channel/host \
+    ./cluster/{storage,waits} ./cluster/internal/{peer,propose,replica} ./internal/schedule "$@" ;;
 browser-short) ## One tour of the console in Chromium
   go_test . -tags browser ./test/console -run '^TestConsole$' "$@" ;;
 compose-short) ## The Compose cluster, through the loss of its leader
   TEST_TIER=ci go_test . -tags docker ./test/compose -run '^TestCompose$' "$@" ;;
 
 ## The suites that make test-all adds
-packages) ## All tests of the product's packages, with every generated case and with real Kafka and Redis servers
+packages) ## All tests of the product's packages, including the slow ones
   packages_of packages | test_packages "$@" ;;
 race) ## The quick tests of all concurrent code, with the race detector
   concurrent_packages | TEST_TIER=quick test_packages -race -p 3 "$@"

@@ -7,6 +7,9 @@ export GOGC=off GOMEMLIMIT=1GiB
 tool=$1
 shift
 case "$tool $TOOLEXEC_IMPORTPATH" in
-*/compile\ *.test\]) exec "$tool" -dwarf=false "$@" ;; # Only a test links this copy of a package, and go test drops the debugger's data.
+*/compile\ *.test\])
+  # Only a test links this copy of a package, and go test drops the debugger's data. Other packages keep the other cores busy.
+  GOMAXPROCS=1 exec "$tool" -dwarf=false "$@"
+  ;;
 *) exec "$tool" "$@" ;;
 esac

@@ -12,8 +12,8 @@ cd "$(dirname "$0")/.."
 # Each part of nightly is a job in .github/workflows/nightly.yml.
 stages_of() {
   case $1 in
-  ci) echo quick prepare race-short processes,python,workers,sqs,simulator,typescript,browser-short,harness,rules,manual,alerts lint,compose-short ;;
-  all) echo prepare manual,processes,alerts,packages,harness,browser,workers,scenarios,simulator,model,rules race soak-short \
+  ci) echo quick prepare race-short processes,python,workers,sqs,connectors,simulator,typescript,browser-short,harness,rules,manual,alerts lint,compose-short ;;
+  all) echo prepare manual,processes,alerts,packages,harness,browser,workers,scenarios,connectors,simulator,model,rules race soak-short \
     lint,compose,python,clients,deploy,sqs,typescript,compare,docs ;;
   nightly) for part in builds simulator planted faults releases operations clients loads soak; do stages_of nightly-$part; done ;;
   nightly-builds) echo vulncheck platforms fuzz ;;
@@ -55,19 +55,10 @@ run_suite() {
 }
 export -f run_suite
 
-# skipped_go_tests prints each reason for a skip, other than the tier, with the tests that gave it.
-skipped_go_tests() {
-  go tool -modfile=tools/go.mod gotestsum --format none --no-color --hide-summary failed,errors --raw-command -- cat out/test/*.json | awk '
-    function finish() { if (test && reason !~ /^needs TEST_TIER=/ && !seen[test]++) tests[reason] = tests[reason] "\n    " test }
-    /^=== SKIP/ { finish(); test = $3 " " $4; reason = "no reason was given" }
-    sub(/^ +[^ ]+\.go:[0-9]+: /, "") { reason = $0 }
-    END { finish(); for (reason in tests) print reason tests[reason] }'
-}
-
 # slowest_tests prints a suite's five slowest tests, from Go's events or from the JUnit report of pytest or Node.
 slowest_tests() {
   {
-    grep -hs '"Test":.*"Elapsed":' "out/test/$1".*.{json,long} |
+    grep -hs '"Test":.*"Elapsed":' "out/test/$1.json" |
       sed -E 's|.*"Package":"github.com/spoolraft/spoolraft/([^"]*)","Test":"(.*)","Elapsed":([0-9.]+).*|\3 \1 \2|' || true
     grep -hso '<testcase [^>]*' "out/test/$1.xml" | sed -E 's/.* name="([^"]*)".* time="([0-9.]+)".*/\2 \1/' || true
   } | LC_ALL=C sort -rn | LC_ALL=C awk 'NR <= 5 { seconds = $1; $1 = ""; printf "  %6.1f s %s\n", seconds, $0 }'
@@ -84,14 +75,12 @@ while read -r line; do
   echo "$line"
   slowest_tests "${line%% *}"
 done <out/test/times.txt
-# Test scripts have already added their own lines.
-! compgen -G 'out/test/*.json' >/dev/null || skipped_go_tests >>out/test/skipped.txt
 if [ -s out/test/skipped.txt ]; then
   printf '\nThese tests could not run here:\n'
   cat out/test/skipped.txt
 fi
 case $requested in
-quick) printf '\n%s\n' 'This leaves out lint, races, most tests of real processes, the simulator and the other clients, which .ci/run adds.' ;;
+quick) printf '\n%s\n' 'This leaves out lint, races, most tests of real processes, the simulator, Kafka and the other clients, which .ci/run adds.' ;;
 ci) printf '\n%s\n' 'This leaves out the slow tests, planted bugs, earlier releases, the manual, alerts and Helm, which make test-all adds.' ;;
 esac
 exit $status

@@ -45,7 +45,7 @@ type world struct {
 	admin       *kadm.Client
 }
 
-// newWorld creates a topic on a real Kafka broker. In the quick tier, or if this machine cannot run
+// newWorld creates a topic on a real Kafka broker. Before the tier "all", or if this machine cannot run
 // Kafka, it uses an in-process fake.
 func newWorld(t *testing.T, partitions int32) *world {
 	t.Parallel()

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 func noError(t *testing.T, err error) {
@@ -51,6 +53,7 @@ func clusterIn(t *testing.T, dir string) string {
 }
 
 func TestASwapSurvivesACrashAfterEveryStep(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	t.Parallel()
 	for crash, more := 0, true; more; crash++ {
 		dir := t.TempDir()

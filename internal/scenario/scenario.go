@@ -11,14 +11,14 @@ import (
 	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
-// Sample returns n of the scenarios, which are the same in every run. It returns a fifth as many in the
+// Sample returns n of the scenarios, which are the same in every run. It returns a tenth as many in the
 // tiers before [testtier.All], and all scenarios in the nightly tier.
 func Sample[S any](all []S, n int) []S {
 	if testtier.Runs(testtier.Nightly) {
 		return all
 	}
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	return all[:testtier.Cases((n+4)/5, n)]
+	return all[:testtier.Cases((n+9)/10, n)]
 }
 
 // Results holds one measurement of a scenario under each rule. Lower is better.

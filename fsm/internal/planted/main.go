@@ -75,7 +75,7 @@ func find(binary string, b mutant.Bug) (time.Duration, error) {
 // test runs the tests that match pattern, with the given bug switched on. Property tests stop at their first failure.
 func test(binary, bug, pattern string, seed, checks int) (output string, cpu time.Duration, err error) {
 	c := exec.Command(binary, "-test.run", pattern, fmt.Sprint("-rapid.checks=", checks), fmt.Sprint("-rapid.seed=", seed), "-rapid.shrinktime=0", "-rapid.nofailfile")
-	c.Dir, c.Env = "fsm", append(os.Environ(), mutant.Switch(bug))
+	c.Dir, c.Env = "fsm", append(os.Environ(), mutant.Switch(bug), "TEST_TIER=all")
 	out, err := c.CombinedOutput()
 	if ended := c.ProcessState; ended != nil {
 		cpu = ended.UserTime() + ended.SystemTime()

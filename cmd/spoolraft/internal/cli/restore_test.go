@@ -12,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -31,6 +32,7 @@ func stateWith(messages int) *fsm.Machine {
 // A restore writes only one copy of a large backup, even if TMPDIR is on the data volume, as it is in the
 // container image. A failed restore leaves no files behind.
 func TestALargeBackupIsStoredOnce(t *testing.T) {
+	testtier.Need(t, testtier.All, "takes long")
 	var backup bytes.Buffer
 	if err := snapshot.Write(&backup, stateWith(80).Image()); err != nil {
 		t.Fatal(err)

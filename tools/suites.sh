@@ -24,10 +24,10 @@ compiler=(-toolexec "'$PWD/tools/test-compiler.sh'")
 build_server() { go run "${compiler[@]}" -exec true ./cmd/spoolraft; }
 
 # report prints the results of go test -json, and keeps the events for the summary.
-report() { tee -a "out/test/$suite.json" | go run ./internal/testreport "$@"; }
+report() { tee -a "out/test/$suite.json" | go run ./internal/testreport -skipped out/test/skipped.txt "$@"; }
 
 # go_test runs the tests of a module. Vet is part of lint.
-go_test() { tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}" | report -skipped out/test/skipped.txt; }
+go_test() { tools/hide-tools.sh go -C "$1" test -json -vet=off "${compiler[@]}" -timeout 2h "${@:2}" | report; }
 
 # long_test is for runs whose log is part of the result. It hides no tools, because some build with whole toolchains.
 long_test() { TEST_TIER=nightly go -C "$1" test -json -count=1 -timeout 2h "${@:2}" | report -v; }

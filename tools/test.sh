@@ -46,9 +46,9 @@ done
 
 # shellcheck disable=SC2317 # xargs calls it.
 run_suite() {
-  local result=passed TIMEFORMAT='%0R %0U %0S' wall user system
+  local result=FAILED TIMEFORMAT='%0R %0U %0S' wall user system
   printf '\n== %s\n' "$1"
-  { time tools/suites.sh "$@" 2>&3 3>&- || result=FAILED; } 3>&2 2>"out/test/$1.time"
+  { time tools/suites.sh "$@" 2>&3 3>&- && result=passed; } 3>&2 2>"out/test/$1.time"
   read -r wall user system < <(tail -n 1 "out/test/$1.time")
   printf '%-16s %s in %4d s, with %4d s of CPU time\n' "$1" "$result" "$wall" $((user + system)) | tee -a out/test/times.txt
   [ "$result" = passed ]
@@ -81,6 +81,7 @@ if [ -s out/test/skipped.txt ]; then
 fi
 case $requested in
 quick) printf '\n%s\n' 'This leaves out lint, races, most tests of real processes, the simulator, Kafka and the other clients, which .ci/run adds.' ;;
-ci) printf '\n%s\n' 'This leaves out the slow tests, planted bugs, earlier releases, the manual, alerts and Helm, which make test-all adds.' ;;
+ci) printf '\n%s\n' 'This leaves out the slow tests, planted bugs, earlier releases, examples, live alerts and Helm, which make test-all adds.' ;;
+*) [ "${TEST_TIER:-all}" = all ] || printf '\nThese suites ran with TEST_TIER=%s.\n' "$TEST_TIER" ;;
 esac
 exit $status

@@ -20,7 +20,7 @@ import (
 
 func main() {
 	verbose := flag.Bool("v", false, "print all output as it arrives")
-	skippedPath := flag.String("skipped", os.DevNull, "the `file` to which to add the tests that were skipped for a reason other than their tier")
+	skippedPath := flag.String("skipped", os.DevNull, "the `file` to which to add the tests that this machine could not run")
 	flag.Parse()
 	log.SetFlags(0)
 	skipped, err := os.OpenFile(*skippedPath, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
@@ -66,14 +66,15 @@ func (r *report) add(e event) {
 	if r.held[e.Package] == nil {
 		r.held[e.Package] = map[string][]string{}
 	}
+	if r.verbose || e.Action == "build-output" {
+		fmt.Fprint(r.out, e.Output)
+	}
 	isResult := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
 	switch {
 	case isResult && e.Test == "":
 		r.endPackage(e)
 	case isResult:
 		r.endTest(e)
-	case r.verbose || e.Action == "build-output":
-		fmt.Fprint(r.out, e.Output)
 	case e.Output != "" && !strings.HasPrefix(e.Output, "=== "):
 		r.held[e.Package][e.Test] = append(r.held[e.Package][e.Test], e.Output)
 	}
@@ -85,11 +86,18 @@ func (r *report) endTest(e event) {
 	delete(r.held[e.Package], e.Test)
 	switch e.Action {
 	case "fail":
-		fmt.Fprint(r.out, strings.Join(output, ""))
+		r.printHeld(output...)
 	case "skip":
-		if reason := reasonIn(output); !strings.HasPrefix(reason, "needs TEST_TIER=") {
+		reason := reasonIn(output)
+		if intended := strings.HasPrefix(reason, "needs TEST_TIER=") || strings.HasPrefix(reason, "is excluded: "); !intended {
 			r.skipped[reason] = append(r.skipped[reason], e.Package+" "+e.Test)
 		}
+	}
+}
+
+func (r *report) printHeld(lines ...string) {
+	if !r.verbose {
+		fmt.Fprint(r.out, strings.Join(lines, ""))
 	}
 }
 
@@ -109,10 +117,10 @@ func (r *report) endPackage(e event) {
 	switch own := held[""]; {
 	case e.Action == "fail": // After a panic or a timeout, some tests have no result. The package's own output comes last.
 		for _, test := range slices.Backward(slices.Sorted(maps.Keys(held))) {
-			fmt.Fprint(r.out, strings.Join(held[test], ""))
+			r.printHeld(held[test]...)
 		}
 	case e.Action == "pass" && len(own) > 0:
-		fmt.Fprint(r.out, own[len(own)-1])
+		r.printHeld(own[len(own)-1])
 	}
 }
 

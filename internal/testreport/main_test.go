@@ -17,6 +17,7 @@ func TestTheReportOfARealRun(t *testing.T) {
 		"broken/p_test.go": head + `func TestBroken(t *testing.T) { misspelled() }`,
 		"good/p_test.go": head + `func TestPasses(t *testing.T) { t.Log("chatter") }
 			func TestLater(t *testing.T) { t.Skip("needs TEST_TIER=all: takes long") }
+			func TestOld(t *testing.T) { t.Skip("is excluded: It expects old words.") }
 			func TestTool(t *testing.T) { t.Log("chatter"); t.Skip("helm is missing: install it") }`,
 		"bad/p_test.go": head + `func TestFails(t *testing.T) { t.Error("a wrong sum") }
 			func TestCrashes(t *testing.T) { t.Log("last words"); go panic("in the background"); select {} }`,
@@ -30,14 +31,19 @@ func TestTheReportOfARealRun(t *testing.T) {
 		}
 	}
 	events, _ := exec.Command("go", "-C", dir, "test", "-json", "-vet=off", "./...").Output() // Some of the tests fail.
+	checkReport(t, events, false)
+	checkReport(t, events, true)
+}
+
+func checkReport(t *testing.T, events []byte, verbose bool) {
 	var out strings.Builder
-	r := report{out: &out}
+	r := report{out: &out, verbose: verbose}
 	if err := r.read(bytes.NewReader(events)); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]bool{
 		"undefined: misspelled": true, "a wrong sum": true, "--- FAIL: TestFails": true, "last words": true, "panic: in the background": true,
-		"ok  \tm/good": true, "FAIL\tm/bad": true, "1 passed, 1 failed, 2 skipped": true, "chatter": false,
+		"ok  \tm/good": true, "FAIL\tm/bad": true, "1 passed, 1 failed, 3 skipped": true, "chatter": verbose,
 	} {
 		if strings.Contains(out.String(), text) != want {
 			t.Errorf("want %q in the report: %t\n%s", text, want, &out)

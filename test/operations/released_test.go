@@ -34,7 +34,7 @@ func exclusions(t *testing.T, r releases.Release, kind string) (cases []string) 
 			t.Fatalf("an exclusion needs releases, a kind, cases and a reason: %s", line)
 		case fields[1] != kind || !slices.Contains(strings.Split(fields[0], ","), r.Name):
 		case fields[2] == "*":
-			t.Skip(reason)
+			t.Skip("is excluded: " + reason)
 		default:
 			cases = append(cases, fields[2:]...)
 		}

@@ -45,6 +45,7 @@ packages_of() {
     cmd/spoolraft) owner=processes ;;
     channel/kafka* | channel/redis) owner=connectors ;;
     cluster/internal/sim) owner=simulator ;;
+    cluster/internal/*) owner=parts ;; # They are slow to compile, and the tests of cluster run them together.
     fsm/internal/effort | fsm/internal/planted) owner=model ;;
     jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
     test/workers) owner=workers ;;
@@ -52,7 +53,6 @@ packages_of() {
     test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
     test/applications | test/limits | test/proxies | docs/examples) owner=scenarios ;;
     test/* | internal/test* | internal/filler | internal/goldenfile | internal/mutant | internal/releases) owner=rules ;;
-    cluster/internal/parttest | cluster/internal/simnet) owner=rules ;;
     *) owner=packages ;;
     esac
     [ "$owner" != "$1" ] || echo "./$package"
@@ -82,8 +82,9 @@ case $suite in
 ## The suite of make test
 quick) ## The quick tests of the product's packages, and three real nodes that lose their leader
   build_server
-  # Many tests wait, so more packages run at a time than there are cores.
-  packages_of packages | TEST_TIER=quick test_packages -p 4 "$@"
+  # Many tests wait, so more packages run at a time than there are cores. The longest starts first.
+  product=$(packages_of packages)
+  echo ./cmd/spoolraft/internal/cli "$product" | TEST_TIER=quick test_packages -p 4 "$@"
   ;;
 
 ## The suites of .ci/run and make test-all. With TEST_TIER=ci, they run only what .ci/run does
@@ -96,6 +97,8 @@ processes) ## The binary, with Kafka, Redis, TLS, backups and upgrades
   packages_of processes | test_packages "$@" ;;
 connectors) ## The channels' use of Kafka and Redis
   packages_of connectors | test_packages "$@" ;;
+parts) ## Each part of a node by itself
+  packages_of parts | test_packages "$@" ;;
 simulator) ## The simulator's saved schedules, and a generated one for each size of cluster
   packages_of simulator | test_packages "$@" ;;
 harness) ## The fault harness, its short runs on real processes, and the planted bugs that it finds quickly

@@ -20,7 +20,7 @@ def test_handlers_share_an_http_client_across_messages_and_workers(spool: Spool)
     http, loops = httpx.AsyncClient(trust_env=False, timeout=60), []
 
     async def handler(_: Delivery) -> None:
-        (await http.get(spool.nodes[0] + "/readyz")).raise_for_status()
+        (await http.get(spool.nodes[0] + "/healthz")).raise_for_status()
         loops.append(asyncio.get_running_loop())
 
     for _ in range(3):

@@ -203,6 +203,10 @@ upgrades) ## Upgrades from every release through every mix of old and new nodes,
   long_test . ./cmd/spoolraft -run TestUpgrade -every-mix "$@" ;;
 runbooks) ## The systemd runbooks in long random sequences
   long_test . ./test/operations -run TestSequences -seed "$(date +%s)" -sequences 6 -rounds 3 -parallel 3 "$@" ;;
+mistakes) ## The cases of "faults test" and "faults test-consumer" that need further clusters
+  long_test . ./cmd/spoolraft -run 'TestFaultsTestKillsTheProducersNode|TestFaultsTestRemovesTheQuorum|TestConsumerTestNamesEachMistake' "$@" ;;
+histories) ## Longer histories of two clusters that meet
+  long_test . ./cluster/internal/meeting -run TestEveryHistory "$@" ;;
 schedules) ## A schedule through 20 leader kills, 20 partitions and a full restart
   long_test . ./cmd/spoolraft -run TestScheduleThroughFaults -schedule-kills 20 "$@" ;;
 webhooks) ## 5,000 webhooks without retries, through HAProxy, ten rolling restarts and ten killed leaders

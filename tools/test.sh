@@ -17,12 +17,12 @@ stages_of() {
     lint,compose,python,clients,deploy,sqs,typescript,compare,docs ;;
   nightly) for part in builds simulator planted faults releases operations clients loads soak; do stages_of nightly-$part; done ;;
   nightly-builds) echo vulncheck platforms fuzz ;;
-  nightly-simulator) echo reach crashpoints ;;
+  nightly-simulator) echo reach crashpoints histories ;;
   nightly-planted) echo planted-fsm planted ;;
   nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;
   nightly-releases) echo releases upgrades npm-git ;;
   nightly-operations) echo runbooks kubernetes restore limits kafka ;;
-  nightly-clients) echo sqs-clients workers-long django ;;
+  nightly-clients) echo sqs-clients workers-long django mistakes ;;
   nightly-loads) echo generated overload fanout applications django-outage ;;
   nightly-soak) echo soak ;;
   *) echo "${1#test-}" ;;
@@ -78,9 +78,13 @@ done <out/test/times.txt
 if [ -s out/test/skipped.txt ]; then
   printf '\nThese tests could not run here:\n'
   cat out/test/skipped.txt
+  if [ -n "${TEST_REQUIRE_TOOLS:-}" ]; then
+    echo "No test may lack a tool in .ci/run."
+    status=1
+  fi
 fi
 case $requested in
-quick) printf '\n%s\n' 'This leaves out lint, races, most tests of real processes, the simulator, Kafka and the other clients, which .ci/run adds.' ;;
+quick) printf '\n%s\n' 'This leaves out lint, races, cluster/internal, most tests of real processes, the simulator, Kafka and the other clients, which .ci/run adds.' ;;
 ci) printf '\n%s\n' 'This leaves out the slow tests, planted bugs, earlier releases, examples, live alerts and Helm, which make test-all adds.' ;;
 *) [ "${TEST_TIER:-all}" = all ] || printf '\nThese suites ran with TEST_TIER=%s.\n' "$TEST_TIER" ;;
 esac

@@ -64,5 +64,6 @@ func (n *peerNetwork) isolate(m *member, fault proxy.Condition) {
 	for other := range n.addresses {
 		n.Set(proxy.Link{From: m.id, To: other.id}, fault)
 		n.Set(proxy.Link{From: other.id, To: m.id}, fault)
+		n.Set(proxy.Link{From: "", To: other.id}, fault) // A caller that the relay could not identify may be m.
 	}
 }

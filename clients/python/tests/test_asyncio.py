@@ -18,9 +18,10 @@ def connect(spool: Spool, **options: object) -> AsyncClient:
 
 def test_handlers_share_an_http_client_across_messages_and_workers(spool: Spool) -> None:
     http, loops = httpx.AsyncClient(trust_env=False, timeout=60), []
+    until(lambda: httpx.get(spool.nodes[0] + "/readyz", trust_env=False, timeout=60).is_success)
 
     async def handler(_: Delivery) -> None:
-        (await http.get(spool.nodes[0] + "/healthz")).raise_for_status()
+        (await http.get(spool.nodes[0] + "/readyz")).raise_for_status()
         loops.append(asyncio.get_running_loop())
 
     for _ in range(3):

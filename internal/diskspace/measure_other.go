@@ -11,5 +11,11 @@ func Measure(path string) (free, size uint64, err error) {
 	if err := syscall.Statfs(path, &s); err != nil {
 		return 0, 0, err
 	}
-	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), nil
+	return s.Bavail * blockBytes(&s), s.Blocks * blockBytes(&s), nil
+}
+
+// LacksInodes reports whether the file system at path says that it can hold no more files.
+func LacksInodes(path string) bool {
+	var s syscall.Statfs_t
+	return syscall.Statfs(path, &s) == nil && s.Files > 0 && s.Ffree == 0
 }

@@ -12,3 +12,6 @@ func Measure(path string) (free, size uint64, err error) {
 	err = windows.GetDiskFreeSpaceEx(name, &free, &size, nil)
 	return free, size, err
 }
+
+// LacksInodes reports false, because Windows has no fixed number of them.
+func LacksInodes(string) bool { return false }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
@@ -60,7 +59,7 @@ func (c *carry) copy(in *Intake, texts func(visitText) error) error {
 	if len(c.wanted) == 0 {
 		return nil
 	}
-	if err := durable.MakeDir(in.store.dir); err != nil {
+	if err := in.store.makeDir(); err != nil {
 		return err
 	}
 	slices.SortFunc(c.wanted, func(a, b wantedPayload) int { return a.compare(b.Identity) })

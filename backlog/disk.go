@@ -8,22 +8,52 @@ import (
 
 	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
 
 // osFiles is the file system of every store outside tests.
-type osFiles struct{}
+type osFiles struct{ home pinned.Dir }
 
-func (osFiles) OpenWriter(path string, flags int) (vfs.File, error) {
+func (o osFiles) OpenWriter(path string, flags int) (vfs.File, error) {
+	if err := o.home.Check(); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	return f, nil
+	return osFile{f}, nil
 }
 
-func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
-func (osFiles) SyncDir(dir string) error     { return durable.SyncDir(dir) }
+func (o osFiles) Rename(from, to string) error {
+	if err := o.home.Check(); err != nil {
+		return err
+	}
+	return os.Rename(from, to)
+}
+
+func (osFiles) SyncDir(dir string) error { return durable.SyncDir(dir) }
+
+type osFile struct{ *os.File }
+
+// Sync drops the file from the page cache after a failure. The next attempt would otherwise find good payloads
+// there, which no fsync writes any more.
+func (f osFile) Sync() error {
+	err := f.File.Sync()
+	if err != nil {
+		rawdisk.Evict(f.Name())
+	}
+	return err
+}
+
+func (s *Store) makeDir() error {
+	if err := s.home.Check(); err != nil {
+		return err
+	}
+	return durable.MakeDir(s.dir)
+}
 
 // WrapFiles lets this module's tests observe the store's writes. Call it before the first write.
 func (s *Store) WrapFiles(wrap func(vfs.FS) vfs.FS) { s.fs = wrap(s.fs) }
@@ -31,7 +61,7 @@ func (s *Store) WrapFiles(wrap func(vfs.FS) vfs.FS) { s.fs = wrap(s.fs) }
 // create creates a file with a random name. Reusing a name is unsafe, because the removal of
 // the earlier file may still be pending.
 func (s *Store) create() (vfs.File, error) {
-	if err := durable.MakeDir(s.dir); err != nil {
+	if err := s.makeDir(); err != nil {
 		return nil, err
 	}
 	return s.fs.OpenWriter(s.path(rand.Text()), os.O_CREATE|os.O_EXCL)

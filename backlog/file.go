@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // partSuffix ends the name of a file that is still being filled from other nodes.
@@ -21,9 +23,10 @@ type file struct {
 	bytes int64  // the size of the complete file
 	store *Store // nil in an offline tool, which repairs nothing
 
-	partial atomic.Bool             // the file is not on disk under its final name
-	suspect atomic.Bool             // a read has failed since the last attempt to repair the file
-	verdict atomic.Pointer[verdict] // the outcome of the last repair, if that left payloads unrepaired
+	partial  atomic.Bool             // the file is not on disk under its final name
+	vanished atomic.Bool             // the file was complete and then deleted, so filling it again is a repair
+	suspect  atomic.Bool             // a read has failed since the last attempt to repair the file
+	verdict  atomic.Pointer[verdict] // the outcome of the last repair, if that left payloads unrepaired
 
 	pristine  atomic.Bool // this process has written and fsynced the file, and no repair has opened it
 	compacted atomic.Bool // a compaction may have copied this file's live payloads to another file
@@ -51,7 +54,7 @@ func (s *Store) removeUnused(path string) {
 func (s *Store) remove(path string) {
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if !s.closed {
+	if !s.closed && s.home.Check() == nil {
 		os.Remove(path)
 		os.Remove(path + partSuffix)
 	}
@@ -85,6 +88,8 @@ func (f *file) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.readAt(p, offset)
 	if err == io.EOF || errors.Is(err, fs.ErrNotExist) {
 		err = fsm.ErrBadCopy
+	} else if rawdisk.Unreadable(err) {
+		err = fmt.Errorf("%w: %w", fsm.ErrBadCopy, err)
 	}
 	return n, err
 }

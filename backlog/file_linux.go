@@ -23,6 +23,9 @@ func (f *file) evict(at, bytes int64) {
 // punch frees the disk space of a range of a complete file. The range then reads as zeros. Errors are
 // ignored, because not every file system can punch holes.
 func (f *file) punch(at, bytes int64) {
+	if f.store != nil && f.store.home.Check() != nil {
+		return
+	}
 	w, err := os.OpenFile(f.path, os.O_WRONLY, 0)
 	if err != nil {
 		return

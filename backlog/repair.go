@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 	"github.com/spoolraft/spoolraft/internal/throttle"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
@@ -266,6 +266,7 @@ func (a *attempt) exists() bool {
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
 	if missing && !a.file.partial.Swap(true) {
+		a.file.vanished.Store(true)
 		a.Log.Warn("a payload file has disappeared; fetching its payloads from other nodes", "file", a.file.path)
 	}
 	return !missing
@@ -273,6 +274,9 @@ func (a *attempt) exists() bool {
 
 func (a *attempt) isGood(from *fsm.PlaceReader, s *fsm.Stored) bool {
 	_, err := from.Check(&s.Placed)
+	if rawdisk.Unreadable(err) {
+		a.Counters.ReadErrors.Add(1)
+	}
 	if err != nil && !errors.Is(err, fsm.ErrBadCopy) {
 		if a.unread == nil {
 			a.unread = make(map[fsm.MessageID]bool)
@@ -293,6 +297,7 @@ func (a *attempt) fetch(ctx context.Context) error {
 	a.batch, a.batchBytes = a.batch[:0], 0
 	defer clear(a.unread)
 	var at, repaired int64
+	catchingUp := a.file.partial.Load() && !a.file.vanished.Load()
 	for i, s := range batch {
 		if copies[i].Outcome != Found {
 			a.verdict.note(&s, copies[i].Outcome, a.unread[s.ID])
@@ -305,11 +310,11 @@ func (a *attempt) fetch(ctx context.Context) error {
 			at = s.At
 		}
 		a.buffer = append(a.buffer, copies[i].Bytes...)
-		if !a.file.partial.Load() && !a.unread[s.ID] {
+		if !catchingUp && !a.unread[s.ID] {
 			repaired++
 		}
 	}
-	if err := a.write(at); err != nil || a.fetchedBytes == a.syncedBytes || a.file.partial.Load() && a.fetchedBytes < a.syncedBytes+syncBytes {
+	if err := a.write(at); err != nil || a.fetchedBytes == a.syncedBytes || catchingUp && a.fetchedBytes < a.syncedBytes+syncBytes {
 		return err
 	}
 	if err := a.to.Sync(); err != nil {
@@ -328,10 +333,28 @@ func (a *attempt) write(at int64) error {
 		return err
 	}
 	n, err := a.to.WriteAt(a.buffer, at)
+	if rawdisk.Unreadable(err) && a.clearBadPages(at, at+int64(len(a.buffer))) == nil {
+		n, err = a.to.WriteAt(a.buffer, at)
+	}
 	a.buffer = a.buffer[:0]
 	a.fetchedBytes += int64(n)
 	a.Counters.FetchedBytes.Add(int64(n))
 	return err
+}
+
+// clearBadPages overwrites the unreadable pages of a range with zeros. The kernel must read a page to change a
+// part of it, so only a write of the whole page succeeds.
+func (a *attempt) clearBadPages(from, to int64) error {
+	page := int64(os.Getpagesize())
+	for at := from - from%page; at < to; at += page {
+		if _, err := a.file.readAt(make([]byte, 1), at); !rawdisk.Unreadable(err) {
+			continue
+		}
+		if _, err := a.to.WriteAt(make([]byte, page), at); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (a *attempt) open() (err error) {
@@ -341,7 +364,7 @@ func (a *attempt) open() (err error) {
 	case !a.file.partial.Load():
 		a.to, err = a.Store.fs.OpenWriter(a.file.path, 0)
 	default:
-		if err = durable.MakeDir(a.Store.dir); err == nil {
+		if err = a.Store.makeDir(); err == nil {
 			a.to, err = a.Store.fs.OpenWriter(a.file.path+partSuffix, os.O_CREATE)
 		}
 	}

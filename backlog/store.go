@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/pinned"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
 
@@ -21,6 +22,7 @@ type Machine interface {
 // Store is a directory for the payloads of one node. It is safe for concurrent use.
 type Store struct {
 	dir  string
+	home pinned.Dir // the parent of dir
 	most uint64
 	fs   vfs.FS
 
@@ -63,7 +65,8 @@ func Open(dir string, most int64) (*Store, error) {
 }
 
 func newStore(dir string, most uint64) *Store {
-	return &Store{dir: dir, most: most, fs: osFiles{}, oldest: new([]fsm.MessageID), spilling: make(chan struct{}, 1), woken: make(chan struct{}, 1)}
+	home := pinned.At(filepath.Dir(filepath.Clean(dir)))
+	return &Store{dir: dir, home: home, most: most, fs: osFiles{home}, oldest: new([]fsm.MessageID), spilling: make(chan struct{}, 1), woken: make(chan struct{}, 1)}
 }
 
 func (s *Store) path(name string) string { return filepath.Join(s.dir, name) }

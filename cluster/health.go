@@ -25,6 +25,7 @@ func (n *Node) healthReport() health.Report {
 	r.RoundTrip = n.quorumRoundTrip(func(l *peer.Link) time.Duration { return n.mesh.RoundTrip(l.Peer) })
 	r.FsyncLow, r.FsyncHigh, _ = n.store.Watch.FsyncTimes()
 	r.Preparing = (n.raft.IsLeader() || n.store.Log.WriteFailure() != nil) && !n.raft.Serving()
+	r.Damaged = n.store.Damaged()
 	peers := len(n.raft.Peers())
 	for _, id := range n.raft.PeerVoters() {
 		if n.mesh.Unreached(id) {
@@ -38,6 +39,26 @@ func (n *Node) healthReport() health.Report {
 		}
 	}
 	return r
+}
+
+// pingsPerFileCheck is the time between two calls of [storage.Directory.CheckFiles], in ping intervals.
+const pingsPerFileCheck = 10
+
+// watchDirectory keeps the data directory fit for a restart, and stops the node if the directory is no longer its own.
+func (n *Node) watchDirectory() {
+	pings := 0
+	lifecycle.Every(n.cfg.tuning.pingInterval, n.life.Tasks().Stopping(), func() {
+		if n.life.HasFailed() {
+			return
+		}
+		err := n.store.CheckPlace()
+		if pings++; err == nil && pings%pingsPerFileCheck == 0 {
+			err = n.store.CheckFiles(n.replica.AppliedIndex())
+		}
+		if err != nil {
+			n.life.Fail(err)
+		}
+	})
 }
 
 // watchWrites measures whether this node, as the leader, completes its writes.

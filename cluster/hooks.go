@@ -24,6 +24,7 @@ func (n *Node) storageHooks() storage.Hooks {
 		Leads:        func() bool { return n.raft != nil && n.raft.IsLeader() },
 		NeedsEntries: func(first, last uint64) bool { return n.repair != nil && n.repair.NeedsEntries(first, last) },
 		Applied:      func() uint64 { return n.checker.EverApplied() },
+		InMemory:     func() uint64 { return n.replica.AppliedIndex() },
 		Silence:      func(stalled bool) { n.leader.SetDiskStalled(stalled) },
 		Room:         func() error { return n.headroom.Check() },
 	}

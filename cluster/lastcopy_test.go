@@ -390,7 +390,7 @@ func TestAFullDiskFreesWhatTheLeadersSnapshotLacks(t *testing.T) {
 		c.stopAll()
 		full = c.start(name(full))
 		offer := func(index uint64, data []byte) (freed int) {
-			sink, err := full.replica.ReceiveInto(fullSnapshotStore{}, full.store.Log).Create(1, index, 1, raft.Configuration{}, 1, full.transport)
+			sink, err := full.replica.ReceiveInto(fullSnapshotStore{}, full.store.Log, func() {}).Create(1, index, 1, raft.Configuration{}, 1, full.transport)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -45,7 +46,7 @@ func newNodeMetrics() *nodeMetrics {
 		fsyncSeconds:     histogram("spoolraft_log_fsync_seconds", "Time to store log entries, including the fsync.", latency),
 		snapshotSeconds:  histogram("spoolraft_snapshot_seconds", "Time to write a snapshot.", prometheus.ExponentialBuckets(0.01, 2, 14)),
 		snapshotBytes:    gauge("spoolraft_snapshot_bytes", "Size of the last snapshot that this process wrote."),
-		snapshotFailures: counter("spoolraft_snapshot_failures_total", "Snapshots that failed."),
+		snapshotFailures: counter("spoolraft_snapshot_failures_total", "Snapshots that this node failed to write, including those from the leader."),
 		forwardedOut:     counter("spoolraft_forwarded_commands_total", "Commands that this node forwarded to the leader."),
 		forwardedIn:      counter("spoolraft_forwarded_received_commands_total", "Commands that other nodes forwarded to this one."),
 		divergences:      counter("spoolraft_state_divergences_total", "Times that another node's state differed at the same log index. Any value above 0 is a bug."),
@@ -92,11 +93,14 @@ func (n *Node) repairCollectors() []prometheus.Collector {
 	}
 	c := n.repair.Counters()
 	return []prometheus.Collector{
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "spoolraft_files_repaired_total", Help: "Repairs of missing or damaged files in the data directory, other than payload files.",
+		}, func() float64 { return float64(n.store.Repairs()) }),
 		counter("spoolraft_payload_scrubbed_bytes_total", "Bytes of payloads on disk that the scrubber has checked.", &c.ScrubbedBytes),
 		counter("spoolraft_payload_scrub_passes_total", "Complete passes of the scrubber over all payloads on disk.", &c.ScrubPasses),
 		counter("spoolraft_payloads_repaired_total", "Damaged payloads on this node's disk that were replaced with a copy from another node.", &c.Repaired),
 		counter("spoolraft_payload_fetched_bytes_total", "Bytes of payloads that this node fetched from other nodes and stored, to catch up or to repair.", &c.FetchedBytes),
-		counter("spoolraft_payload_read_errors_total", "Reads of payloads that failed with an I/O error. These do not count as damage.", &c.ReadErrors),
+		counter("spoolraft_payload_read_errors_total", "Reads of payloads that failed with an I/O error.", &c.ReadErrors),
 		gauge("spoolraft_payload_missing_bytes", "Bytes of payloads that this node has yet to fetch before it has caught up.",
 			func(h backlog.Health) int64 { return h.MissingBytes }),
 		gauge("spoolraft_payloads_unrepaired", "Payloads that this node cannot read and has so far failed to repair, other than unavailable and lost ones.",
@@ -136,6 +140,7 @@ var (
 	descKept     = desc("disk_reserved_bytes", "The disk reserve. With less free space than this, the node is full.")
 	descFree     = desc("disk_free_bytes", "Free space on the disk of the data directory.")
 	descLog      = desc("log_bytes", "The size of the Raft log on disk, including preallocated space.")
+	descDamaged  = desc("file_damaged", "1 for a missing or damaged file that would keep this node from starting again. It is absent otherwise.", "file")
 	descMember   = desc("member_reachable", "1 if this node has recently heard from the member.", "member")
 	descLag      = desc("member_lag_entries", "Log entries by which a member is behind this node. It is absent while the member is unreachable.", "member")
 	descBehind   = desc("member_behind", "1 if a reachable member does not keep up with the log, with the reason. It is absent otherwise.", "member", "reason")
@@ -152,7 +157,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descOldData, descFree, descLog, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descHeld, descClocks, descAhead, descSplit, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descOldData, descFree, descLog, descDamaged, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descHeld, descClocks, descAhead, descSplit, descSetBack} {
 		ch <- d
 	}
 	for _, d := range slices.Concat(queueDescs, topicDescs) {
@@ -199,6 +204,9 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descOldData, float64(c.n.disk.OldBytes()))
 	gauge(descFree, float64(c.n.disk.FreeBytes()))
 	gauge(descLog, float64(c.n.disk.LogBytes()))
+	for _, path := range c.n.store.Damaged() {
+		gauge(descDamaged, 1, strings.ToValidUTF8(path, "?"))
+	}
 	c.members(gauge, flag)
 	c.queues(max(s.NowMs, c.n.NowMs()), ch) // s.NowMs, the time of the last log entry, may be old, because an idle cluster writes no entries.
 }

@@ -25,7 +25,7 @@ type Overview struct {
 	Leader    string // "" if no leader is known
 	SeenBy    string // the node that reported this overview: the leader or, if the leader was unreachable, the node that was asked
 	Voters    int
-	Well      int      // the number of healthy voters: reachable, up to date, compatible and with disk space
+	Well      int      // the number of healthy voters: reachable, up to date, compatible, with disk space and able to restart
 	Healthy   bool     // whether there is a leader whose writes are not stalled, and a quorum of healthy voters
 	MayFail   int      // how many more voters can fail without a loss of quorum
 	Warnings  []string // problems that need an operator, as sentences
@@ -184,9 +184,21 @@ func (n *Node) warnings() (texts []string) {
 		texts = append(texts, full.Name+" has too little "+full.On+" left, so sends are rejected: ack or delete messages, or give it more "+full.On)
 	}
 	for _, id := range n.raft.Members() {
-		if s := n.statusOf(id); s.DiskOld > 0 && (s.Lacks == fsm.OnDisk || s.Full) {
-			texts = append(texts, id.Node()+" is short of disk space, and its "+diskspace.OldData(s.DiskOld))
-		}
+		texts = append(texts, diskWarnings(id.Node(), n.statusOf(id))...)
+	}
+	return texts
+}
+
+func diskWarnings(name string, s mesh.Status) (texts []string) {
+	if s.DiskOld > 0 && (s.Lacks == fsm.OnDisk || s.Full) {
+		texts = append(texts, name+" is short of disk space, and its "+diskspace.OldData(s.DiskOld))
+	}
+	if s.DiskRefuses {
+		texts = append(texts, "the disk of "+name+" is full, although it reports free bytes: check its inodes (df -i) and its quota")
+	}
+	if files := s.Health.Damaged; len(files) > 0 {
+		texts = append(texts, name+" could not restart, because of missing or damaged files: "+strings.Join(files, ", ")+
+			". Keep it running. If it does not repair them, take a backup and see docs/operations/damaged-data.md#a-node-could-not-restart")
 	}
 	return texts
 }

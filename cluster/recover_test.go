@@ -174,7 +174,7 @@ func TestExamineRefuses(t *testing.T) {
 			t.Errorf("into a directory that is not empty: %v", err)
 		}
 		r.Close()
-		if err := os.Truncate(filepath.Join(dir, storage.IdentityFile), 3); err != nil {
+		if err := os.Truncate(filepath.Join(dir, "log", "wal-meta.db"), 3); err != nil {
 			t.Fatal(err)
 		}
 		refused("damage", dir, "damaged")

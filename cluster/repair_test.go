@@ -377,7 +377,7 @@ func TestAnInterruptedTransferLeavesNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		receive := func(data []byte, end func(raft.SnapshotSink) error) error {
-			sink, err := to.replica.ReceiveInto(to.store.Snapshots, to.store.Log).Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
+			sink, err := to.replica.ReceiveInto(to.store.Snapshots, to.store.Log, func() {}).Create(1, 1000, 1000, raft.Configuration{}, 1, to.transport)
 			if err != nil {
 				t.Fatal(err)
 			}

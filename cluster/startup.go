@@ -19,6 +19,10 @@ import (
 // open opens the node's ports. It then starts Raft if the data directory belongs to a cluster. Otherwise
 // it starts the joiner, which bootstraps a cluster or joins one. With restored data, the joiner decides when Raft starts.
 func (n *Node) open() error {
+	if err := n.store.CheckPlace(); err != nil { // This proves that the node's parts have all pinned the locked directory.
+		n.discovery = nil
+		return err
+	}
 	ln, err := n.cfg.Network.Listen(n.cfg.PeerListen)
 	if err != nil {
 		n.discovery = nil // Discovery was not started, so the shutdown must not close it.
@@ -43,6 +47,7 @@ func (n *Node) open() error {
 	})
 	n.life.Tasks().Go(n.transport.Run)
 	n.life.Tasks().Go(n.watchRivals)
+	n.life.Tasks().Go(n.watchDirectory)
 	if n.identity.Current().Unstarted {
 		return n.joiner.Look(n.lookTime())
 	}
@@ -240,7 +245,7 @@ func (n *Node) startRaft(exists bool) (*raft.Raft, error) {
 	if wrap := n.cfg.tuning.wrapFSM; wrap != nil {
 		machine = wrap(machine)
 	}
-	r, err := raft.NewRaft(conf, meteredFSM{machine, &n.meter}, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log), notifying{n.transport, log.End})
+	r, err := raft.NewRaft(conf, meteredFSM{machine, &n.meter}, log, n.store.Stable, n.replica.ReceiveInto(n.store.Snapshots, n.store.Log, n.metrics.snapshotFailures.Inc), notifying{n.transport, log.End})
 	if failed := n.replica.Err(); storage.OfLaterVersion(failed) {
 		err = failed
 	} else if failed != nil {

@@ -39,7 +39,7 @@ func (n *Node) wire(payloads *backlog.Store) {
 
 func (n *Node) wireState(payloads *backlog.Store) {
 	n.raft = raftview.New(n.self, &n.instance)
-	n.identity = raftview.NewIdentity(n.cfg.DataDir, *n.store.ID, n.life, n.log)
+	n.identity = raftview.NewIdentity(n.store.SaveIdentity, *n.store.ID, n.life, n.log)
 	n.logTime = logtime.NewClock(n.cfg.Clock, n.cfg.tuning.clockLimit)
 	n.replica = replica.New(replica.Config{
 		DataDir: n.cfg.DataDir, Payloads: payloads, Memory: n.cfg.Memory, Log: n.log, Stop: n.life.Tasks().Stopping(),
@@ -89,7 +89,7 @@ func (n *Node) wireLimits() {
 	})
 	n.disk = capacity.NewDisk(capacity.DiskConfig{
 		Dir: n.cfg.DataDir, LogPath: n.store.Log.Path, MinFreeBytes: t.minFreeBytes, Log: n.log,
-		Space: t.diskSpace, Borrowed: compactor.Borrowed,
+		Space: t.diskSpace, Borrowed: compactor.Borrowed, Refuses: n.store.RefusesWrites,
 	})
 	n.capacity = capacity.NewMonitor(capacity.Config{
 		Disk: n.disk, Memory: n.cfg.Memory, Replica: n.replica, Raft: n.raft, Mesh: n.mesh,

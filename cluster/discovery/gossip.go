@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
 )
 
 const (
@@ -41,6 +41,7 @@ type Gossip struct {
 	cfg       GossipConfig
 	advertise string // host that peers should use, or ""
 	dir       string
+	home      pinned.Dir
 	log       *slog.Logger
 	network   networkInfo
 
@@ -78,7 +79,7 @@ func NewGossip(cfg GossipConfig, advertise, dir string, log *slog.Logger) *Gossi
 		host = advertise
 	}
 	g := &Gossip{
-		cfg: cfg, advertise: host, dir: dir, log: log, network: networkInfo{privateAddress, addressTowards},
+		cfg: cfg, advertise: host, dir: dir, home: pinned.At(dir), log: log, network: networkInfo{privateAddress, addressTowards},
 		alive: make(map[string]Peer), known: make(map[string]knownPeer), leaving: make(map[string]bool),
 		seeds: make(map[string][]string), stop: make(chan struct{}),
 	}
@@ -367,7 +368,7 @@ func (g *Gossip) remember() {
 		return
 	}
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(g.dir, peersFile), data)
+		err = g.home.WriteFile(peersFile, data)
 	}
 	if err != nil {
 		g.log.Warn("cannot save the peers' addresses", "error", err)

@@ -22,6 +22,7 @@ func TestAsDamage(t *testing.T) {
 		{&os.PathError{Op: "read", Path: path, Err: syscall.EIO}, true, "cannot be read"},
 		{fmt.Errorf("mmap: %w", syscall.EROFS), true, "cannot be read"},
 		{fmt.Errorf("x: %w", syscall.ENOSPC), true, "full"},
+		{&os.PathError{Op: "open", Path: path, Err: syscall.EMFILE}, true, "lacks file descriptors"},
 		{DamagedError{path, "x", syscall.EIO}, false, "is damaged"},
 	} {
 		err := asDamage(path, "it cannot be opened", tt.err)

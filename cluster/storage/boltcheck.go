@@ -8,6 +8,8 @@ import (
 	"hash/fnv"
 	"io"
 	"os"
+
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // These constants describe the layout of a Bolt file. All numbers in the file are little-endian. The first
@@ -39,12 +41,20 @@ func walkBolt(path string, visit func(bucket, key, value []byte) error) error {
 		return err
 	}
 	defer f.Close()
-	w := &boltWalk{path: path, file: f, seen: make(map[uint64]bool)}
+	return (&boltWalk{path: path, file: f}).values(nil, visit)
+}
+
+// walkOnDisk returns a walk of a file that Bolt has open. The file must exist.
+func walkOnDisk(path string) *boltWalk { return &boltWalk{path: path, file: rawdisk.File(path)} }
+
+// values calls visit for the values of each bucket, beginning with the page that holds the key from.
+func (w *boltWalk) values(from []byte, visit func(bucket, key, value []byte) error) error {
+	w.seen = make(map[uint64]bool)
 	root, err := w.begin()
 	if err != nil {
 		return err
 	}
-	return w.tree(root, func(flags uint32, name, bucket []byte) error {
+	return w.tree(root, nil, func(flags uint32, name, bucket []byte) error {
 		if flags != boltIsBucket || len(bucket) < boltBucketBytes {
 			return w.damaged("it has data outside its buckets")
 		}
@@ -55,7 +65,7 @@ func walkBolt(path string, visit func(bucket, key, value []byte) error) error {
 			return visit(name, key, value)
 		}
 		if root := binary.LittleEndian.Uint64(bucket); root != 0 {
-			return w.tree(root, value)
+			return w.tree(root, from, value)
 		}
 		return w.elements(bucket[boltBucketBytes:], value)
 	})
@@ -66,6 +76,7 @@ type boltWalk struct {
 	file            io.ReaderAt
 	pageSize, pages uint64
 	seen            map[uint64]bool
+	cost            int64 // the work so far, in bytes of the scrub rate
 }
 
 func (w *boltWalk) damaged(format string, args ...any) error {
@@ -74,6 +85,7 @@ func (w *boltWalk) damaged(format string, args ...any) error {
 
 func (w *boltWalk) Read(at, size uint64) ([]byte, error) {
 	b := make([]byte, size)
+	w.cost += max(int64(size), minEntryCost)
 	if _, err := w.file.ReadAt(b, int64(at)); errors.Is(err, io.EOF) {
 		return nil, w.damaged("it is truncated")
 	} else if err != nil {
@@ -106,8 +118,8 @@ func (w *boltWalk) begin() (root uint64, err error) {
 	return root, err
 }
 
-// tree calls visit for the elements of all leaves below a page.
-func (w *boltWalk) tree(id uint64, visit func(flags uint32, key, value []byte) error) error {
+// tree calls visit for the elements of all leaves below a page. It skips the leaves before the key from.
+func (w *boltWalk) tree(id uint64, from []byte, visit func(flags uint32, key, value []byte) error) error {
 	if id < 2 || id >= w.pages || w.seen[id] {
 		return w.damaged("it refers to page %d, which is missing or already in use", id)
 	}
@@ -127,9 +139,20 @@ func (w *boltWalk) tree(id uint64, visit func(flags uint32, key, value []byte) e
 	if kind := binary.LittleEndian.Uint16(page[8:]); kind != boltBranch {
 		return w.elements(page, visit)
 	}
-	return w.each(page, func(at int) error {
-		return w.tree(binary.LittleEndian.Uint64(page[at+8:]), visit)
+	var children []uint64
+	err = w.each(page, func(at int) error {
+		key := at + int(binary.LittleEndian.Uint32(page[at:]))
+		end := key + int(binary.LittleEndian.Uint32(page[at+4:]))
+		if from != nil && end <= len(page) && bytes.Compare(page[key:end], from) <= 0 {
+			children = children[:0]
+		}
+		children = append(children, binary.LittleEndian.Uint64(page[at+8:]))
+		return nil
 	})
+	for i := 0; i < len(children) && err == nil; i++ {
+		err = w.tree(children[i], from, visit)
+	}
+	return err
 }
 
 // elements calls visit for each element of a leaf page.

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -9,6 +11,8 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // boltOptions returns the options for all Bolt files. They stop Bolt from storing its freelist, because a
@@ -36,6 +40,7 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	}
 	err := copyBolt(path, tmp, check)
 	if IsNoSpace(err) && Exists(path) { // There is no space for the copy, so just check the old file. A node with a full disk must still start, so that consumers can drain it.
+		rawdisk.Evict(path)
 		return errors.Join(os.RemoveAll(tmp), walkBolt(path, check))
 	}
 	if err != nil {
@@ -45,6 +50,30 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))
+}
+
+// rewriteBolt replaces the open database *db and its file with new ones, which fill writes.
+func rewriteBolt[DB io.Closer](home pinned.Dir, path string, db *DB, open func(path string) (DB, error), fill func(DB) error) error {
+	dir, tmp := filepath.Dir(path), path+".tmp"
+	if err := restoreDir(home, dir); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(tmp); err != nil {
+		return err
+	}
+	fresh, err := open(tmp)
+	if err != nil {
+		return err
+	}
+	if err = cmp.Or(fill(fresh), home.Check()); err == nil {
+		err = os.Rename(tmp, path)
+	}
+	if err != nil {
+		return errors.Join(err, fresh.Close())
+	}
+	old := *db
+	*db = fresh
+	return errors.Join(durable.SyncDir(dir), old.Close())
 }
 
 const boltCopyBytes = 1 << 20 // the approximate size of one transaction in copyBolt

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // DiskError reports a failed read or write. It does not imply that the file's content is
@@ -23,6 +26,10 @@ type DiskError struct {
 
 func (e DiskError) Error() string {
 	switch {
+	case errors.Is(e.err, pinned.ErrMoved):
+		return e.err.Error()
+	case lacksResources(e.err):
+		return fmt.Sprintf("%s cannot be used: the process lacks file descriptors or memory (%v). Raise that limit, then start the node again", e.path, e.err)
 	case IsNoSpace(e.err):
 		return fmt.Sprintf("%s cannot be written: the disk is full (%v). Free some space, then start the node again", e.path, e.err)
 	case errors.Is(e.err, syscall.EACCES):
@@ -51,11 +58,43 @@ var diskErrnos = []syscall.Errno{
 	diskFull, syscall.EDQUOT, syscall.ETIMEDOUT, unclean,
 }
 
-// fromDisk reports whether err comes from the disk, rather than from what a file
-// holds.
+// fromDisk reports whether err comes from the disk or the system, rather than from what a file holds.
 func fromDisk(err error) bool {
 	var errno syscall.Errno
-	return errors.As(err, &errno) && slices.Contains(diskErrnos, errno)
+	return errors.As(err, &errno) && slices.Contains(diskErrnos, errno) || inconclusive(err)
+}
+
+func lacksResources(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+}
+
+// inconclusive reports whether a failed check says nothing about its file.
+func inconclusive(err error) bool { return lacksResources(err) || errors.Is(err, pinned.ErrMoved) }
+
+// isDamage reports whether a read has shown that data is missing, wrong or in an unreadable block.
+func isDamage(err error) bool {
+	return err != nil && (!fromDisk(err) || rawdisk.Unreadable(err))
+}
+
+// fsyncError is the error of an fsync. The write cannot be repeated, whatever the cause, because the page cache
+// and the disk may now differ.
+type fsyncError struct{ error }
+
+func (e fsyncError) Unwrap() error { return e.error }
+
+func ofFsync(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fsyncError{err}
+}
+
+// ofBoltCommit marks the error of a transaction if its fsync has failed. Only then does Bolt return a bare errno.
+func ofBoltCommit(err error) error {
+	if _, bare := err.(syscall.Errno); bare {
+		return ofFsync(err)
+	}
+	return err
 }
 
 // readThrough reads all files under path and returns the first I/O error. It is called after a fault in

@@ -250,7 +250,7 @@ func (f *lateFile) Sync() error {
 	if f.late.deferSync(f.WritableFile) {
 		return nil
 	}
-	return f.WritableFile.Sync()
+	return ofFsync(f.WritableFile.Sync())
 }
 
 // shortSegmentBytes is what a segment preallocates if the disk has no room for a whole one. The file then

@@ -41,7 +41,13 @@ type checkedLog struct {
 	leads                          func() bool         // reports whether this node leads; called on Raft's main goroutine, so the result is stable during a write
 	room                           func() error        // returns an error if a follower should reject entries to save disk space; see [Hooks]
 	Late                           *lateFlush
-	wal                            *stagingWAL                       // nil if the store is Bolt
+	wal                            *stagingWAL            // nil if the store is Bolt
+	bolt                           *boltLog               // nil if the store is the WAL
+	inMemory                       func() uint64          // see [Hooks.InMemory]
+	renew                          func()                 // requests a snapshot
+	damaged                        atomic.Pointer[string] // the path of a damaged file that the snapshot does not cover yet
+	repairs                        atomic.Int64
+	wasRefused                     atomic.Bool                       // see [Directory.RefusesWrites]
 	mustSeal                       atomic.Bool                       // the next entry must begin a new segment; see [checkedLog.abandon]
 	abandoned                      atomic.Uint64                     // the log files that hold entries up to this index may be damaged; 0 if none is
 	standIn                        atomic.Pointer[raft.Log]          // a placeholder that GetLog returns once instead of a damaged last entry, so that Raft can start
@@ -103,45 +109,6 @@ func (s *checkedLog) StoreLogs(logs []*raft.Log) error {
 	s.count(logs[0].Index, logs[len(logs)-1].Index, size)
 	return nil
 }
-
-// abandon stops using the log's current files, because one of them is damaged. New entries go to a new
-// segment. Once a snapshot covers the old segments, the node can restart without them.
-func (s *checkedLog) abandon() {
-	s.mustSeal.Store(s.wal != nil)
-	last, _ := s.LastIndex() // It fails only if the log is closed.
-	s.abandoned.Store(last)
-}
-
-// sealIfAbandoned seals the last segment if [checkedLog.abandon] has requested it. Sealing writes to the
-// log, and only one write may be unsynced at a time. StoreLogs therefore calls this method after the
-// previous write has been fsynced, and before it begins the next.
-func (s *checkedLog) sealIfAbandoned() {
-	if !s.mustSeal.Load() {
-		return
-	}
-	defer s.timed("writing the log")()
-	last, err := s.LastIndex()
-	if err == nil && last > 0 {
-		err = s.wal.seal(last)
-	}
-	if err != nil { // The WAL cannot continue after a failed attempt; see DeleteRange.
-		s.fault.hold(DiskError{s.Path, true, err})
-	}
-	s.abandoned.Store(last)
-	s.mustSeal.Store(false)
-}
-
-// NeedsSnapshot reports whether a restart would have to read damaged log files, and a snapshot at the
-// given applied index would make those files unnecessary.
-func (s *checkedLog) NeedsSnapshot(applied uint64) bool {
-	last := s.abandoned.Load()
-	return s.Snapshot().Index < last && last <= applied
-}
-
-// Abandoned returns the last index in the abandoned log files, or 0 if there are none. The log abandons
-// its files when it finds one of them damaged or missing. The entries up to the returned index should be
-// removed once a snapshot covers them.
-func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
 // refused records that the disk had no space for the entries, and returns err for Raft. If the entries
 // include a configuration entry and this node is the leader, refused stops the node instead. Raft would
@@ -229,13 +196,14 @@ func (s *checkedLog) stored(last uint64) {
 }
 
 // failed handles a failed write. It stops the node, because the content of the store is now unknown. The
-// exception is a full disk. In that case nothing was written, so the error is returned and Raft retries
+// exception is a full disk that refuses the write before its fsync. Nothing was stored, so the error is returned and Raft retries
 // later. Directly after a truncation, even a full disk stops the node, because Raft would keep assuming
 // the old end of the log until it restarts.
 func (s *checkedLog) failed(err error) error {
 	if cause := s.Late.noSegment.Load(); cause != nil && errors.Is(err, wal.ErrSealed) {
 		err = *cause
-	} else if IsNoSpace(err) && !s.cut.Load() {
+	} else if IsNoSpace(err) && !errors.As(err, new(fsyncError)) && !s.cut.Load() {
+		s.wasRefused.Store(true)
 		return err
 	}
 	s.fault.hold(DiskError{s.Path, true, err})
@@ -246,8 +214,8 @@ func (s *checkedLog) failed(err error) error {
 const logOverheadBytes = 64
 
 // GetLog implements raft.LogStore. The only error that it returns is raft.ErrLogNotFound, because Raft
-// would panic on any other error. A damaged entry that the snapshot covers counts as missing, so a leader
-// sends its snapshot instead. On any other error, GetLog calls [diskFault.hold], which stops the node and
+// would panic on any other error. A damaged entry that the node has applied counts as missing, so a leader
+// sends a snapshot instead. On any other error, GetLog calls [diskFault.hold], which stops the node and
 // never returns.
 func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 	// Raft starts only if it can read the last entry. It needs just the index and the term, so a
@@ -257,16 +225,13 @@ func (s *checkedLog) GetLog(index uint64, l *raft.Log) error {
 		return nil
 	}
 	err := s.Read(index, l)
-	if damage, ok := errors.AsType[DamagedError](err); ok && index <= s.base.Load().Index {
-		if s.reported.Swap(index) != index {
-			s.log.Error("an old log entry is damaged; the snapshot covers it, so nothing is lost. Check the disk", "file", damage.Path, "index", index)
-		}
-		return raft.ErrLogNotFound
+	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
+		return err
 	}
-	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+	if !isDamage(err) || !s.doWithout(index, err) {
 		s.fault.hold(err)
 	}
-	return err
+	return raft.ErrLogNotFound
 }
 
 func (s *checkedLog) Read(index uint64, l *raft.Log) error {
@@ -366,6 +331,9 @@ func (s *checkedLog) DeleteRange(minIndex, maxIndex uint64) error {
 	if err != nil {
 		return s.failed(err)
 	}
+	if toEnd && s.abandoned.Load() >= minIndex {
+		s.abandoned.Store(max(minIndex, 1) - 1)
+	}
 	s.cut.Store(toEnd && minIndex > base.Index)
 	return nil
 }
@@ -387,6 +355,7 @@ var ErrStaleLog = errors.New("the leader sent a snapshot that replaces uncommitt
 // entry of the obsolete log, and would reject them all.
 func (s *checkedLog) Replaced(by *raft.SnapshotMeta) {
 	s.base.Store(by)
+	s.noteRepair()
 	if s.contradicts(by) {
 		s.fault.hold(ErrStaleLog)
 	}
@@ -463,7 +432,7 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 		s.abandoned.Store(s.wal.gapEnd)
 	}
 	if last > 0 && last == newest.Index {
-		if err := s.Read(last, new(raft.Log)); errors.As(err, new(DiskError)) {
+		if err := s.Read(last, new(raft.Log)); err != nil && !isDamage(err) {
 			return err
 		} else if err != nil {
 			s.abandoned.Store(last)
@@ -471,6 +440,7 @@ func (s *checkedLog) verify(newest *raft.SnapshotMeta) error {
 		}
 	}
 	if s.abandoned.Load() > 0 {
+		s.repairs.Add(1)
 		s.log.Warn("a file of old log entries is damaged or missing; the snapshot covers it, so nothing is lost. Check the disk", "path", s.Path)
 	}
 	if first, err = s.dropBeforeGap(first, min(last, newest.Index)); err != nil {

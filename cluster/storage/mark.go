@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"os"
+
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // mark is a small file that records how far a store has been written. For example, the log's mark holds
@@ -14,6 +16,12 @@ type mark struct{ f *os.File }
 
 func OpenMark(path string) (mark, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return mark{}, err
+	}
+	if _, unread := f.Read(make([]byte, 1)); rawdisk.Unreadable(unread) {
+		err = f.Truncate(0) // A write to a part of an unreadable block would fail.
+	}
 	return mark{f}, err
 }
 
@@ -55,7 +63,7 @@ func (m *logMark) lower(index uint64) error {
 	if err := m.set(index); err != nil {
 		return err
 	}
-	return m.f.Sync()
+	return ofFsync(m.f.Sync())
 }
 
 func (m *logMark) Get() (index uint64, ok bool) {

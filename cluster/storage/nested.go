@@ -76,6 +76,9 @@ func hasNewerData(dir string, own *Identity) bool {
 
 // RetireOtherData marks the directories that the node ran on before this one, so that no node starts on them.
 func (s *Directory) RetireOtherData() (err error) {
+	if err := s.home.Check(); err != nil {
+		return err
+	}
 	for path, id := range otherData(s.dir, s.ID.NodeID) {
 		if !id.Unstarted {
 			err = errors.Join(err, retire(path))

@@ -8,10 +8,12 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -26,6 +28,7 @@ type Remains struct {
 	Replaced                      bool            // a restore, a recovery or a reset has replaced this data
 	Successor                     string          // the id of a cluster that was already recovered from this directory
 	Damaged                       snapshot.Losses // the messages that a recovery discards, because their payloads are damaged
+	IdentityLost                  bool            // the identity file is missing or damaged; if NodeID is empty, the caller must set it before a recovery
 	Aside                         string          // where a recovery has put the data that it replaced
 
 	i        *Inspection
@@ -34,7 +37,7 @@ type Remains struct {
 }
 
 // Examine reads the whole data directory of a stopped node, without changing it. Damage is an
-// error, unless it affects only payloads. If a crash has left the directory's data half replaced,
+// error, unless it affects only payloads, votes or the identity. If a crash has left the directory's data half replaced,
 // Examine first finishes that.
 func Examine(dir string) (r *Remains, err error) { return ExamineWithProgress(dir, nil) }
 
@@ -65,12 +68,19 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 		r.logStore = Bolt
 	}
 	i.Progress = progress
+	var errID error
+	if r.id, errID = readIdentity(dir); isLost(errID) {
+		r.IdentityLost = true
+		i.damages = slices.DeleteFunc(i.damages, func(d Damage) bool { return d.Path == filepath.Join(dir, IdentityFile) })
+	}
 	m, err := r.replay(forget)
 	if err != nil {
 		return nil, err
 	}
-	if r.id, err = readIdentity(dir); err != nil {
-		return nil, err
+	if r.IdentityLost && m != nil {
+		r.identifyBy(m)
+	} else if errID != nil {
+		return nil, errID
 	}
 	if r.ClusterID == "" || m == nil || m.ClusterID() != r.ClusterID {
 		return nil, fmt.Errorf("%s: this node never received any cluster data", dir)
@@ -86,6 +96,20 @@ func ExamineWithProgress(dir string, progress Progress) (r *Remains, err error) 
 		return nil, err
 	}
 	return r, nil
+}
+
+// isLost reports whether readIdentity has failed because the file is missing or damaged.
+func isLost(err error) bool {
+	return errors.Is(err, os.ErrNotExist) || errors.As(err, new(DamagedError)) || rawdisk.Unreadable(err)
+}
+
+// identifyBy takes what the data says in place of a lost identity. It names the node only if the cluster had no other.
+func (r *Remains) identifyBy(m *fsm.Machine) {
+	r.id, r.NodeID, r.InstanceID, r.ClusterID = new(Identity), "", "", m.ClusterID()
+	if len(r.Members) == 1 {
+		id, _, _ := strings.Cut(r.Members[0], " ")
+		r.NodeID, r.InstanceID = member.ID(id).Node(), member.ID(id).Instance()
+	}
 }
 
 // unusable returns an error if any damage found so far prevents the recovery of the directory.
@@ -155,7 +179,8 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 		return "", err
 	}
 	defer to.close()
-	if id, err := readIdentity(r.i.dir); err != nil || id.Started != r.id.Started {
+	id, err := readIdentity(r.i.dir)
+	if unchanged := err == nil && id.Started == r.id.Started || r.IdentityLost && isLost(err); !unchanged {
 		return "", cmp.Or(err, fmt.Errorf("a node has run on %s meanwhile: stop it for good, and try again", r.i.dir))
 	}
 	// Replay the snapshot and the log again, because Examine did not keep their payloads.
@@ -187,7 +212,7 @@ func (r *Remains) RecoverContext(ctx context.Context, into string) (clusterID st
 	// Mark the old directory as recovered before the new one becomes usable. Otherwise a node could start on
 	// each directory, and the two nodes would form separate clusters.
 	if err := r.succeededBy(clusterID); err != nil {
-		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w", r.i.dir, err)
+		return "", fmt.Errorf("cannot mark %s as recovered, so the recovery was canceled: %w. If it is read-only, recover a copy of it", r.i.dir, err)
 	}
 	if r.Aside, err = to.settle(); err != nil && !errors.Is(err, ErrUnfinished) {
 		return "", errors.Join(err, r.succeededBy(r.Successor))
@@ -203,6 +228,9 @@ func sameDir(a, b string) bool {
 
 // succeededBy notes in the directory which cluster has been recovered from it.
 func (r *Remains) succeededBy(clusterID string) error {
+	if r.IdentityLost { // No node starts on the directory anyway.
+		return nil
+	}
 	r.id.Successor = clusterID
 	return r.id.saveForOwner(r.i.dir)
 }
@@ -211,7 +239,8 @@ func (r *Remains) succeededBy(clusterID string) error {
 func (r *Remains) Lost() string {
 	var names []string
 	for _, m := range r.Members {
-		if id, _, _ := strings.Cut(m, " "); id != string(member.IDOf(r.NodeID, r.InstanceID)) {
+		id, _, _ := strings.Cut(m, " ")
+		if isSelf := member.ID(id).Node() == r.NodeID && (r.IdentityLost || member.ID(id).Instance() == r.InstanceID); !isSelf {
 			names = append(names, member.ID(id).Node())
 		}
 	}

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/durable"
@@ -19,8 +22,8 @@ func Reset(dir string) (aside string, err error) { return ResetAs(dir, "") }
 // ResetAs is like [Reset], for a caller that may know the node's name. An earlier release starts on the
 // directory only if it has one, and the old data may be missing or too damaged to give it.
 func ResetAs(dir, nodeID string) (aside string, err error) {
-	if empty, _ := isEmpty(dir); !empty && !Exists(filepath.Join(dir, IdentityFile)) && !Exists(filepath.Join(dir, votesFile)) {
-		return "", fmt.Errorf("%s is not the data directory of a node: it holds neither %s nor %s", dir, IdentityFile, votesFile)
+	if empty, _ := isEmpty(dir); !empty && !holdsNodeFiles(dir) {
+		return "", fmt.Errorf("%s is not the data directory of a node: it holds neither %s nor %s, and no log or snapshot", dir, IdentityFile, votesFile)
 	}
 	to, err := openSite(dir, true)
 	if err != nil {
@@ -45,6 +48,15 @@ func ResetAs(dir, nodeID string) (aside string, err error) {
 		return "", err
 	}
 	return to.settle()
+}
+
+// holdsNodeFiles reports whether dir has a file that only a node writes. A name such as log does not prove that.
+func holdsNodeFiles(dir string) bool {
+	patterns := []string{IdentityFile, votesFile, VotesMarkFile, MarkFile, BoltFile, walDir + "/" + metadb.FileName, walDir + "/0*-*.wal", SnapshotsDir + "/*/state.bin"}
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // The patterns are valid.
+		return len(names) > 0
+	})
 }
 
 // bringBack undoes the reset, restore or recovery that dir has had last, if there is one to undo. The

@@ -2,8 +2,10 @@ package storage
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +15,8 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -28,19 +32,15 @@ const (
 // is written from the state in memory, and replaces both the old snapshot and the log entries after it.
 // Scrub calls pause after each block of data, and stops if pause returns false.
 func (s *Directory) Scrub(applied uint64, pause func(bytes int64) bool) {
+	if s.CheckFiles(applied) != nil {
+		return
+	}
 	s.Snapshots.scrub(s.Log.Snapshot(), pause)
-	scrubLog, irreplaceable := s.scrubSegments, []string{IdentityFile, votesFile}
-	if s.Log.wal == nil {
-		scrubLog, irreplaceable = s.scrubEntries, append(irreplaceable, BoltFile)
-	}
-	if err := scrubLog(applied, pause); err != nil {
-		s.Log.log.Error("a part of the log on this node's disk cannot be read; the node will take a snapshot that replaces it. Check the disk", "error", err)
-		s.Log.abandon()
-		s.Snapshots.renew()
-	}
-	for _, name := range irreplaceable {
-		if _, err := os.Stat(filepath.Join(s.dir, name)); errors.Is(err, os.ErrNotExist) {
-			s.Log.log.Error("a file was deleted from the data directory, so this node cannot start again. Take a backup now, and then replace the node", "error", err)
+	if s.Log.wal != nil {
+		s.scrubSegments(applied, pause)
+	} else if s.Log.bolt.scrub(applied, pause) {
+		if err := s.scrubEntries(applied, pause); err != nil {
+			s.Log.abandon(s.Log.Path, err)
 		}
 	}
 }
@@ -69,65 +69,73 @@ func (s *Directory) scrubEntries(applied uint64, pause func(bytes int64) bool) e
 // through the open WAL would hide damage. The open WAL can still read a file that was deleted. It also has
 // the offsets of its last segment's entries in memory, whereas a starting node must find them by scanning
 // the file.
-func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) error {
+func (s *Directory) scrubSegments(applied uint64, pause func(bytes int64) bool) {
+	s.checkSegments(applied, func(path string, entries uint64) error {
+		r := &scrubReader{path: path, pause: pause}
+		if err := checkSegment(bufio.NewReaderSize(r, scrubBytes), entries); !r.stopped {
+			return err
+		}
+		return fs.SkipAll
+	})
+}
+
+// checkSegments calls check for each file that a start would need, with the number of entries from its first to
+// the applied one. If check returns an error other than [fs.SkipAll], the log's files are abandoned.
+func (s *Directory) checkSegments(applied uint64, check func(path string, entries uint64) error) {
 	list := s.Log.wal.list
-	if damage, err := list.restore(); err != nil {
-		s.Log.log.Error("the list of the log's files is damaged and cannot be written again, so this node cannot start again. Check the disk, and take a backup now", "error", errors.Join(damage, err))
-	} else if damage != nil {
-		s.Log.log.Error("the list of the log's files was damaged; the node has written it again. Check the disk", "error", damage)
-	}
-	// A sealed segment that the snapshot covers need not be checked, because a starting node drops such a
-	// segment if it cannot open it.
+	// A sealed segment that the snapshot covers, or is about to cover, need not be checked, because a starting
+	// node drops such a segment if it cannot open it.
 	needed := func(info types.SegmentInfo) bool {
 		if info.SealTime.IsZero() {
 			return !s.Log.mustSeal.Load()
 		}
-		return info.MaxIndex > s.Log.Snapshot().Index
+		return info.MaxIndex > max(s.Log.Snapshot().Index, s.Log.Abandoned())
 	}
 	for _, info := range list.segments() {
 		last, err := s.Log.LastIndex()
 		if last = min(last, applied); err != nil || last < info.BaseIndex || !needed(info) {
 			continue
 		}
-		r := &scrubReader{path: filepath.Join(s.Log.Path, segment.FileName(info)), pause: pause}
-		err = checkSegment(bufio.NewReaderSize(r, scrubBytes), last-info.BaseIndex+1)
-		if r.stopped {
-			break
-		}
-		if err != nil && slices.ContainsFunc(list.segments(), func(now types.SegmentInfo) bool { return now.ID == info.ID && needed(now) }) {
-			return &os.PathError{Op: "check", Path: r.path, Err: err}
+		path := filepath.Join(s.Log.Path, segment.FileName(info))
+		stillNeeded := func(now types.SegmentInfo) bool { return now.ID == info.ID && needed(now) }
+		switch err := check(path, last-info.BaseIndex+1); {
+		case err == fs.SkipAll:
+			return
+		case err != nil && !inconclusive(err) && slices.ContainsFunc(list.segments(), stillNeeded):
+			s.Log.abandon(path, err)
+			return
 		}
 	}
-	return nil
 }
 
-// scrub checks the newest snapshot on disk. The parameter stored describes the last snapshot that this
-// node wrote. If the snapshot on disk is missing, damaged or older than that, scrub requests a new one.
+// checkFiles requests a new snapshot if the stored one lacks a file, or its metadata is damaged.
+func (s *snapshotStore) checkFiles(stored *raft.SnapshotMeta) {
+	if stored.Index == 0 {
+		return
+	}
+	meta := filepath.Join(s.Dir, stored.ID, snapshotMetaFile)
+	rawdisk.Evict(meta)
+	if _, err := readSnapshotMeta(meta); err != nil {
+		s.unreadable(stored.ID, err)
+	} else if err := mustExist(StatePath(s.Dir, stored.ID), true); err != nil {
+		s.unreadable(stored.ID, err)
+	}
+}
+
+// scrub requests a new snapshot if the state of the stored one is damaged.
 func (s *snapshotStore) scrub(stored *raft.SnapshotMeta, pause func(bytes int64) bool) {
-	metas, err := s.List()
-	if err != nil || stored.Index == 0 {
-		return
-	}
-	if len(metas) == 0 || metas[0].Index < stored.Index {
-		s.unreadable(stored.ID, errors.Join(os.ErrNotExist, restoreDir(s.Dir)))
-		return
-	}
-	id := metas[0].ID
-	r := &scrubReader{path: StatePath(s.Dir, id), pause: pause}
-	if snapshot.Intact(bufio.NewReaderSize(r, scrubBytes)) || r.stopped {
-		return
-	}
-	if metas, err := s.List(); err == nil && len(metas) > 0 && metas[0].ID == id {
-		s.unreadable(id, errors.Join(r.err, errors.New("it fails its checksums")))
+	r := &scrubReader{path: StatePath(s.Dir, stored.ID), pause: pause}
+	if stored.Index > 0 && !snapshot.Intact(bufio.NewReaderSize(r, scrubBytes)) && !r.stopped {
+		s.unreadable(stored.ID, cmp.Or(r.err, errors.New("it fails its checksums")))
 	}
 }
 
 // restoreDir creates a subdirectory of the data directory again, if it was deleted.
-func restoreDir(path string) error {
-	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+func restoreDir(home pinned.Dir, path string) error {
+	if err := home.Check(); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return durable.MakeDir(path)
 }
 
 // scrubReader reads a file for the scrubber. It reopens the file for each read, so that a slow pass does

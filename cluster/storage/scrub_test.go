@@ -154,6 +154,7 @@ func TestTheScrubReportsOtherDeletedFiles(t *testing.T) {
 		t.Errorf("the log ends with entry %d", d.Held)
 	}
 	d.must(os.Remove(filepath.Join(d.cfg.Dir, votesFile)))
+	d.must(os.Mkdir(filepath.Join(d.cfg.Dir, votesFile), 0o700)) // This keeps the node from writing them again.
 	if logged := d.scrub(); !strings.Contains(logged, "Take a backup now") {
 		t.Errorf("without the votes: %s", logged)
 	}

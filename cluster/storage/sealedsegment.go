@@ -34,7 +34,7 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 	switch {
 	case err == nil:
 		return r, nil
-	case fromDisk(err) || info.MaxIndex > f.lost.covered:
+	case !isDamage(err) || info.MaxIndex > f.lost.covered:
 		return nil, asDamage(filepath.Join(f.lost.dir, segment.FileName(info)), "it cannot be opened", err)
 	}
 	f.lost.last = info.MaxIndex

@@ -39,6 +39,7 @@ type osFile interface {
 	types.WritableFile
 	syscall.Conn
 	Stat() (fs.FileInfo, error)
+	Truncate(size int64) error
 }
 
 // segmentFile makes appending to a segment cheaper, and does not change what the segment holds. It uses
@@ -55,7 +56,7 @@ type osFile interface {
 // Both rely on the WAL only appending, and starting no write before the previous write is fsynced.
 type segmentFile struct {
 	osFile
-	size    int64 // the preallocated size
+	size    int64 // the file's size, which includes preallocated space
 	end     int64 // the end of the last write
 	zeroed  int64 // the end of the zeros that were written ahead of the entries
 	dropped int64
@@ -76,6 +77,10 @@ func newSegmentFile(f types.WritableFile, err error) (types.WritableFile, error)
 
 // WriteAt implements types.WritableFile.
 func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
+	// After a write that extends a file, XFS reserves up to twice the file's size for further ones.
+	if end := off + int64(len(b)); end > f.size && f.Truncate(end) == nil {
+		f.size = end
+	}
 	n, err := f.osFile.WriteAt(b, off)
 	// Erase the partial write. Otherwise its remains would follow a later, shorter write, and would
 	// be read as entries.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 
@@ -13,7 +12,7 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 	"go.etcd.io/bbolt"
 
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
 )
 
 // segmentList stores the WAL's list of segments. It uses raft-wal's own file and format, and
@@ -37,12 +36,14 @@ func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 	if err := l.isLatest(state); err != nil {
 		return state, err
 	}
-	if l.db, err = bbolt.Open(l.path, 0o600, boltOptions()); err != nil {
+	if l.db, err = openSegmentList(l.path); err != nil {
 		return state, err
 	}
 	defer func() { l.state = state }()
 	return l.tail.settle(state, l.CommitState)
 }
+
+func openSegmentList(path string) (*bbolt.DB, error) { return bbolt.Open(path, 0o600, boltOptions()) }
 
 // readSegments returns a visitor for walkBolt that decodes the segment list into state.
 func readSegments(path string, state *types.PersistentState) func(bucket, key, value []byte) error {
@@ -50,6 +51,7 @@ func readSegments(path string, state *types.PersistentState) func(bucket, key, v
 		if string(bucket) != metadb.MetaBucket || string(key) != metadb.MetaKey {
 			return nil
 		}
+		*state = types.PersistentState{} // [renewBolt] may read two versions of the file.
 		return UnsealJSON(path, value, state)
 	}
 }
@@ -78,7 +80,7 @@ func (l *segmentList) CommitState(state types.PersistentState) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.late.refused(putSegments(l.db, state)); err != nil {
+	if err := l.late.refused(ofBoltCommit(putSegments(l.db, state))); err != nil {
 		return err
 	}
 	l.state = state
@@ -105,35 +107,23 @@ func (l *segmentList) segments() []types.SegmentInfo {
 	return l.state.Segments
 }
 
-// restore checks the file that stores the segment list. If the file is damaged, outdated or missing,
-// restore replaces it with the list that is in memory. Its first result describes the problem that it
-// found, and its second result is any error from replacing the file.
-func (l *segmentList) restore() (damage, err error) {
+// check returns an error if the list on the disk is damaged, outdated or missing.
+func (l *segmentList) check() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	stored, damage := readSegmentList(l.path)
-	if damage == nil && stored.NextSegmentID < l.state.NextSegmentID {
-		damage = DamagedError{l.path, "it is outdated", nil}
+	var stored types.PersistentState
+	err := walkOnDisk(l.path).values(nil, readSegments(l.path, &stored))
+	if err == nil && stored.NextSegmentID < l.state.NextSegmentID {
+		return errOutdated
 	}
-	if damage == nil {
-		return nil, nil
-	}
-	dir, tmp := filepath.Dir(l.path), l.path+".tmp"
-	if err := errors.Join(restoreDir(dir), os.RemoveAll(tmp)); err != nil {
-		return damage, err
-	}
-	db, err := bbolt.Open(tmp, 0o600, boltOptions())
-	if err != nil {
-		return damage, err
-	}
-	if err = putSegments(db, l.state); err == nil {
-		err = os.Rename(tmp, l.path)
-	}
-	if err != nil {
-		return damage, errors.Join(err, db.Close())
-	}
-	l.db, db = db, l.db
-	return damage, errors.Join(durable.SyncDir(dir), db.Close())
+	return err
+}
+
+// rewrite replaces the file with the list that is in memory.
+func (l *segmentList) rewrite(home pinned.Dir) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return rewriteBolt(home, l.path, &l.db, openSegmentList, func(db *bbolt.DB) error { return putSegments(db, l.state) })
 }
 
 var errNoVotesHere = errors.New("this store does not hold votes")

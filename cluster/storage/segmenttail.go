@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // tailKeeper repairs the last segment at startup. Without it, raft-wal v0.4.1 would open the log but
@@ -97,13 +99,17 @@ func (t tailKeeper) seal(info types.SegmentInfo) (indexStart uint64, err error) 
 // If the segment lacks an entry that was fsynced and that the snapshot does not cover, the segment is
 // damaged. repair then changes nothing and returns errLostEntries.
 func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err error) {
-	tail, err := segment.NewFiler(t.dir, readOnlyFS{t.files}).RecoverTail(info)
+	files := &tolerantFS{VFS: t.files}
+	tail, err := segment.NewFiler(t.dir, readOnlyFS{files}).RecoverTail(info)
 	if err != nil {
 		return 0, 0, err
 	}
 	last = tail.LastIndex()
 	if err := tail.Close(); err != nil {
 		return 0, 0, err
+	}
+	if files.unread != nil && !t.explains(max(last, info.MinIndex-1)) {
+		return 0, 0, files.unread
 	}
 	if marked, ok := t.mark.Get(); ok && marked > max(last, info.MinIndex-1, t.covered) {
 		return 0, 0, errLostEntries
@@ -122,6 +128,15 @@ func (t tailKeeper) repair(info types.SegmentInfo) (last, indexStart uint64, err
 	return last, indexStart, erase(f, end)
 }
 
+// explains reports whether the mark shows that nothing is lost if an unreadable block ends the log after the entry
+// last. Only an exact match does, because the mark lags after a power failure, and the error may be temporary.
+func (t tailKeeper) explains(last uint64) bool {
+	marked, ok := t.mark.Get()
+	isFailedWrite := last == marked // ext4 can refuse to read the blocks that it has failed to write.
+	wasRepaired := last < marked && marked == t.covered
+	return ok && (isFailedWrite || wasRepaired)
+}
+
 // erase overwrites f with zeros from the given offset to its end, one block of len(zeros) bytes at a time.
 // It skips blocks that already read as zeros, because they may be holes in a sparse file, and writing to a
 // hole would need free disk space.
@@ -137,8 +152,11 @@ func erase(f types.WritableFile, from int64) error {
 				return err
 			}
 			if err := f.Sync(); err != nil {
-				return err
+				return ofFsync(err)
 			}
+		}
+		if rawdisk.Unreadable(readErr) { // The read has ended where the bad block begins.
+			_, readErr = f.WriteAt(zeros[:], at+int64(n))
 		}
 		if readErr == io.EOF {
 			return nil
@@ -161,3 +179,30 @@ func (r readOnlyFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 
 func (readOnlyFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
 func (readOnlyFile) Sync() error                        { return errors.ErrUnsupported }
+
+// tolerantFS reads an unreadable block as zeros, so that the WAL's recovery code takes it for a torn write.
+type tolerantFS struct {
+	types.VFS
+	unread error // the last error that it has hidden
+}
+
+type tolerantFile struct {
+	types.ReadableFile
+	files *tolerantFS
+}
+
+// OpenReader implements types.VFS.
+func (t *tolerantFS) OpenReader(dir, name string) (types.ReadableFile, error) {
+	f, err := t.VFS.OpenReader(dir, name)
+	return tolerantFile{f, t}, err
+}
+
+func (f tolerantFile) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := f.ReadableFile.ReadAt(b, offset)
+	if !rawdisk.Unreadable(err) {
+		return n, err
+	}
+	f.files.unread = err
+	clear(b[n:])
+	return len(b), nil
+}

@@ -62,7 +62,7 @@ const spareRoom = 64 << 10
 func (s *Directory) KeepSpareRoom() {
 	filler := make([]byte, spareRoom)
 	rand.Read(filler) // A file system may store nothing for zeros.
-	_, _ = s.lock.WriteAt(filler, 0)
+	_, _ = s.lock.Load().WriteAt(filler, 0)
 }
 
 func (s *site) useSpareRoom() {

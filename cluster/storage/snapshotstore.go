@@ -12,12 +12,14 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
 	"github.com/spoolraft/spoolraft/snapshot"
 )
 
@@ -32,11 +34,15 @@ func StatePath(snapshots, id string) string { return filepath.Join(snapshots, id
 //     itself. A power failure could leave the directory empty.
 //   - A snapshot's metadata has no checksum. If the metadata is unreadable, the store silently falls back
 //     to the previous snapshot, which may no longer be usable.
+//   - It does not open on a full disk, because it first creates a test file.
 //   - Every user account on the host can read the snapshots.
 //   - A leader that cannot read its newest snapshot retries forever (hashicorp/raft#522). The wrapper
 //     requests a new snapshot instead.
 type snapshotStore struct {
-	*raft.FileSnapshotStore
+	*raft.FileSnapshotStore // nil until [snapshotStore.library] has succeeded
+	opening                 sync.Mutex
+
+	home pinned.Dir
 	Dir  string // the directory of the snapshots
 	log  hclog.Logger
 	made func(*raft.SnapshotMeta) // called for each completed snapshot; may be nil
@@ -47,27 +53,49 @@ type snapshotStore struct {
 
 	verified atomic.Pointer[string] // the id of the snapshot that was verified at startup; cleared when a snapshot is first opened
 
-	Needed chan struct{} // signals that a new snapshot is needed immediately
-	mu     sync.Mutex
-	bad    []string // the ids of unreadable snapshots, until a new one replaces them
+	Needed  chan struct{} // signals that a new snapshot is needed immediately
+	mu      sync.Mutex
+	bad     []string // the ids of unreadable snapshots, until a new one replaces them
+	repairs atomic.Int64
 }
 
 func newSnapshotStore(dataDir string, log hclog.Logger) (*snapshotStore, error) {
-	s, err := raft.NewFileSnapshotStoreWithLogger(dataDir, snapshotsKept, log)
-	if err != nil {
+	s := &snapshotStore{home: pinned.At(dataDir), Dir: filepath.Join(dataDir, SnapshotsDir), log: log, Needed: make(chan struct{}, 1)}
+	if _, err := s.library(); err != nil && !(IsNoSpace(err) && Exists(s.Dir)) {
 		return nil, err
 	}
-	dir := filepath.Join(dataDir, SnapshotsDir)
-	if err := os.Chmod(dir, 0o700); err != nil {
+	if err := os.Chmod(s.Dir, 0o700); err != nil {
 		log.Warn("other users of this machine may be able to read snapshots", "error", err)
 	}
-	return &snapshotStore{FileSnapshotStore: s, Dir: dir, log: log, Needed: make(chan struct{}, 1)}, durable.SyncDir(dataDir)
+	return s, durable.SyncDir(dataDir)
+}
+
+// library returns Raft's store, which it opens if that has failed so far.
+func (s *snapshotStore) library() (_ *raft.FileSnapshotStore, err error) {
+	s.opening.Lock()
+	defer s.opening.Unlock()
+	if s.FileSnapshotStore == nil {
+		s.FileSnapshotStore, err = raft.NewFileSnapshotStoreWithLogger(filepath.Dir(s.Dir), snapshotsKept, s.log)
+	}
+	for _, full := range []error{diskFull, syscall.EDQUOT} {
+		if err != nil && strings.HasSuffix(err.Error(), full.Error()) { // The library keeps only the text of the cause.
+			return nil, &os.PathError{Op: "write", Path: s.Dir, Err: full}
+		}
+	}
+	return s.FileSnapshotStore, err
 }
 
 // Create implements raft.SnapshotStore. It also fsyncs the new snapshot's directory, so that the entries
 // for the metadata file and the state file survive a power failure.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.FileSnapshotStore.Create(version, index, term, c, configurationIndex, t)
+	if err := restoreDir(s.home, s.Dir); err != nil {
+		return nil, err
+	}
+	library, err := s.library()
+	if err != nil {
+		return nil, err
+	}
+	sink, err := library.Create(version, index, term, c, configurationIndex, t)
 	if err != nil {
 		// On a full disk, Raft's store leaves an unfinished directory behind.
 		begun, _ := filepath.Glob(filepath.Join(s.Dir, fmt.Sprintf("%d-%d-*.tmp", term, index)))
@@ -91,6 +119,9 @@ type SnapshotSink struct {
 
 // Cancel implements raft.SnapshotSink.
 func (s *SnapshotSink) Cancel() error {
+	if err := s.store.home.Check(); err != nil {
+		return err
+	}
 	return errors.Join(s.SnapshotSink.Cancel(), s.removeUnfinished())
 }
 
@@ -102,13 +133,16 @@ func (s *SnapshotSink) removeUnfinished() error {
 
 // Close implements raft.SnapshotSink.
 func (s *SnapshotSink) Close() error {
+	if err := s.store.home.Check(); err != nil {
+		return err
+	}
 	if err := s.SnapshotSink.Close(); err != nil {
 		return errors.Join(err, s.removeUnfinished())
 	}
 	if err := sealJSONFile(filepath.Join(s.store.Dir, s.ID(), snapshotMetaFile)); err != nil {
 		s.store.log.Warn("a snapshot's metadata has no checksum; the next start tries again", "error", err)
 	}
-	s.store.dropBad()
+	s.store.dropBad(s.ID())
 	s.store.keep(s.ID(), s.Files)
 	if s.store.made != nil {
 		s.store.made(s.meta)
@@ -128,8 +162,13 @@ func (s *snapshotStore) keep(id string, files *backlog.Files) {
 
 // List implements raft.SnapshotStore.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
-	metas, err := readSnapshots(s.Dir, s.unreadable)
-	return metas[:min(len(metas), snapshotsKept)], err
+	var unread error
+	metas, err := readSnapshots(s.Dir, func(id string, err error) {
+		if s.unreadable(id, err); inconclusive(err) {
+			unread = err
+		}
+	})
+	return metas[:min(len(metas), snapshotsKept)], cmp.Or(err, unread)
 }
 
 // Open implements raft.SnapshotStore.
@@ -147,30 +186,55 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 
 // open verifies a snapshot and opens it. It checks the snapshot's own block checksums, because that is
 // several times faster than checking Raft's CRC-64 of the whole file. The first call skips the check if
-// the snapshot was already verified at startup. If anything fails, open falls back to Raft's store.
+// the snapshot was already verified at startup. If the check fails, open falls back to Raft's store.
 func (s *snapshotStore) open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, errMeta := readSnapshotMeta(filepath.Join(s.Dir, id, snapshotMetaFile))
 	f, err := os.Open(StatePath(s.Dir, id))
 	if err != nil {
-		return s.FileSnapshotStore.Open(id)
+		return nil, nil, err
 	}
 	verified := s.verified.Swap(nil)
 	if errMeta == nil && (verified != nil && *verified == id || snapshot.Intact(io.NewSectionReader(f, 0, math.MaxInt64))) {
 		return meta, f, nil
 	}
 	f.Close()
-	return s.FileSnapshotStore.Open(id)
+	library, err := s.library()
+	if err != nil {
+		return nil, nil, err
+	}
+	return library.Open(id)
 }
 
 // unreadable records that a snapshot cannot be read, and requests a new one.
 func (s *snapshotStore) unreadable(id string, err error) {
+	if inconclusive(err) || errors.Is(err, os.ErrNotExist) && s.hasSuccessor(id) {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.bad, id) {
 		s.bad = append(s.bad, id)
-		s.log.Error("a snapshot on this node's disk cannot be read; the node will take a new one. Check the disk", "snapshot", filepath.Join(s.Dir, id), "error", err)
+		s.log.Error("a snapshot on this node's disk cannot be read; the node will take a new one. Check the disk", "snapshot", filepath.Join(s.Dir, id), "error", causeOf(err))
+		s.renew()
 	}
-	s.renew()
+}
+
+// hasSuccessor reports whether another snapshot covers as much as the given one, which Raft then deletes.
+func (s *snapshotStore) hasSuccessor(id string) bool {
+	var term, index uint64
+	_, err := fmt.Sscanf(id, "%d-%d-", &term, &index)
+	metas, _ := readSnapshots(s.Dir, func(string, error) {})
+	return err == nil && len(metas) > 0 && metas[0].ID != id && metas[0].Index >= index
+}
+
+// Damaged returns the paths of the unreadable snapshots that a new one has yet to replace.
+func (s *snapshotStore) Damaged() (paths []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range s.bad {
+		paths = append(paths, filepath.Join(s.Dir, id))
+	}
+	return paths
 }
 
 // renew requests a new snapshot immediately.
@@ -182,15 +246,20 @@ func (s *snapshotStore) renew() {
 }
 
 // dropBad removes the unreadable snapshots after a new one has replaced them.
-func (s *snapshotStore) dropBad() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, id := range s.bad {
-		if err := os.RemoveAll(filepath.Join(s.Dir, id)); err != nil {
+func (s *snapshotStore) dropBad(newID string) {
+	for _, path := range s.Damaged() {
+		id := filepath.Base(path)
+		if id == newID || s.home.Check() != nil {
+			continue
+		}
+		if err := os.RemoveAll(path); err != nil {
 			s.log.Warn("a damaged snapshot was not removed", "error", err)
 		}
+		s.mu.Lock()
+		s.bad = slices.DeleteFunc(s.bad, func(bad string) bool { return bad == id })
+		s.mu.Unlock()
+		s.repairs.Add(1)
 	}
-	s.bad = nil
 }
 
 // readSnapshots returns the metadata of the finished snapshots in a directory, newest first. It

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -21,6 +24,8 @@ import (
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 	"github.com/spoolraft/spoolraft/internal/vfs"
 )
 
@@ -46,7 +51,8 @@ const (
 // Directory is an open data directory.
 type Directory struct {
 	dir   string
-	lock  *os.File
+	home  pinned.Dir
+	lock  atomic.Pointer[os.File]
 	ID    *Identity
 	Watch *watchdog
 	Fault *diskFault
@@ -54,13 +60,22 @@ type Directory struct {
 	Log       *checkedLog
 	Cache     *Cache
 	Held      uint64 // the index of the log's last entry when the directory was opened
-	votes     *raftboltdb.BoltStore
+	votes     *voteFile
 	Stable    *checkedStable
 	Snapshots *snapshotStore
 
 	Newest *raft.SnapshotMeta // the newest snapshot when the directory was opened, or nil
 
-	written lastWrite
+	written      lastWrite
+	segments     *pinnedFS // nil if the store is Bolt
+	segmentBytes uint64
+
+	saving sync.Mutex
+	saved  *Identity // what the identity file should hold
+
+	checking   sync.Mutex // held by [Directory.CheckFiles]
+	unrepaired *sync.Map  // has the path of each [neededFile] that is damaged; a pointer keeps Directory comparable
+	repairs    atomic.Int64
 }
 
 // Config says how a data directory is opened.
@@ -84,7 +99,8 @@ type Tuning struct {
 	WrapLog      func(LogStore) LogStore
 	WrapVotes    func(raft.StableStore) raft.StableStore
 	WrapPayloads func(vfs.FS) vfs.FS
-	Files        types.VFS // the file system of the WAL
+	Files        types.VFS         // the file system of the WAL
+	OnEvict      func(path string) // is told when a start drops a file from the page cache
 }
 
 func DefaultTuning() Tuning {
@@ -121,6 +137,9 @@ type Hooks struct {
 	// NeedsEntries reports whether the entries from first to last, at the beginning of the log, are still
 	// needed and must not be deleted. It may be nil.
 	NeedsEntries func(first, last uint64) bool
+
+	// InMemory returns the last entry that this process has applied, and that a new snapshot would cover. It may be nil.
+	InMemory func() uint64
 }
 
 // Open opens the data directory and verifies all that is in it.
@@ -128,23 +147,27 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	s = &Directory{dir: cfg.Dir}
+	s = &Directory{dir: cfg.Dir, segmentBytes: uint64(cfg.Segment), unrepaired: new(sync.Map)}
 	defer func() {
-		if err != nil {
+		if err = cmp.Or(s.home.Check(), err); err != nil {
 			s.Close()
 		}
 		if d := (DiskError{}); fromDisk(err) && !errors.As(err, &d) {
 			err = DiskError{s.dir, false, err}
 		}
 	}()
-	if s.lock, err = lockDir(s.dir); err != nil {
+	if err = s.occupy(); err != nil {
 		return s, err
 	}
+	s.evictFiles(cfg.OnEvict)
 	if err = s.openIdentity(cfg); err != nil {
 		return s, err
 	}
 	s.ID.Private = cfg.Private && (s.ID.Private || s.ID.Started == 0)
-	if err := s.ID.start(s.dir, time.Now()); err != nil {
+	s.saved = s.ID
+	if err := s.ID.start(s.home, time.Now()); errors.Is(err, pinned.ErrMoved) {
+		return s, err
+	} else if err != nil {
 		cfg.Logger.Warn("cannot record this start in the data directory; if the address has changed, peers may take longer to find the node", "error", err)
 	}
 	s.Fault = newDiskFault(hooks.Fatal, hooks.Stop)
@@ -152,10 +175,10 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 		slow: cfg.StoreSlow, dead: cfg.StoreDead, silence: hooks.Silence, fatal: hooks.Fatal,
 		probe: func() { s.probe(cfg.ProbeDisk) }, log: cfg.Logger, pending: make(map[*diskWrite]struct{}),
 	}
-	if err = s.openVotes(cfg, hooks); err != nil {
+	if err = cmp.Or(s.openVotes(cfg, hooks), s.home.Check()); err != nil {
 		return s, err
 	}
-	if err = s.openSnapshots(hlog); err != nil {
+	if err = cmp.Or(s.openSnapshots(hlog), s.home.Check()); err != nil {
 		return s, err
 	}
 	if err = s.openLog(cfg, hooks, hlog); err != nil {
@@ -167,13 +190,28 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	return s, nil
 }
 
+// evictFiles makes the start read the disk. After a failed fsync, the page cache has data that the disk lacks, and
+// that no later fsync writes. The marks stay, because their cached values are true even if the disk lacks them.
+// Bolt's files stay too, because [renewBolt] writes their contents again.
+func (s *Directory) evictFiles(onEvict func(path string)) {
+	for _, pattern := range []string{IdentityFile, walDir + "/*.wal", SnapshotsDir + "/*/*"} {
+		names, _ := fs.Glob(os.DirFS(s.dir), pattern) // The patterns are valid.
+		for _, name := range names {
+			path := filepath.Join(s.dir, name)
+			if rawdisk.Evict(path); onEvict != nil {
+				onEvict(path)
+			}
+		}
+	}
+}
+
 // openIdentity finishes what interrupted commands have left, loads the identity, and compares it with the
 // node's other data directories.
 func (s *Directory) openIdentity(cfg *Config) (err error) {
 	if err := finishSwap(s.dir); err != nil {
 		return err
 	}
-	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {
+	if s.ID, err = loadIdentity(s.home, s.dir, cfg.NodeID); err != nil {
 		return err
 	}
 	if err := (&site{building: filepath.Join(s.dir, buildingDir)}).clear(); err != nil {
@@ -205,7 +243,7 @@ func (s *Directory) openVotes(cfg *Config, hooks Hooks) error {
 		return err
 	}
 	return sheltered(path, func() (err error) {
-		if s.votes, err = openBolt(path); err != nil {
+		if s.votes, err = openVoteFile(path); err != nil {
 			return asDamage(path, "it cannot be opened", err)
 		}
 		s.Stable = &checkedStable{StableStore: s.votes, path: path, mark: noted, watch: s.Watch, fault: s.Fault, damaged: hooks.Fatal}
@@ -234,15 +272,20 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 	s.Log = &checkedLog{
 		Path: path, log: cfg.Logger, mark: mark, watch: s.Watch, fault: s.Fault, fsync: hooks.Fsync,
 		leads: hooks.Leads, room: hooks.Room, applied: hooks.Applied, needed: hooks.NeedsEntries, Late: &lateFlush{fault: s.Fault},
+		inMemory: hooks.InMemory, renew: s.Snapshots.renew,
 	}
 	return sheltered(path, func() (err error) {
 		if cfg.LogStore == Bolt {
 			if err := renewBolt(path, anyValue); err != nil {
 				return err
 			}
-			s.Log.LogStore, err = openBolt(path)
+			s.Log.bolt, err = openBoltLog(path)
+			s.Log.LogStore = s.Log.bolt
 		} else {
-			s.Log.wal, err = openWAL(path, cfg.Tuning, s.Log.Late, mark, s.snapshotIndex(), hlog)
+			tuning := cfg.Tuning
+			s.segments = &pinnedFS{VFS: tuning.Files, home: s.home}
+			tuning.Files = s.segments
+			s.Log.wal, err = openWAL(path, tuning, s.Log.Late, mark, s.snapshotIndex(), hlog)
 			s.Log.LogStore = s.Log.wal
 		}
 		if err != nil {
@@ -429,8 +472,9 @@ func (s *Directory) Found(c raft.Configuration) error {
 
 // probe tests the disk by writing to the lock file, whose content is not used.
 func (s *Directory) probe(write func(*os.File) error) {
-	if err := write(s.lock); err != nil && !IsNoSpace(err) && !errors.Is(err, os.ErrClosed) {
-		s.Fault.hold(DiskError{s.lock.Name(), true, err})
+	lock := s.lock.Load()
+	if err := write(lock); err != nil && !IsNoSpace(err) && !errors.Is(err, os.ErrClosed) {
+		s.Fault.hold(DiskError{lock.Name(), true, err})
 	}
 }
 
@@ -455,8 +499,8 @@ func (s *Directory) Close() {
 		s.votes.Close()
 		s.Stable.mark.Close()
 	}
-	if s.lock != nil {
-		s.lock.Close()
+	if lock := s.lock.Load(); lock != nil {
+		lock.Close()
 	}
 }
 

@@ -55,7 +55,7 @@ func keepIdentity(dir string) error {
 		id.Retired = RetiredReplaced
 		data, err = id.encode()
 	}
-	if errors.Is(err, os.ErrNotExist) {
+	if isLost(err) {
 		return nil
 	}
 	if err == nil {
@@ -70,7 +70,8 @@ func keepIdentity(dir string) error {
 // finishSwap completes the swap that dir is committed to, if there is one.
 func finishSwap(dir string) error {
 	progress, err := readIdentity(dir)
-	if _, failed := errors.AsType[*os.PathError](err); failed && !errors.Is(err, os.ErrNotExist) {
+	noSwap := errors.Is(err, os.ErrNotExist) || isLost(err) && !Exists(filepath.Join(dir, buildingDir))
+	if _, failed := errors.AsType[*os.PathError](err); failed && !noSwap {
 		return err
 	}
 	if err != nil || !progress.Swapping {

@@ -19,6 +19,7 @@ type DiskConfig struct {
 
 	Space    func(path string) (free, size uint64, err error) // measures the file system that holds a path
 	Borrowed func() int64                                     // returns the bytes that compaction occupies temporarily; see [backlog.Compactor.Borrowed]
+	Refuses  func() bool                                      // see [storage.Directory.RefusesWrites]; may be nil
 }
 
 // Disk watches the free disk space, so that the leader can reject writes before the disk is full. A log
@@ -32,6 +33,7 @@ type Disk struct {
 	step      atomic.Int64 // bytes that one step of the compaction of payload files should be able to write
 	unwritten atomic.Int64 // the payloads in memory, which a snapshot or a payload file will have to hold
 	full, low atomic.Bool
+	refuses   atomic.Bool // the disk reports free bytes that the node cannot use
 
 	spent    atomic.Int64  // the total cost of the commands that this process has applied
 	measured atomic.Int64  // the part of spent that the last check saw
@@ -178,6 +180,13 @@ func (d *Disk) Check() {
 	if err != nil {
 		d.cfg.Log.Warn("cannot measure the free disk space", "dir", d.cfg.Dir, "error", err)
 		return
+	}
+	refuses := free >= d.cfg.MinFreeBytes && d.cfg.Refuses != nil && d.cfg.Refuses()
+	if refused := d.refuses.Swap(refuses); refuses && !refused {
+		d.cfg.Log.Error("the disk refuses writes, although it reports free bytes: check its inodes (df -i) and its quota", "dir", d.cfg.Dir, "freeBytes", free)
+	}
+	if refuses {
+		free = 0
 	}
 	d.freeBytes.Store(free)
 	d.sizeBytes.Store(size)

@@ -77,6 +77,7 @@ func (c *Monitor) Resources() mesh.Resources {
 	return mesh.Resources{
 		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(),
 		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(), DiskOld: c.cfg.Disk.OldBytes(),
+		DiskRefuses: c.cfg.Disk.refuses.Load(),
 	}
 }
 

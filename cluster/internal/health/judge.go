@@ -62,9 +62,11 @@ func (vs Voters) Judge(led bool) (verdict Verdict) {
 		verdict.Faults = []Fault{stall(leader, lacking)}
 	}
 	verdict.Faults = slices.Concat(verdict.Faults, vs.slowDisks(), vs.linkFaults())
-	well := vs.where(func(v Voter) bool { return v.Well && !slices.Contains(verdict.Lacking, v.ID) })
+	working := vs.where(func(v Voter) bool { return v.Well && !slices.Contains(verdict.Lacking, v.ID) })
+	// A voter that could not restart still helps to commit.
+	well := working.where(func(v Voter) bool { return len(v.Damaged) == 0 })
 	verdict.Well = len(well)
-	if verdict.Healthy = led && !leader.Preparing && leader.Stalled == 0 && len(well) >= vs.quorum(); verdict.Healthy {
+	if verdict.Healthy = led && !leader.Preparing && leader.Stalled == 0 && len(working) >= vs.quorum(); verdict.Healthy {
 		// A voter that cannot store entries may keep up through snapshots, but it cannot help to commit.
 		dependable := well.where(func(v Voter) bool { return !v.exceedsLimit() && (v.Obstacle == "" || v.Last >= leader.Last) })
 		verdict.MayFail = max(dependable.fullyLinked()-vs.quorum(), 0)

@@ -27,6 +27,8 @@ type Report struct {
 	Resting   bool          `json:",omitempty"` // whether the node has recently given way, so that no leader should give way to it
 
 	Rejections []Rejection `json:",omitempty"` // those of Unreached for which a certificate is to blame
+
+	Damaged []string `json:",omitempty"` // the files that would keep the node from starting again
 }
 
 // Rejection is a connection to a peer that fails because one side rejects the other's certificate.

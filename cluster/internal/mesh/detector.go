@@ -12,7 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/stalecopy"
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-	"github.com/spoolraft/spoolraft/durable"
+	"github.com/spoolraft/spoolraft/internal/pinned"
 )
 
 const (
@@ -30,6 +30,7 @@ const (
 // the processes that have connected.
 type copyDetector struct {
 	*stalecopy.Guard
+	home  pinned.Dir
 	path  string
 	self  member.ID
 	saved []byte // The content that was last written to the file. Only the save method uses it.
@@ -58,7 +59,7 @@ type recordsDocument struct {
 // a missing record never causes a rejection.
 func newCopyDetector(dir string, self member.ID, restarted bool, grace time.Duration) *copyDetector {
 	d := &copyDetector{
-		path: filepath.Join(dir, recordsFile), self: self,
+		home: pinned.At(dir), path: filepath.Join(dir, recordsFile), self: self,
 		flags: make(map[member.ID]time.Time), addresses: make(map[process]string),
 	}
 	var doc recordsDocument
@@ -80,7 +81,7 @@ func (d *copyDetector) save(applied uint64) error {
 	if err != nil || bytes.Equal(data, d.saved) {
 		return err
 	}
-	if err := durable.WriteFile(d.path, storage.SealJSON(data)); err != nil {
+	if err := d.home.WriteFile(recordsFile, storage.SealJSON(data)); err != nil {
 		return err
 	}
 	d.saved = data

@@ -55,6 +55,8 @@ type Resources struct {
 	Disk       uint64 `json:",omitempty"` // the size of the data disk, in bytes
 	DiskFree   uint64 `json:",omitempty"`
 	DiskOld    uint64 `json:",omitempty"` // the space that old data takes; see [storage.OldData]
+
+	DiskRefuses bool `json:",omitempty"` // the disk refuses writes, although it reports free bytes
 }
 
 // PayloadStatus is what a node reports about the payloads that it lacks; see [backlog.Health].

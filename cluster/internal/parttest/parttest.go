@@ -51,7 +51,7 @@ func New(t testing.TB, onResults func(*raft.Log, *replica.Applied)) *Node {
 	n := &Node{Log: slog.New(slog.DiscardHandler)}
 	n.Life, n.Raft = lifecycle.New(n.Log, func() {}), raftview.New(Self, &n.instance)
 	id := storage.Identity{Format: storage.FirstFormat, NodeID: Self.Node(), InstanceID: Self.Instance(), ClusterID: "test"}
-	n.Identity = raftview.NewIdentity(dir, id, n.Life, n.Log)
+	n.Identity = raftview.NewIdentity(func(id *storage.Identity) error { return id.Save(dir) }, id, n.Life, n.Log)
 	n.Replica = replica.New(replica.Config{
 		DataDir: dir, Payloads: payloads, Log: n.Log, ClusterID: n.Identity.ClusterID, Clock: time.Now,
 		AwaitFsync: func(uint64) {}, Elected: func(uint64) bool { return false }, Fatal: func(err error) { t.Error(err) },

@@ -14,7 +14,7 @@ import (
 // Identity is what the data directory records about this node. All changes to that record must use this
 // type.
 type Identity struct {
-	dir  string
+	save func(*storage.Identity) error
 	life *lifecycle.Lifecycle
 	log  *slog.Logger
 
@@ -23,9 +23,9 @@ type Identity struct {
 	retired atomic.Pointer[error]            // why the node has permanently left the cluster; nil if it has not
 }
 
-// NewIdentity returns the identity that was loaded from the data directory dir.
-func NewIdentity(dir string, loaded storage.Identity, life *lifecycle.Lifecycle, log *slog.Logger) *Identity {
-	i := &Identity{dir: dir, life: life, log: log}
+// NewIdentity returns the identity that was loaded from the data directory, to which save writes.
+func NewIdentity(save func(*storage.Identity) error, loaded storage.Identity, life *lifecycle.Lifecycle, log *slog.Logger) *Identity {
+	i := &Identity{save: save, life: life, log: log}
 	i.saved.Store(&loaded)
 	return i
 }
@@ -40,7 +40,7 @@ func (i *Identity) Update(change func(*storage.Identity)) error {
 	defer i.writing.Unlock()
 	next := *i.Current()
 	change(&next)
-	if err := next.Save(i.dir); err != nil {
+	if err := i.save(&next); err != nil {
 		return err
 	}
 	i.saved.Store(&next)

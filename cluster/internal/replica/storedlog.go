@@ -8,6 +8,7 @@ import (
 	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
 // StoredLog reads the Raft log. Its Read method returns an error for a damaged entry instead of stopping
@@ -32,7 +33,7 @@ func BatchesBetween(log StoredLog, first, last uint64) backlog.Log {
 		var l raft.Log
 		var batch fsm.Batch
 		switch err := log.Read(index, &l); {
-		case errors.As(err, new(storage.DiskError)):
+		case errors.As(err, new(storage.DiskError)) && !rawdisk.Unreadable(err):
 			return nil, err
 		case err != nil || l.Type != raft.LogCommand || batch.DecodeRaw(l.Data, asString(l.Data)) != nil:
 			return nil, nil

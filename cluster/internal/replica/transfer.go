@@ -20,27 +20,24 @@ type receivingStore struct {
 	raft.SnapshotStore
 	replica *Replica
 	log     StoredLog
+	failed  func()
 }
 
 // ReceiveInto wraps a snapshot store so that the replica can process the snapshots that arrive from the
 // leader. Raft must use the returned store. If such a snapshot omits payloads, the replica looks for them
-// in log, this node's Raft log.
-func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog) raft.SnapshotStore {
-	return receivingStore{snapshots, r, log}
+// in log, this node's Raft log. It calls failed for each such snapshot that it cannot store.
+func (r *Replica) ReceiveInto(snapshots raft.SnapshotStore, log StoredLog, failed func()) raft.SnapshotStore {
+	return receivingStore{snapshots, r, log, failed}
 }
 
-// Create implements raft.SnapshotStore. On a full disk it returns a sink that accepts writes and reports
-// the error only from Close. The node can then still read the leader's snapshot, and learn from the
+// Create implements raft.SnapshotStore. After a failure it returns a sink that accepts writes and reports
+// the error only from Close. A node with a full disk can then still read the leader's snapshot, and learn from the
 // snapshot which of its own payloads are no longer needed.
 func (s receivingStore) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, configurationIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	r := &receivingSink{store: s, index: index}
-	switch sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t); {
-	case err == nil:
+	sink, err := s.SnapshotStore.Create(version, index, term, c, configurationIndex, t)
+	if r.to.err = err; err == nil {
 		r.to.sink = sink.(*storage.SnapshotSink)
-	case storage.IsNoSpace(err):
-		r.to.err = err
-	default:
-		return nil, err
 	}
 	return r, nil
 }
@@ -123,6 +120,7 @@ func (s *receivingSink) Close() error {
 	}
 	s.pipe.Close()
 	if err := <-s.done; err != nil {
+		s.store.failed()
 		return errors.Join(fmt.Errorf("cannot read the leader's snapshot: %w", err), s.discard())
 	}
 	intake, err := s.intake, s.to.err
@@ -141,6 +139,7 @@ func (s *receivingSink) Close() error {
 		intake.Reclaim(s.index)
 	}
 	if err != nil {
+		s.store.failed()
 		return fmt.Errorf("cannot store the leader's snapshot: %w", err)
 	}
 	return nil

@@ -114,7 +114,7 @@ func (s *Scheduler) Run(stop <-chan struct{}) {
 			return
 		}
 		wait = snapshotCheckInterval
-		needed = needed || s.cfg.Store.Log.NeedsSnapshot(s.cfg.Replica.AppliedIndex())
+		needed = needed || s.cfg.Store.Log.NeedsSnapshot(s.cfg.Replica.AppliedIndex()) || len(s.cfg.Store.Snapshots.Damaged()) > 0
 		s.cutLog()
 		g := s.Measure()
 		if s.cfg.Disk.Low() {

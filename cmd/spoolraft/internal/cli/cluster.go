@@ -82,6 +82,8 @@ It is 4 if a request for the status is refused.`,
 			return exit.Failure{Err: errors.New(splitOf(o))}
 		case wait > 0 && !allHealthy(o):
 			return exit.Failure{Err: fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
+		case !o.Healthy && onlyLacksSpace(o):
+			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". See docs/operations/capacity.md#the-disk-is-full")}
 		case !o.Healthy && o.ClusterID != "" && certificateProblemOf(o) == "":
 			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". " + storage.SeeRecovery)}
 		case !o.Healthy: // The node's own warning says what it waits for, or which certificate is rejected.
@@ -94,6 +96,12 @@ It is 4 if a request for the status is refused.`,
 // allHealthy reports whether every node is a healthy voter that the cluster can depend on.
 func allHealthy(o client.Cluster) bool {
 	return o.Healthy && o.Well == len(o.Nodes) && !weakened(o) && splitOf(o) == ""
+}
+
+// onlyLacksSpace reports whether some disks are full while all nodes run, which is no case for a recovery.
+func onlyLacksSpace(o client.Cluster) bool {
+	isLost := func(n client.Node) bool { return !n.Reachable }
+	return slices.ContainsFunc(o.Nodes, func(n client.Node) bool { return n.DiskFull }) && !slices.ContainsFunc(o.Nodes, isLost)
 }
 
 // weakened reports whether a broken link or a slow disk lets fewer voters fail than the healthy ones would allow.

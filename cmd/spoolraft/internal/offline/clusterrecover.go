@@ -15,8 +15,8 @@ import (
 
 // recoverFlags holds the flags of cluster recover.
 type recoverFlags struct {
-	data, into string
-	accepted   bool
+	data, into, nodeID string
+	accepted           bool
 }
 
 const flagAccept = "accept-data-loss"
@@ -49,6 +49,7 @@ Exit codes: 0 recovered. 1 the directory cannot be used, and nothing was changed
 		Args: cobra.NoArgs,
 	}
 	c.Flags().StringVar(&f.into, "into", "", "write the new cluster's data to this empty or new directory instead, or to DIR if --data is DIR/replaced-TIME")
+	c.Flags().StringVar(&f.nodeID, "node-id", "", "name of the node, needed only if the directory has lost its node.json (env SPOOLRAFT_NODE_ID)")
 	c.Flags().BoolVar(&f.accepted, flagAccept, false, "recover, accepting the loss of changes that did not reach this node")
 	return onData(c, func(c *cobra.Command, dir string) error {
 		if f.into == "" && c.Flags().Changed("into") {
@@ -68,11 +69,19 @@ func (f *recoverFlags) run(c *cobra.Command) error {
 		return exit.Failure{Err: err}
 	}
 	defer r.Close()
+	if r.IdentityLost {
+		r.NodeID = cmp.Or(f.nodeID, r.NodeID, nodeOn(f.data).ID)
+	} else if f.nodeID != "" && f.nodeID != r.NodeID {
+		return exit.Usagef("%s is the data directory of node %q, not of %q; nothing was changed", f.data, r.NodeID, f.nodeID)
+	}
 	if _, err := io.WriteString(out, f.account(r)); err != nil {
 		return exit.OutputError(err)
 	}
 	if !f.accepted {
 		return exit.UsageError{Text: "nothing was changed; give --" + flagAccept + " to recover"}
+	}
+	if r.NodeID == "" {
+		return exit.Usagef("nothing was changed; give --node-id to say which of the members this node is")
 	}
 	ctx, stop := exit.UntilSignal(c.Context())
 	defer stop()
@@ -103,8 +112,11 @@ func (f *recoverFlags) account(r *storage.Remains) string {
   log       ends with entry %d of term %d, at %s
   state     %d queues, %d messages
 
-`, f.data, r.NodeID, r.InstanceID, r.ClusterID, strings.Join(r.Members, ", "), r.LastIndex, r.LastTerm,
+`, f.data, cmp.Or(r.NodeID, "unknown"), cmp.Or(r.InstanceID, "unknown"), r.ClusterID, strings.Join(r.Members, ", "), r.LastIndex, r.LastTerm,
 		time.UnixMilli(r.NowMs).UTC().Format(time.RFC3339), r.Queues, r.Messages)
+	if r.IdentityLost {
+		b.WriteString("NOTE: node.json is missing or damaged, so the directory cannot show whether this node was removed, replaced, recovered before or a copy for a drill.\n\n")
+	}
 	if r.Removed {
 		b.WriteString("NOTE: this node was removed from the cluster, which may have continued without it.\n\n")
 	}

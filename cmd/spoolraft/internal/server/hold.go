@@ -86,7 +86,7 @@ type podView struct {
 	unready bool
 	members int  // 0 if unknown
 	mayFail bool // whether any one voter may fail
-	faulty  bool // whether this node has a slow or full disk or a bad link, and the others are a quorum without it
+	faulty  bool // whether this node has a slow, full or damaged disk or a bad link, and the others are a quorum without it
 }
 
 // place records where the pod with the address self stands among the ready pods and all pods.
@@ -153,7 +153,8 @@ func viewOf(url, node string) podView {
 			}
 		case strings.HasPrefix(line, "spoolraft_voters_may_fail "):
 			v.mayFail = !strings.HasSuffix(line, " 0")
-		case line == "spoolraft_disk_full 1", strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
+		case line == "spoolraft_disk_full 1", strings.HasPrefix(line, "spoolraft_file_damaged{"),
+			strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
 			v.faulty = true
 		case strings.HasPrefix(line, `spoolraft_cluster_fault{kind="link_down"`):
 			othersCut = true

@@ -309,6 +309,10 @@ var ServerBugs = []Bug{{
 	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "raft", "requests"},
 	Edits: []Edit{{"cluster/storage/lateflush.go", "errors.Join(f.Sync(), durable.SyncDir(dir))", "func() error { if BUG { return durable.SyncDir(dir) }; return OLD }()"}},
 }, {
+	Name: "page-cache-believed", Breaks: "after a failed fsync, a start reads its log from the page cache",
+	Rules: []string{"fsync", "messages", "keys", "restart", "raft"},
+	Edits: []Edit{{"cluster/storage/storage.go", "s.evictFiles(cfg.OnEvict)", unless}},
+}, {
 	Name: "paused-after-a-transfer-times-out", Breaks: "a leader accepts no more commands after a leadership transfer has timed out",
 	Rules: []string{"service", "health", "progress"},
 	Edits: []Edit{{"cluster/internal/leadership/handover.go", "defer resume()", "defer func() { if !BUG || ctx.Err() != context.DeadlineExceeded { OLD } }()"}},

@@ -37,6 +37,7 @@ type write struct {
 	offset   int64
 	old      []byte
 	messages []string // the workload's names, such as "m12", for the messages whose payloads begin in the written bytes
+	failed   bool     // Its fsync has failed. As on Linux, it stays in the page cache, but no later fsync covers it.
 }
 
 func (d *disk) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -69,7 +70,7 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	if f.disk.process.machine.conditions().noSpace {
 		return 0, syscall.ENOSPC
 	}
-	w := &write{f.name, offset, make([]byte, len(b)), messagesIn(b)}
+	w := &write{file: f.name, offset: offset, old: make([]byte, len(b)), messages: messagesIn(b)}
 	if _, err := f.ReadAt(w.old, offset); err != nil && err != io.EOF {
 		return 0, err
 	}
@@ -84,11 +85,15 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 
 func (f *file) Sync() error {
 	d := f.disk
-	covered := slices.DeleteFunc(d.pageCache(), func(w *write) bool { return w.file != f.name })
+	covered := slices.DeleteFunc(d.pageCache(), func(w *write) bool { return w.file != f.name || w.failed })
 	defer d.occupy()()
 	d.process.emit(eventWrite)
 	if d.process.awaitDisk(); !d.process.alive() {
 		return nil
+	}
+	if err := d.process.machine.conditions().fsyncError; err != nil && len(covered) > 0 {
+		d.fail(covered)
+		return err
 	}
 	d.mu.Lock()
 	d.unsynced = slices.DeleteFunc(d.unsynced, func(w *write) bool { return slices.Contains(covered, w) })
@@ -98,6 +103,27 @@ func (f *file) Sync() error {
 	}
 	d.process.emit(eventFsync)
 	return nil
+}
+
+// fail records that the fsync of some writes has failed.
+func (d *disk) fail(writes []*write) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i, w := range d.unsynced {
+		if slices.Contains(writes, w) {
+			d.unsynced[i] = &write{file: w.file, offset: w.offset, old: w.old, failed: true}
+		}
+	}
+}
+
+// evict drops a file from the page cache, which undoes its failed writes.
+func (d *disk) evict(path string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	isDropped := func(w *write) bool { return w.failed && w.file == filepath.Base(path) }
+	dropped := slices.DeleteFunc(slices.Clone(d.unsynced), func(w *write) bool { return !isDropped(w) })
+	d.unsynced = slices.DeleteFunc(d.unsynced, isDropped)
+	d.process.machine.run.must(undo(filepath.Dir(path), dropped, func() bool { return true }))
 }
 
 // occupy begins an operation that takes virtual time, and returns the function that ends it.
@@ -124,6 +150,11 @@ func (d *disk) awaitIdle() {
 // subset of their sectors.
 func losePower(logDir string, unsynced []*write, d *dice) error {
 	torn := d.oneIn(2)
+	return undo(logDir, unsynced, func() bool { return !torn || d.oneIn(2) })
+}
+
+// undo restores each sector of some writes for which isLost returns true.
+func undo(logDir string, unsynced []*write, isLost func() bool) error {
 	for _, w := range slices.Backward(unsynced) {
 		f, err := os.OpenFile(filepath.Join(logDir, w.file), os.O_WRONLY, 0)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -131,7 +162,7 @@ func losePower(logDir string, unsynced []*write, d *dice) error {
 		}
 		for old, offset := w.old, w.offset; len(old) > 0 && err == nil; {
 			n := min(len(old), sectorBytes-int(offset%sectorBytes))
-			if !torn || d.oneIn(2) {
+			if isLost() {
 				_, err = f.WriteAt(old[:n], offset)
 			}
 			old, offset = old[n:], offset+int64(n)

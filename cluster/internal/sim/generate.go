@@ -53,6 +53,9 @@ func Generate(seed uint64) Schedule {
 	if g.dice = newDice(seed, 5); g.Voters >= 3 && g.oneIn(2) {
 		g.badLink()
 	}
+	if g.dice = newDice(seed, 18); !g.Bolt {
+		g.failedFsync()
+	}
 	g.dice = newDice(seed, 6)
 	if g.Rebuild = g.pick("", byRecovery, byRestore); !damagesPayloads {
 		g.write("check")
@@ -230,6 +233,12 @@ func (g *generator) crashInTransitions() {
 	}
 	g.write("check")
 	g.planned += 8 * time.Second
+}
+
+// failedFsync adds a round in which nodes restart after a failed fsync, write more, and then lose their page cache.
+func (g *generator) failedFsync() {
+	g.write("check; await %s any 2s; fail-fsync %s", g.pick("write", "write", "seal"), g.pick("it", "it", "others", "all"))
+	g.write("wait 1s; heal; wait %v; power all; check", 2*time.Second+g.span(2*time.Second))
 }
 
 // badLink adds a round in which the links of one follower keep failing, sometimes under a new leader.

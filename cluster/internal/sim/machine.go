@@ -56,6 +56,7 @@ type conditions struct {
 	clock        time.Duration // how far the wall clock is ahead
 	noSpace      bool          // Writes to the log fail.
 	looksFull    bool          // The file system reports no free space.
+	fsyncError   error         // Fsyncs of the log fail with this error.
 
 	healed chan struct{} // closed when the faults end, which also ends the delays in progress
 }
@@ -101,7 +102,7 @@ func (m *machine) injectFault(change func(*conditions)) {
 	if c.clock != 0 {
 		m.run.reference.skewed.Store(true)
 	}
-	if c.noSpace || c.fsync > 0 {
+	if c.noSpace || c.fsync > 0 || c.fsyncError != nil {
 		m.diskFailed.Store(true)
 	}
 }
@@ -260,6 +261,7 @@ func (p *process) hooks() *seam.Hooks {
 				return &observedLog{LogStore: l, process: p, writing: newGate()}
 			}
 			t.WrapVotes = func(s raft.StableStore) raft.StableStore { return observedVotes{s, p} }
+			t.OnEvict = p.disk.evict
 			t.ProbeDisk = func(*os.File) error { p.awaitDisk(); return nil }
 		},
 		DiskSpace: p.diskSpace,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster"
@@ -56,6 +57,7 @@ var verbs = map[string]verb{
 	"slow-apply": {"NODES DURATION", condition(func(c *conditions, s Step) { c.apply = s.Duration })},
 	"fill-disk":  {"NODES", condition(func(c *conditions, _ Step) { c.noSpace, c.looksFull = true, true })},
 	"fill-quota": {"NODES", condition(func(c *conditions, _ Step) { c.noSpace = true })},
+	"fail-fsync": {"NODES", fault(failFsync)},
 	"clock":      {"NODES DURATION", fault(skewClock)},
 
 	"step-clocks": {"DURATION", (*run).stepClocks},
@@ -177,6 +179,11 @@ func (r *run) isolate(s Step) {
 			}
 		}
 	}
+}
+
+// failFsync makes fsyncs fail as they do on a broken disk, or on a thin volume whose pool is full.
+func failFsync(m *machine, _ Step) {
+	m.injectFault(func(c *conditions) { c.fsyncError = oneOf(m.run.dice, syscall.EIO, syscall.ENOSPC) })
 }
 
 // delayOutput delays whatever a machine sends.

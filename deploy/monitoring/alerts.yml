@@ -175,6 +175,30 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
 
+      - alert: SpoolraftNodeCannotRestart
+        expr: spoolraft_file_damaged == 1
+        for: 2m # allows for the snapshot that repairs most damage
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} could not restart, because {{ $labels.file }} is missing or damaged"
+          description: "Keep the node running, and take a backup. See docs/operations/damaged-data.md#a-node-could-not-restart."
+
+      - alert: SpoolraftSnapshotsFailing
+        # One snapshot can fail harmlessly, for example during a change of members.
+        expr: increase(spoolraft_snapshot_failures_total[10m]) > 2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to write snapshots"
+          description: "Its Raft log grows meanwhile, and it cannot repair damage. The node's log has the cause."
+
+      - alert: SpoolraftFilesRepaired
+        expr: spoolraft_files_repaired_total > 0 unless spoolraft_files_repaired_total == spoolraft_files_repaired_total offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has repaired missing or damaged files in its data directory"
+          description: "Nothing is lost, and the node's log names the files. Check the disk, and whether another program cleans the directory."
+
       - alert: SpoolraftPayloadsRepaired
         expr: spoolraft_payloads_repaired_total > 0 unless spoolraft_payloads_repaired_total == spoolraft_payloads_repaired_total offset 1h
         labels: {severity: warning}

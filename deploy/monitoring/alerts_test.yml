@@ -268,6 +268,23 @@ tests:
           - {labels: '{alertname="SpoolraftStatesDiffer"}', value: 1}
           - {labels: '{alertname="SpoolraftUnknownOutcomes"}', value: 1}
 
+  - name: a damaged directory on node a, and passing trouble on node b
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_file_damaged{job="spoolraft", instance="a", file="/data/log.db"}', values: 1x5}
+      - {series: 'spoolraft_file_damaged{job="spoolraft", instance="b", file="/data/log.db"}', values: _ _ _ _ 1 1}
+      - {series: 'spoolraft_snapshot_failures_total{job="spoolraft", instance="a"}', values: 0+6x5}
+      - {series: 'spoolraft_snapshot_failures_total{job="spoolraft", instance="b"}', values: 0 0 1x3}
+      - {series: 'spoolraft_files_repaired_total{job="spoolraft", instance="a"}', values: 0 1x4}
+      - {series: 'spoolraft_files_repaired_total{job="spoolraft", instance="b"}', values: 0x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="SpoolraftFilesRepaired", instance="a"}', value: 1}
+          - {labels: '{alertname="SpoolraftNodeCannotRestart", instance="a"}', value: 1}
+          - {labels: '{alertname="SpoolraftSnapshotsFailing", instance="a"}', value: 1}
+
   - name: clocks that were set back
     interval: 15s
     input_series:

@@ -66,6 +66,7 @@ func TestMetricsReference(t *testing.T) {
 	stalled, filled, unlinked := parts.StartCluster(t, 3), parts.StartCluster(t, 1), parts.StartCluster(t, 2)
 	prometheus := startPrometheus(t, testtool.Need(t, testtool.Prometheus), files+"alerts.yml", map[string][]string{"spoolraft": append(parts.URLs(nodes), stalled[0].URL, filled[0].URL, unlinked[1].URL)})
 	advertiseWrongly(t, unlinked, prometheus)
+	damageDirectory(t, unlinked[1:], prometheus)
 	stallFollower(t, stalled, prometheus)
 	fillDiskWithCopies(t, filled, prometheus)
 	c := clientOf(t, nodes...)

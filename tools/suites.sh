@@ -48,6 +48,7 @@ packages_of() {
     cluster/internal/*) owner=parts ;; # They are slow to compile, and the tests of cluster run them together.
     fsm/internal/effort | fsm/internal/planted) owner=model ;;
     jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
+    test/disks) owner=disks ;;
     test/workers) owner=workers ;;
     test/monitoring) owner=alerts ;;
     test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
@@ -104,7 +105,7 @@ simulator) ## The simulator's saved schedules, and a generated one for each size
 harness) ## The fault harness, its short runs on real processes, and the planted bugs that it finds quickly
   packages_of harness | test_packages "$@" ;;
 workers) ## The scenarios that all workers must pass
-  packages_of workers | test_packages "$@" ;;
+  packages_of workers | test_packages ${STOPS:+-stops "$STOPS"} "$@" ;;
 rules) ## The architecture, released names, our assumptions about the Raft library, and the tests' own helpers
   packages_of rules | test_packages "$@" ;;
 manual) ## The manual's links, references, examples and runbooks
@@ -147,6 +148,8 @@ model) ## The state machine's planted bugs, and the bounds on its work
   packages_of model | test_packages "$@" ;;
 scenarios) ## Example applications, proxies and full nodes, under faults
   packages_of scenarios | test_packages "$@" ;;
+disks) ## Failed fsyncs, bad blocks, full volumes and late mounts, on real ext4, XFS and Btrfs
+  packages_of disks | test_packages -parallel 4 "$@" ;;
 browser) ## The console in Chromium
   go_test . -tags browser ./test/console "$@" ;;
 compose) ## The image and the Compose file, through kills, pauses and partitions

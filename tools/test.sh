@@ -13,8 +13,8 @@ cd "$(dirname "$0")/.."
 stages_of() {
   case $1 in
   ci) echo quick prepare race-short processes,python,workers,sqs,connectors,simulator,typescript,browser-short,harness,parts,rules,manual,alerts lint,compose-short ;;
-  all) echo prepare manual,processes,alerts,packages,harness,browser,workers,scenarios,connectors,simulator,model,parts,rules race soak-short \
-    lint,compose,python,clients,deploy,sqs,typescript,compare,docs ;;
+  slow) echo prepare manual,processes,alerts,packages,harness,browser,workers,disks,scenarios,connectors,simulator,model,parts,rules ;;
+  all) echo "$(stages_of slow)" race soak-short lint,compose,python,clients,deploy,sqs,typescript,compare,docs ;;
   nightly) for part in builds simulator planted faults releases operations clients loads soak; do stages_of nightly-$part; done ;;
   nightly-builds) echo vulncheck platforms fuzz ;;
   nightly-simulator) echo reach crashpoints histories ;;

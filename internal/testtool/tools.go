@@ -18,6 +18,9 @@ var (
 	JavaCompiler   = Tool{Name: "javac", Debian: "default-jdk-headless", check: succeeds("-version")}
 	MariaDB        = Tool{Name: "mariadbd", Debian: "mariadb-server-core", elsewhere: []string{"/usr/sbin/mariadbd"}}
 	Maven          = Tool{Name: "mvn", Debian: "maven"}
+	MkfsBtrfs      = Tool{Name: "mkfs.btrfs", Debian: "btrfs-progs", elsewhere: []string{"/sbin/mkfs.btrfs"}}
+	MkfsExt4       = Tool{Name: "mkfs.ext4", Debian: "e2fsprogs", elsewhere: []string{"/sbin/mkfs.ext4"}}
+	MkfsXFS        = Tool{Name: "mkfs.xfs", Debian: "xfsprogs", elsewhere: []string{"/sbin/mkfs.xfs"}}
 	Nginx          = Tool{Name: "nginx", Debian: "nginx", elsewhere: []string{"/usr/sbin/nginx"}}
 	Node           = Tool{Name: "node", Debian: "nodejs"}
 	NPM            = Tool{Name: "npm", Debian: "npm"}
@@ -66,7 +69,7 @@ var (
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
-	HAProxy, MariaDB, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
+	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
 
 // output runs a program and returns its standard output.

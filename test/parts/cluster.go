@@ -65,6 +65,9 @@ func (n *Node) Start(t testing.TB) {
 // Kill kills the process and waits for it to exit.
 func (n *Node) Kill() { n.process.Kill() }
 
+// Running reports whether the most recently started process is yet to exit.
+func (n *Node) Running() bool { return n.process.Running() }
+
 // PID returns the id of the most recently started process.
 func (n *Node) PID() int { return n.process.cmd.Process.Pid }
 

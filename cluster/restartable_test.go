@@ -72,6 +72,7 @@ var harms = map[string]func(path, content string, random *rand.Rand) error{
 	"cut short": func(path, content string, random *rand.Rand) error {
 		return durable.WriteFile(path, []byte(content[:random.IntN(len(content)-1)]))
 	},
+	"replaced by a copy": func(path, content string, _ *rand.Rand) error { return durable.WriteFile(path, []byte(content)) },
 	"flipped": func(path, content string, random *rand.Rand) error {
 		at := random.IntN(len(content))
 		for content[at] == 0 { // Most zeros are unused space.
@@ -105,7 +106,7 @@ func TestANodeRestartsWholeOrHasWarned(t *testing.T) {
 							if err := harm(filepath.Join(dir, file), contents[file], rand.New(rand.NewPCG(seed, uint64(i)))); err != nil {
 								t.Fatal(err)
 							}
-							checkRestart(t, c, file, sent)
+							checkRestart(t, c, file, sent, seed%2 == 0)
 						})
 					}
 				}
@@ -115,20 +116,40 @@ func TestANodeRestartsWholeOrHasWarned(t *testing.T) {
 }
 
 // checkRestart lets a node notice the damage to a file. It must then warn of that file, or restart with all messages.
-func checkRestart(t *testing.T, c *testCluster, file string, sent []string) {
+func checkRestart(t *testing.T, c *testCluster, file string, sent []string, busy bool) {
 	n := c.leader()
 	time.Sleep(40 * time.Second) // This is virtual time, in which the scrubber makes a pass.
 	if o := n.Overview(t.Context()); o.Well == 0 {
 		named := strings.Contains(strings.Join(o.Warnings, " "), filepath.Join(n.cfg.DataDir, file))
-		if irreplaceable := file == storage.BoltFile || file == "."; !irreplaceable || !named || !o.Healthy {
+		if irreplaceable := file == storage.BoltFile || file == "." && n.cfg.LogStore == storage.Bolt; !irreplaceable || !named || !o.Healthy {
 			t.Errorf("the status is %+v", o)
 		}
+		mustHold(t, c, sent)
 		return
 	}
-	mustDo(t, n, keyed("q", "later", "later"))
+	if busy {
+		sent = append(sent, filler.Text(20<<10)) // This fills a segment.
+		mustDo(t, n, keyed("q", "later", sent[len(sent)-1]))
+	}
 	c.stop("a")
 	c.start("a")
-	mustHold(t, c, append(sent, "later"))
+	mustHold(t, c, sent)
+}
+
+func TestTheRepairOfTheLastSegmentSurvivesALostMark(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c, sent := usedNode(t, storage.WAL)
+		dir := c.leader().cfg.DataDir
+		segments, _ := filepath.Glob(filepath.Join(dir, "log", "*.wal"))
+		tail, err := os.OpenFile(segments[len(segments)-1], os.O_WRONLY, 0)
+		if err == nil {
+			_, err = tail.WriteAt([]byte("garbage"), 8)
+		}
+		if err := errors.Join(err, tail.Close(), os.Remove(filepath.Join(dir, storage.MarkFile))); err != nil {
+			t.Fatal(err)
+		}
+		checkRestart(t, c, storage.MarkFile, sent, false)
+	})
 }
 
 // A copy of the directory has the same file names, so each write or deletion by path would change it.
@@ -167,7 +188,8 @@ func TestANodeWritesOnlyToTheDirectoryThatItLocked(t *testing.T) {
 
 func TestDataWithoutAnIdentityIsRecoveredOrReset(t *testing.T) {
 	t.Parallel()
-	for name, harm := range harms {
+	for _, name := range []string{"deleted", "cut short", "flipped"} {
+		harm := harms[name]
 		runVirtual(t, name, func(t *testing.T) {
 			c, sent := usedNode(t, storage.WAL)
 			dir := c.leader().cfg.DataDir

@@ -19,10 +19,6 @@ import (
 // open opens the node's ports. It then starts Raft if the data directory belongs to a cluster. Otherwise
 // it starts the joiner, which bootstraps a cluster or joins one. With restored data, the joiner decides when Raft starts.
 func (n *Node) open() error {
-	if err := n.store.CheckPlace(); err != nil { // This proves that the node's parts have all pinned the locked directory.
-		n.discovery = nil
-		return err
-	}
 	ln, err := n.cfg.Network.Listen(n.cfg.PeerListen)
 	if err != nil {
 		n.discovery = nil // Discovery was not started, so the shutdown must not close it.

@@ -32,8 +32,8 @@ type nowhere struct{}
 func (nowhere) ReadAt([]byte, int64) (int, error) { return 0, ErrBadCopy }
 func (nowhere) String() string                    { return "a snapshot that left it out" }
 
-// ErrBadCopy is the cause of an [UnreadError] if the stored bytes are wrong or missing. Any
-// other cause is an I/O error, which says nothing about the bytes and may be temporary. A
+// ErrBadCopy is the cause of an [UnreadError] if the stored bytes are wrong, missing or in an unreadable
+// block. Any other cause says nothing about the bytes and may be temporary. A
 // [Place] returns ErrBadCopy for bytes that it does not have.
 var ErrBadCopy = errors.New("it is damaged or missing")
 

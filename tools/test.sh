@@ -33,6 +33,7 @@ requested=${1:-help} stages=
 case $requested in
 help)
   tools/suites.sh help
+  echo "make test-slow runs these suites of make test-all: $(stages_of slow | tr , ' ')"
   echo "The parts of make nightly:"
   exec awk -F '\\) echo | ;;' 'sub(/^  nightly-/, "") { printf "  make test-nightly-%-11s %s\n", $1, $2 }' tools/test.sh
   ;;

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -52,8 +53,8 @@ func renewBolt(path string, check func(bucket, key, value []byte) error) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
-// rewriteBolt replaces the open database *db and its file with new ones, which fill writes.
-func rewriteBolt[DB io.Closer](home pinned.Dir, path string, db *DB, open func(path string) (DB, error), fill func(DB) error) error {
+// rewriteBolt replaces the open database *db and its file with new ones, which fill writes. It describes the new file in *opened.
+func rewriteBolt[DB io.Closer](home pinned.Dir, path string, db *DB, opened *fs.FileInfo, open func(path string) (DB, error), fill func(DB) error) error {
 	dir, tmp := filepath.Dir(path), path+".tmp"
 	if err := restoreDir(home, dir); err != nil {
 		return err
@@ -65,14 +66,15 @@ func rewriteBolt[DB io.Closer](home pinned.Dir, path string, db *DB, open func(p
 	if err != nil {
 		return err
 	}
-	if err = cmp.Or(fill(fresh), home.Check()); err == nil {
+	info, err := os.Stat(tmp)
+	if err = cmp.Or(err, fill(fresh), home.Check()); err == nil {
 		err = os.Rename(tmp, path)
 	}
 	if err != nil {
 		return errors.Join(err, fresh.Close())
 	}
 	old := *db
-	*db = fresh
+	*db, *opened = fresh, info
 	return errors.Join(durable.SyncDir(dir), old.Close())
 }
 

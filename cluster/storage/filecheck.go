@@ -29,6 +29,7 @@ func (s *Directory) neededFiles() []neededFile {
 		{filepath.Join(s.dir, lockFile), s.checkLock, s.lockAgain},
 		{filepath.Join(s.dir, IdentityFile), s.checkIdentity, s.rewriteIdentity},
 		{s.votes.path, s.votes.check, s.votes.rewrite},
+		{filepath.Join(s.dir, MarkFile), s.Log.mark.check, s.Log.mark.rewrite},
 	}
 	if wal := s.Log.wal; wal != nil {
 		return append(files, neededFile{wal.list.path, wal.list.check, wal.list.rewrite})
@@ -40,11 +41,11 @@ func (s *Directory) neededFiles() []neededFile {
 // again if necessary. Of the snapshot and the log, it checks only that their files exist. The node must stop after an error,
 // because the directory is no longer its own.
 func (s *Directory) CheckFiles(applied uint64) error {
-	s.checking.Lock()
-	defer s.checking.Unlock()
 	if err := s.CheckPlace(); err != nil {
 		return err
 	}
+	s.checking.Lock()
+	defer s.checking.Unlock()
 	for _, f := range s.neededFiles() {
 		if err := s.maintain(f); err != nil {
 			return err
@@ -119,17 +120,17 @@ func (s *Directory) Repairs() int64 {
 func (s *Directory) SaveIdentity(id *Identity) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	err := id.saveIn(s.home)
+	err := id.Save(s.dir)
 	if err == nil {
 		s.saved = id
 	}
 	return err
 }
 
-func (s *Directory) rewriteIdentity(home pinned.Dir) error {
+func (s *Directory) rewriteIdentity(pinned.Dir) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	return s.saved.saveIn(home)
+	return s.saved.Save(s.dir)
 }
 
 func (s *Directory) checkIdentity() error {
@@ -146,6 +147,15 @@ func (s *Directory) checkIdentity() error {
 		return errOutdated
 	}
 	return nil
+}
+
+// checkOpenFile returns an error unless a file still has its name.
+func checkOpenFile(f *os.File) error {
+	opened, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return checkSameFile(f.Name(), opened)
 }
 
 // checkSameFile returns an error unless path still leads to a file that was opened.

@@ -185,14 +185,14 @@ const startsKept = 32
 // start records a start of the node. The start number always increases. When possible, the number is the
 // current time in milliseconds, so that it also increases after the directory was restored from an older
 // copy.
-func (i *Identity) start(home pinned.Dir, now time.Time) error {
+func (i *Identity) start(dir string, now time.Time) error {
 	before := i.Starts
 	if len(before) == 0 && i.Started > 0 { // The first release stored only the latest start (Started), and no list of starts.
 		before = []int64{i.Started}
 	}
 	i.Started = max(i.Started+1, now.UnixMilli())
 	i.Starts = append(slices.Clone(before[max(0, len(before)+1-startsKept):]), i.Started)
-	err := i.saveIn(home)
+	err := i.Save(dir)
 	if err != nil {
 		i.Starts = before // Peers must not learn of a start that was not saved.
 	}
@@ -212,10 +212,6 @@ func MadeLenient(dir string) bool {
 
 // LoadIdentity reads the identity of dir, or creates one if the directory is empty.
 func LoadIdentity(dir, nodeID string) (*Identity, error) {
-	return loadIdentity(pinned.At(dir), dir, nodeID)
-}
-
-func loadIdentity(home pinned.Dir, dir, nodeID string) (*Identity, error) {
 	id, err := readIdentity(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -228,14 +224,14 @@ func loadIdentity(home pinned.Dir, dir, nodeID string) (*Identity, error) {
 			return nil, err
 		}
 		id := &Identity{Format: FirstFormat, NodeID: nodeID, InstanceID: member.NewInstance(), Strict: true}
-		return id, id.saveIn(home)
+		return id, id.Save(dir)
 	case err != nil:
 		return nil, err
 	case id.Swapping:
 		return nil, fmt.Errorf("%s: %w", dir, ErrUnfinished)
 	case id.NodeID == "", id.wasReset() && id.Started == 0: // After a reset, the node may take any name.
 		id.NodeID, id.InstanceID = nodeID, member.NewInstance()
-		return id, errors.Join(checkNothingRestoredNearby(dir, nodeID), id.saveIn(home))
+		return id, errors.Join(checkNothingRestoredNearby(dir, nodeID), id.Save(dir))
 	case id.NodeID != nodeID:
 		return nil, fmt.Errorf("%s is the data directory of node %q, not of %q: use that node ID or another directory", dir, id.NodeID, nodeID)
 	case !id.Bootstrapped:
@@ -271,14 +267,12 @@ func readIdentity(dir string) (*Identity, error) {
 }
 
 // Save writes the identity atomically, so that a crash leaves either the old or the new one.
-func (i *Identity) Save(dir string) error { return i.saveIn(pinned.At(dir)) }
-
-func (i *Identity) saveIn(home pinned.Dir) error {
+func (i *Identity) Save(dir string) error {
 	data, err := i.encode()
 	if err != nil {
 		return err
 	}
-	return home.WriteFile(IdentityFile, data)
+	return pinned.At(dir).WriteFile(IdentityFile, data)
 }
 
 func (i *Identity) encode() ([]byte, error) {

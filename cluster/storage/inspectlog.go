@@ -168,7 +168,7 @@ func checkMark(path string, last uint64, damaged func(string, error) Damage) {
 		return // The mark file may not exist yet.
 	}
 	defer f.Close()
-	m := logMark{mark{f}}
+	m := logMark{mark: mark{f}}
 	if marked, ok := m.Get(); ok && marked > last {
 		damaged(path, fmt.Errorf("it ends with entry %d, but entry %d was stored", last, marked))
 	}

@@ -46,7 +46,8 @@ func (s *checkedLog) Abandoned() uint64 { return s.abandoned.Load() }
 
 // abandonedEnd is like [checkedLog.Abandoned], but includes a write that was under way when the files were abandoned.
 func (s *checkedLog) abandonedEnd() uint64 {
-	if last, err := s.LastIndex(); err == nil && s.mustSeal.Load() {
+	if s.mustSeal.Load() {
+		last, _ := s.LastIndex() // It fails only if the log is closed.
 		return last
 	}
 	return s.abandoned.Load()

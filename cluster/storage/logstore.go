@@ -191,7 +191,7 @@ func (s *checkedLog) stored(last uint64) {
 	if err := s.mark.set(last); err != nil {
 		// Stop the node instead of returning the error. The entries are stored, but an error would make Raft
 		// conclude that they were rejected.
-		s.fault.hold(DiskError{s.mark.f.Name(), true, err})
+		s.fault.hold(DiskError{filepath.Join(filepath.Dir(s.Path), MarkFile), true, err})
 	}
 }
 

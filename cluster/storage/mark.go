@@ -2,9 +2,12 @@ package storage
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"os"
+	"sync"
 
+	"github.com/spoolraft/spoolraft/internal/pinned"
 	"github.com/spoolraft/spoolraft/internal/rawdisk"
 )
 
@@ -45,22 +48,67 @@ func (m mark) Close() error { return m.f.Close() }
 
 // logMark is a small file that records the index of the last entry stored in the Raft log. A log that ends
 // before that index has lost data.
-type logMark struct{ mark }
+type logMark struct {
+	mu sync.Mutex // keeps [logMark.rewrite] from replacing the file during a write
+	mark
+	index uint64 // the last value that was read or written
+}
 
-func OpenLogMark(path string) (*logMark, error) {
-	m, err := OpenMark(path)
-	return &logMark{m}, err
+func OpenLogMark(path string) (m *logMark, err error) {
+	m = new(logMark)
+	m.mark, err = OpenMark(path)
+	m.index, _ = m.Get()
+	return m, err
 }
 
 func (m *logMark) set(index uint64) error {
-	return m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.put(index)
+}
+
+func (m *logMark) put(index uint64) error {
+	err := m.write(binary.BigEndian.AppendUint64(make([]byte, 0, 12), index))
+	if err == nil {
+		m.index = index
+	}
+	return err
+}
+
+// check returns an error if the file is missing or damaged. A start needs it to do without a damaged last segment.
+func (m *logMark) check() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if stored, _ := m.Get(); stored != m.index {
+		return errOutdated
+	}
+	return checkOpenFile(m.f)
+}
+
+// rewrite writes the mark to whichever file now has its name.
+func (m *logMark) rewrite(home pinned.Dir) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := home.Check(); err != nil {
+		return err
+	}
+	fresh, err := OpenLogMark(m.f.Name())
+	if err != nil {
+		return err
+	}
+	if err = fresh.lower(m.index); err == nil {
+		m.mark, fresh.mark = fresh.mark, m.mark
+	}
+	return errors.Join(err, fresh.Close())
 }
 
 // lower reduces the index that the mark file records as the end of the Raft log, and fsyncs the file.
 // Without the fsync, a power failure could leave a recorded index beyond the end of the log, and the log
 // would seem to have lost entries.
 func (m *logMark) lower(index uint64) error {
-	if err := m.set(index); err != nil {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.put(index); err != nil {
 		return err
 	}
 	return ofFsync(m.f.Sync())

@@ -23,7 +23,9 @@ func (s *Directory) occupy() error {
 		return err
 	}
 	s.lock.Store(lock)
-	s.home = pinned.At(s.dir)
+	if s.home, err = pinned.Hold(s.dir); err != nil {
+		return err
+	}
 	if err := s.checkLock(); err != nil {
 		return fmt.Errorf("%s has changed during the start (%w): start the node again", lock.Name(), err)
 	}
@@ -31,30 +33,34 @@ func (s *Directory) occupy() error {
 }
 
 // CheckPlace returns an error if the node must stop, because its path no longer leads to the directory that it has
-// locked. A node whose directory is simply deleted may continue, because its memory may hold the last copy of the data.
+// locked. If that directory was deleted, the node's memory may hold the last copy of the data. It then continues in a new
+// one, unless the path leads to other files.
 func (s *Directory) CheckPlace() error {
-	if err := s.home.Check(); errors.Is(err, pinned.ErrMoved) && !s.isDeleted() {
-		return err
+	s.checking.Lock()
+	defer s.checking.Unlock()
+	moved := s.home.Check()
+	switch {
+	case !errors.Is(moved, pinned.ErrMoved):
+	case !s.isDeleted():
+		return moved
+	case durable.MakeDir(s.dir) == nil:
+		_ = s.home.Renew() // Until this works, all files count as damaged.
 	}
 	return nil
 }
 
 func (s *Directory) isDeleted() bool {
 	lock, err := s.lock.Load().Stat()
-	if err != nil || Exists(s.dir) {
+	if err != nil {
 		return false
 	}
 	_, links := linksOf(lock)
-	return links == 0
+	others, err := os.ReadDir(s.dir)
+	isVacant := errors.Is(err, os.ErrNotExist) || err == nil && len(others) == 0
+	return links == 0 && isVacant
 }
 
-func (s *Directory) checkLock() error {
-	held, err := s.lock.Load().Stat()
-	if err != nil {
-		return err
-	}
-	return checkSameFile(filepath.Join(s.dir, lockFile), held)
-}
+func (s *Directory) checkLock() error { return checkOpenFile(s.lock.Load()) }
 
 // lockAgain replaces a lock whose file was deleted, and which therefore keeps no process out.
 func (s *Directory) lockAgain(home pinned.Dir) error {

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/pinned"
 )
 
 func restoreInto(t *testing.T, dir string, replace bool) {
@@ -46,7 +45,7 @@ func TestANodeWithoutDataDoesNotStartBesideRestoredData(t *testing.T) {
 			t.Fatal(err)
 		}
 		id.Unstarted = false
-		if err := id.start(pinned.At(inside), time.Now()); err != nil {
+		if err := id.start(inside, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := LoadIdentity(dir, "a"); err != nil {

@@ -99,7 +99,7 @@ func (s *Directory) checkSegments(applied uint64, check func(path string, entrie
 		path := filepath.Join(s.Log.Path, segment.FileName(info))
 		stillNeeded := func(now types.SegmentInfo) bool { return now.ID == info.ID && needed(now) }
 		switch err := check(path, last-info.BaseIndex+1); {
-		case err == fs.SkipAll:
+		case err == fs.SkipAll, err != nil && s.home.Check() != nil: // Without its directory, the log could not begin a new file.
 			return
 		case err != nil && !inconclusive(err) && slices.ContainsFunc(list.segments(), stillNeeded):
 			s.Log.abandon(path, err)
@@ -110,6 +110,7 @@ func (s *Directory) checkSegments(applied uint64, check func(path string, entrie
 
 // checkFiles requests a new snapshot if the stored one lacks a file, or its metadata is damaged.
 func (s *snapshotStore) checkFiles(stored *raft.SnapshotMeta) {
+	_, _ = s.List() // This reports any other snapshot that a start would reject.
 	if stored.Index == 0 {
 		return
 	}

@@ -1,9 +1,12 @@
 package storage
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"sync"
 
@@ -23,9 +26,10 @@ type segmentList struct {
 	tail  tailKeeper
 	late  *lateFlush
 
-	mu    sync.Mutex // guards the file and the fields below
-	db    *bbolt.DB
-	state types.PersistentState // the list that the WAL is using
+	mu     sync.Mutex // guards the file and the fields below
+	db     *bbolt.DB
+	opened fs.FileInfo
+	state  types.PersistentState // the list that the WAL is using
 }
 
 // Load implements types.MetaStore. The WAL opens the segments that Load returns.
@@ -34,6 +38,9 @@ func (l *segmentList) Load(string) (state types.PersistentState, err error) {
 		return state, err
 	}
 	if err := l.isLatest(state); err != nil {
+		return state, err
+	}
+	if l.opened, err = os.Stat(l.path); err != nil {
 		return state, err
 	}
 	if l.db, err = openSegmentList(l.path); err != nil {
@@ -116,14 +123,14 @@ func (l *segmentList) check() error {
 	if err == nil && stored.NextSegmentID < l.state.NextSegmentID {
 		return errOutdated
 	}
-	return err
+	return cmp.Or(err, checkSameFile(l.path, l.opened))
 }
 
 // rewrite replaces the file with the list that is in memory.
 func (l *segmentList) rewrite(home pinned.Dir) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return rewriteBolt(home, l.path, &l.db, openSegmentList, func(db *bbolt.DB) error { return putSegments(db, l.state) })
+	return rewriteBolt(home, l.path, &l.db, &l.opened, openSegmentList, func(db *bbolt.DB) error { return putSegments(db, l.state) })
 }
 
 var errNoVotesHere = errors.New("this store does not hold votes")

@@ -165,7 +165,7 @@ func Open(cfg *Config, hooks Hooks, hlog hclog.Logger) (s *Directory, err error)
 	}
 	s.ID.Private = cfg.Private && (s.ID.Private || s.ID.Started == 0)
 	s.saved = s.ID
-	if err := s.ID.start(s.home, time.Now()); errors.Is(err, pinned.ErrMoved) {
+	if err := s.ID.start(s.dir, time.Now()); errors.Is(err, pinned.ErrMoved) {
 		return s, err
 	} else if err != nil {
 		cfg.Logger.Warn("cannot record this start in the data directory; if the address has changed, peers may take longer to find the node", "error", err)
@@ -211,7 +211,7 @@ func (s *Directory) openIdentity(cfg *Config) (err error) {
 	if err := finishSwap(s.dir); err != nil {
 		return err
 	}
-	if s.ID, err = loadIdentity(s.home, s.dir, cfg.NodeID); err != nil {
+	if s.ID, err = LoadIdentity(s.dir, cfg.NodeID); err != nil {
 		return err
 	}
 	if err := (&site{building: filepath.Join(s.dir, buildingDir)}).clear(); err != nil {
@@ -500,6 +500,7 @@ func (s *Directory) Close() {
 		s.Stable.mark.Close()
 	}
 	if lock := s.lock.Load(); lock != nil {
+		s.home.Release()
 		lock.Close()
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/spoolraft/spoolraft/internal/pinned"
 	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
@@ -274,7 +273,7 @@ func TestOnlyTheLatestOfNestedDirectoriesServes(t *testing.T) {
 		id, err := readIdentity(dir)
 		noError(t, err)
 		id.Unstarted = false
-		noError(t, id.start(pinned.At(dir), time.Now().Add(time.Duration(i)*time.Minute)))
+		noError(t, id.start(dir, time.Now().Add(time.Duration(i)*time.Minute)))
 	}
 	refused(second)
 	if _, err := startOn(t, third); err != nil || !releasesRefuse(top) {

@@ -1,7 +1,10 @@
 package storage
 
 import (
+	"cmp"
+	"io/fs"
 	"maps"
+	"os"
 	"sync"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
@@ -18,12 +21,16 @@ type voteFile struct {
 
 	mu sync.Mutex
 	*raftboltdb.BoltStore
+	opened fs.FileInfo
 	values map[string]string
 }
 
 func openVoteFile(path string) (*voteFile, error) {
 	v := &voteFile{path: path, values: make(map[string]string)}
 	err := walkBolt(path, v.collectInto(v.values))
+	if err == nil {
+		v.opened, err = os.Stat(path)
+	}
 	if err == nil {
 		v.BoltStore, err = openBolt(path)
 	}
@@ -73,14 +80,14 @@ func (v *voteFile) check() error {
 	if err == nil && !maps.Equal(stored, v.values) {
 		return errOutdated
 	}
-	return err
+	return cmp.Or(err, checkSameFile(v.path, v.opened))
 }
 
 // rewrite replaces the file with the values that are in memory.
 func (v *voteFile) rewrite(home pinned.Dir) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return rewriteBolt(home, v.path, &v.BoltStore, openBolt, func(store *raftboltdb.BoltStore) error {
+	return rewriteBolt(home, v.path, &v.BoltStore, &v.opened, openBolt, func(store *raftboltdb.BoltStore) error {
 		for key, value := range v.values {
 			if err := store.Set([]byte(key), []byte(value)); err != nil {
 				return err

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
 
 	"github.com/spoolraft/spoolraft/durable"
 )
@@ -15,16 +18,42 @@ import (
 // ErrMoved says that a path no longer leads to its directory.
 var ErrMoved = errors.New("is no longer the directory on which this node started")
 
-// Dir is a path, and the directory to which it once led. The zero value passes every check.
+// Dir is a path, and the directory to which it must lead. The zero value passes every check.
 type Dir struct {
 	path string
-	info fs.FileInfo
+	pin  *atomic.Pointer[fs.FileInfo]
 }
 
-// At pins the directory that is now at path. If there is none, the result passes every check.
+// pins has the pin of each held path. Like a file lock, a pin concerns the whole process, whose packages get only the path.
+var pins sync.Map
+
+// Hold pins the directory that is now at path.
+func Hold(path string) (Dir, error) {
+	d := Dir{path, new(atomic.Pointer[fs.FileInfo])}
+	if err := d.Renew(); err != nil {
+		return Dir{}, err
+	}
+	pins.Store(filepath.Clean(path), d.pin)
+	return d, nil
+}
+
+// Renew accepts the directory that is now at a held path.
+func (d Dir) Renew() error {
+	info, err := os.Stat(d.path)
+	if err == nil {
+		d.pin.Store(&info)
+	}
+	return err
+}
+
+// Release undoes [Hold] for later calls of [At].
+func (d Dir) Release() { pins.CompareAndDelete(filepath.Clean(d.path), d.pin) }
+
+// At returns the directory that is held at path. If none is, the result passes every check.
 func At(path string) Dir {
-	info, _ := os.Stat(path)
-	return Dir{path, info}
+	held, _ := pins.Load(filepath.Clean(path))
+	pin, _ := held.(*atomic.Pointer[fs.FileInfo])
+	return Dir{path, pin}
 }
 
 // Check returns an error unless the path still leads to the directory. Call it before each change that uses the path.
@@ -32,11 +61,11 @@ func (d Dir) Check() error { return d.compare(os.Stat(d.path)) }
 
 func (d Dir) compare(now fs.FileInfo, err error) error {
 	switch {
-	case d.info == nil, os.SameFile(d.info, now):
+	case d.pin == nil, os.SameFile(*d.pin.Load(), now):
 		return nil
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%s %w: a volume was mounted or unmounted, or the directory was moved or replaced. "+
-			"What the node has stored so far is in the earlier directory. Put the right one in place, then start the node again. "+
+			"What the node has stored so far is in the earlier directory, if that still exists. Put the right one in place, then start the node again. "+
 			"See docs/operations/deployment.md#wait-for-the-mount", d.path, ErrMoved)
 	}
 	return err

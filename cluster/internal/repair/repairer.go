@@ -233,7 +233,7 @@ func (r *Repairer) fetchNow(ctx context.Context, want []fsm.Stored) (copies map[
 			copies[id] = c.Bytes
 			continue
 		}
-		// No peer supplied the payload, so read this node's own copy again. An I/O error leaves the outcome
+		// No peer supplied the payload, so read this node's own copy again. An error other than damage leaves the outcome
 		// pending, because such an error may be temporary and does not prove that the copy is bad.
 		if b, err := own.Check(&want[i].Placed); err == nil {
 			copies[id] = slices.Clone(b)

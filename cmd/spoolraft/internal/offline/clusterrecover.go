@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,10 +70,8 @@ func (f *recoverFlags) run(c *cobra.Command) error {
 		return exit.Failure{Err: err}
 	}
 	defer r.Close()
-	if r.IdentityLost {
-		r.NodeID = cmp.Or(f.nodeID, r.NodeID, nodeOn(f.data).ID)
-	} else if f.nodeID != "" && f.nodeID != r.NodeID {
-		return exit.Usagef("%s is the data directory of node %q, not of %q; nothing was changed", f.data, r.NodeID, f.nodeID)
+	if err := f.nameNode(r); err != nil {
+		return err
 	}
 	if _, err := io.WriteString(out, f.account(r)); err != nil {
 		return exit.OutputError(err)
@@ -99,6 +98,20 @@ Before you start any other node, run spoolraft cluster reset on its data directo
 Keep the old data until you are sure that you need nothing from it.
 `, noteOnAside(f.into, r.Aside), made, f.into, r.NodeID, f.into)
 	return exit.OutputError(err)
+}
+
+// nameNode checks --node-id, and names the node if its directory no longer does.
+func (f *recoverFlags) nameNode(r *storage.Remains) error {
+	isMember := slices.ContainsFunc(r.Members, func(m string) bool { return strings.HasPrefix(m, f.nodeID+"/") })
+	switch {
+	case f.nodeID == "", f.nodeID == r.NodeID:
+	case r.NodeID != "":
+		return exit.Usagef("%s is the data directory of node %q, not of %q; nothing was changed", f.data, r.NodeID, f.nodeID)
+	case !isMember:
+		return exit.Usagef("--node-id %q is none of the members %s; nothing was changed", f.nodeID, r.Lost())
+	}
+	r.NodeID = cmp.Or(r.NodeID, f.nodeID, nodeOn(f.data).ID)
+	return nil
 }
 
 // account describes what the directory holds and what a recovery would lose.

@@ -152,6 +152,22 @@ func TestTheRepairOfTheLastSegmentSurvivesALostMark(t *testing.T) {
 	})
 }
 
+func TestABusyNodeOutlivesItsDirectory(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c, sent := usedNode(t, storage.WAL)
+		n := c.leader()
+		synctest.Wait()
+		if err := errors.Join(os.RemoveAll(n.cfg.DataDir), os.MkdirAll(filepath.Join(n.cfg.DataDir, "placeholder"), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 { // Each fills a segment before the node's next check.
+			sent = append(sent, filler.Pad(key(i), 20<<10))
+			mustDo(t, n, keyed("q", key(100+i), sent[len(sent)-1]))
+		}
+		checkRestart(t, c, ".", sent, false)
+	})
+}
+
 // A copy of the directory has the same file names, so each write or deletion by path would change it.
 func TestANodeWritesOnlyToTheDirectoryThatItLocked(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -34,16 +35,17 @@ func (s *Directory) occupy() error {
 
 // CheckPlace returns an error if the node must stop, because its path no longer leads to the directory that it has
 // locked. If that directory was deleted, the node's memory may hold the last copy of the data. It then continues in a new
-// one, unless the path leads to other files.
+// one, unless the path leads to a node's files.
 func (s *Directory) CheckPlace() error {
-	s.checking.Lock()
-	defer s.checking.Unlock()
+	s.placing.Lock()
+	defer s.placing.Unlock()
 	moved := s.home.Check()
 	switch {
 	case !errors.Is(moved, pinned.ErrMoved):
 	case !s.isDeleted():
 		return moved
 	case durable.MakeDir(s.dir) == nil:
+		s.Log.log.Error("the data directory was deleted; the node writes its data there again. Stop a node before you move or delete its directory", "dir", s.dir)
 		_ = s.home.Renew() // Until this works, all files count as damaged.
 	}
 	return nil
@@ -55,8 +57,8 @@ func (s *Directory) isDeleted() bool {
 		return false
 	}
 	_, links := linksOf(lock)
-	others, err := os.ReadDir(s.dir)
-	isVacant := errors.Is(err, os.ErrNotExist) || err == nil && len(others) == 0
+	_, err = os.ReadDir(s.dir)
+	isVacant := errors.Is(err, os.ErrNotExist) || err == nil && !holdsNodeFiles(s.dir) && !Exists(filepath.Join(s.dir, lockFile))
 	return links == 0 && isVacant
 }
 
@@ -83,8 +85,9 @@ func (s *Directory) lockAgain(home pinned.Dir) error {
 // pinnedFS keeps the WAL from the files of another directory, which may have the same names as its own.
 type pinnedFS struct {
 	types.VFS
-	home pinned.Dir
-	tail atomic.Pointer[fs.FileInfo] // the file that was last opened for writing
+	home       pinned.Dir
+	checkPlace func() error
+	tail       atomic.Pointer[fs.FileInfo] // the file that was last opened for writing
 }
 
 func (p *pinnedFS) noteTail(dir, name string) {
@@ -103,7 +106,8 @@ func (p *pinnedFS) check(path string) error {
 
 // Create implements types.VFS.
 func (p *pinnedFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if err := p.home.Check(); err != nil {
+	// The WAL cannot wait for the periodic check to bring back a deleted directory.
+	if err := cmp.Or(p.checkPlace(), restoreDir(p.home, dir)); err != nil {
 		return nil, err
 	}
 	defer p.noteTail(dir, name)

@@ -73,6 +73,7 @@ type Directory struct {
 	saving sync.Mutex
 	saved  *Identity // what the identity file should hold
 
+	placing    sync.Mutex // held by [Directory.CheckPlace]
 	checking   sync.Mutex // held by [Directory.CheckFiles]
 	unrepaired *sync.Map  // has the path of each [neededFile] that is damaged; a pointer keeps Directory comparable
 	repairs    atomic.Int64
@@ -283,7 +284,7 @@ func (s *Directory) openLog(cfg *Config, hooks Hooks, hlog hclog.Logger) error {
 			s.Log.LogStore = s.Log.bolt
 		} else {
 			tuning := cfg.Tuning
-			s.segments = &pinnedFS{VFS: tuning.Files, home: s.home}
+			s.segments = &pinnedFS{VFS: tuning.Files, home: s.home, checkPlace: s.CheckPlace}
 			tuning.Files = s.segments
 			s.Log.wal, err = openWAL(path, tuning, s.Log.Late, mark, s.snapshotIndex(), hlog)
 			s.Log.LogStore = s.Log.wal

@@ -140,7 +140,7 @@ func TestAPowerLossDropsOrTearsOnlyUnsyncedWrites(t *testing.T) {
 		if err := os.WriteFile(path, []byte(synced+written), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := losePower(dir, []*write{{"segment", int64(len(synced)), []byte(old), nil}, {"removed", 0, []byte(old), nil}}, newDice(seed, 0)); err != nil {
+		if err := losePower(dir, []*write{{"segment", int64(len(synced)), []byte(old), nil, false}, {"removed", 0, []byte(old), nil, false}}, newDice(seed, 0)); err != nil {
 			t.Fatal(err)
 		}
 		data, err := os.ReadFile(path)

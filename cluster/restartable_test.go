@@ -92,6 +92,9 @@ func TestANodeRestartsWholeOrHasWarned(t *testing.T) {
 	for _, store := range []string{storage.WAL, storage.Bolt} {
 		for name, harm := range harms {
 			t.Run(store+"/"+name, func(t *testing.T) {
+				if name != "deleted" || store != storage.WAL {
+					testtier.Need(t, testtier.All, "starts a node for each file")
+				}
 				t.Parallel()
 				for seed := range uint64(testtier.Cases(1, 4)) {
 					for i, files := 0, 1; i < files; i++ {

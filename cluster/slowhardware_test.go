@@ -19,6 +19,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -90,6 +91,7 @@ var leaderLosses = map[string]func(c *testCluster, leader string){
 }
 
 func TestSlowHardwareNeedsOneElection(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs a cluster for each kind of hardware")
 	t.Parallel()
 	for _, x := range []struct{ fsync, roundTrip time.Duration }{{time.Second, 0}, {0, 300 * time.Millisecond}, {time.Second, 300 * time.Millisecond}} {
 		for how, lose := range leaderLosses {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -93,6 +94,7 @@ func TestEachUpgradeIsHeldUntilItIsFinished(t *testing.T) {
 }
 
 func TestFinishingSurvivesTheLeadersDeath(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs many clusters")
 	for step := range 5 {
 		for _, atLeader := range []bool{true, false} {
 			t.Run(fmt.Sprint(step, " ", atLeader), func(t *testing.T) {

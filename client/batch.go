@@ -79,7 +79,10 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 // The first result has one error per operation, in order, which is nil if that operation succeeded. The
 // second result is nil if all operations succeeded. Otherwise it wraps the first of their errors.
 func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, error) {
-	defer beginSettlement(ctx)()
+	ends := make([]func(settled bool), len(settles))
+	for i, s := range settles {
+		ends[i] = c.beginSettlement(ctx, s.Lease, s.Op)
+	}
 	errs := make([]error, len(settles))
 	outcomes, err := c.runBatch(ctx, len(settles), c.settleBatch(settles))
 	for i, o := range outcomes {
@@ -87,6 +90,7 @@ func (c *Client) SettleBatch(ctx context.Context, settles []Settle) ([]error, er
 			errs[i] = o.err
 			noteLeaseError(ctx, settles[i].Lease, o.err)
 		}
+		ends[i](o.err == nil)
 	}
 	return errs, err
 }
@@ -157,7 +161,7 @@ func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, e
 		left = append(left, i)
 	}
 	for len(left) > 0 {
-		part, _ := b.part(left, c.batchBytes.get())
+		part, _ := b.part(left, c.batchBytes.get(), &c.proxyLimit)
 		left = left[len(part):]
 		if e := c.runPart(ctx, b, part, outcomes); e != nil {
 			for _, i := range left {
@@ -170,24 +174,32 @@ func (c *Client) runBatch(ctx context.Context, n int, b batch) ([]itemOutcome, e
 	return outcomes, finish(outcomes)
 }
 
+// These are the errors of items that no node has seen. Callers get copies.
+var (
+	errNotSent     = &Error{Outcome: Failed, Message: "Not sent, because an earlier request of the batch failed."}
+	errPredecessor = &Error{Outcome: Refused, Status: http.StatusConflict, Kind: PredecessorFailed,
+		Message: "Not sent, because an earlier message of its group failed. Send that message first."}
+)
+
 // runPart sends the items of one request, and retries those that fail temporarily. It returns
 // an error if it gave up because the request kept failing as a whole.
 func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []itemOutcome) *Error {
-	items = slices.DeleteFunc(items, func(i int) bool {
-		if b.failedGroups[b.group(i)] {
-			outcomes[i].err = &Error{Outcome: Refused, Status: http.StatusConflict, Kind: PredecessorFailed,
-				Message: "Not sent, because an earlier message of its group failed. Send that message first."}
-		}
-		return outcomes[i].err != nil
-	})
+	for _, i := range items {
+		outcomes[i].err = errNotSent
+	}
+	items = b.withoutFailedGroups(items, outcomes)
 	for p := c.newPace(); len(items) > 0; {
 		limit := maxBatchBytes
 		if p.attempts > 1 { // The request may have been too large for the link.
 			limit = c.batchBytes.get()
 		}
-		part, bytes := b.part(items, limit)
+		part, bytes := b.part(items, limit, &c.proxyLimit)
 		began := time.Now()
 		results, refused := c.attemptBatch(ctx, p, b, part)
+		if refused.tooLargeForProxy() && len(part) > 1 {
+			c.proxyLimit.noteRefusal(len(part), bytes)
+			continue
+		}
 		c.fitBatches(bytes, time.Since(began), refused)
 		var repeat []int
 		var last *Error
@@ -209,11 +221,9 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 			}
 		}
 		late := false // whether a repeat could miss the deduplication window
-		for _, i := range items[len(part):] {
-			if !b.failedGroups[b.group(i)] {
-				repeat = append(repeat, i)
-				late = late || outcomes[i].unknown && time.Since(p.start) > c.config.RetryFor
-			}
+		for _, i := range b.withoutFailedGroups(items[len(part):], outcomes) {
+			repeat = append(repeat, i)
+			late = late || outcomes[i].unknown && time.Since(p.start) > c.config.RetryFor
 		}
 		if late || last != nil && !p.next(ctx, last) {
 			for _, i := range repeat {
@@ -224,6 +234,17 @@ func (c *Client) runPart(ctx context.Context, b batch, items []int, outcomes []i
 		items = repeat
 	}
 	return nil
+}
+
+// withoutFailedGroups removes the items that must not be sent any more.
+func (b *batch) withoutFailedGroups(items []int, outcomes []itemOutcome) []int {
+	return slices.DeleteFunc(items, func(i int) bool {
+		failed := b.failedGroups[b.group(i)]
+		if failed && outcomes[i].err == errNotSent {
+			outcomes[i].err = errPredecessor
+		}
+		return failed
+	})
 }
 
 // fitBatches adapts the size of later requests to the result of one.
@@ -241,11 +262,12 @@ func (c *Client) fitBatches(bytes int, took time.Duration, err *Error) {
 	}
 }
 
-// part returns the leading items that fit into a request of limit bytes, and always at least one.
-func (b *batch) part(items []int, limit int) (_ []int, bytes int) {
+// part returns the leading items that fit into a request of limit bytes and pass the proxy, and always at least one.
+func (b *batch) part(items []int, limit int, proxy *proxyLimit) (_ []int, bytes int) {
 	for n, i := range items {
 		size := b.size(i)
-		if n == maxBatchItems || n > 0 && bytes+size > limit {
+		fits := n < maxBatchItems && bytes+size <= limit && proxy.allows(n+1, bytes+size)
+		if n > 0 && !fits {
 			return items[:n], bytes
 		}
 		bytes += size

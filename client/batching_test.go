@@ -88,7 +88,8 @@ func (q *fakeQueue) RoundTrip(r *http.Request) (*http.Response, error) {
 		statuses := q.awaitStatuses(r, leases)
 		_, _ = w.Write(appendBatch(nil, batchOutcomes, indexes(len(leases)), func(b []byte, i int) []byte {
 			if status := statuses[leases[i]]; status != 0 {
-				return append(binary.AppendUvarint(b, uint64(status)), outcomeError, 0, 0, 0)
+				b = append(binary.AppendUvarint(b, uint64(status)), outcomeError, 0)
+				return append(appendText(b, map[int]string{http.StatusGone: string(StaleToken)}[status]), 0)
 			}
 			return append(binary.AppendUvarint(b, http.StatusNoContent), 0)
 		}))

@@ -16,8 +16,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/spoolraft/spoolraft/internal/deadconn"
 )
 
 // maxResponseBytes limits the size of a response. It is slightly above the largest payload that a
@@ -283,9 +281,9 @@ func (c *Client) roundTrip(ctx context.Context, node string, k call) (*response,
 	// reached no server only if the transport tried and failed. A custom transport may not report these
 	// events, so their absence proves nothing.
 	var asked, connected atomic.Bool
-	_, reportsConnections := c.config.Transport.(*deadconn.Transport)
+	_, reportsConnections := c.config.Transport.(*nodeTransport)
 	asked.Store(reportsConnections)
-	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	traced := httptrace.WithClientTrace(context.WithValue(ctx, expendableKey{}, c.isExpendable(k)), &httptrace.ClientTrace{
 		GetConn: func(string) { asked.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})

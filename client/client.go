@@ -12,8 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/spoolraft/spoolraft/internal/deadconn"
 )
 
 // The defaults of a [Config].
@@ -65,7 +63,7 @@ type Config struct {
 	// transport that all clients share. A panic in the transport counts as a lost connection.
 	//
 	// After a timeout, the client continues with a clone of an [*http.Transport], to leave connections that may
-	// be dead. Any other transport must detect them itself, as with [http.HTTP2Config.SendPingTimeout].
+	// be dead. Any other transport must detect them itself, or wrap the result of [NewTransport].
 	Transport http.RoundTripper
 }
 
@@ -88,7 +86,9 @@ type clusterState struct {
 	upgradeCheck   atomic.Pointer[time.Time] // when to next check for an upgrade; nil unless the cluster has rejected a feature as too new
 	shortcut       shortcut
 	batchBytes     *batchLimit // for the payloads of one request
-	warned         sync.Map    // the set of warnings that have been reported
+	proxyLimit     proxyLimit
+	kept           sync.Map // the *keptLease of each lease token that a consumer holds
+	warned         sync.Map // the set of warnings that have been reported
 }
 
 // WithRetries returns a copy of c with different retry settings. The copy retries for the duration
@@ -123,7 +123,7 @@ func New(config Config) (*Client, error) {
 	case nil:
 		config.Transport = sharedTransport()
 	case *http.Transport:
-		config.Transport = deadconn.Borrow(transport)
+		config.Transport = borrowTransport(transport)
 	}
 	config.Repeatable = config.Repeatable || config.RetryFor > 0
 	c := &Client{config: config, clusterState: new(clusterState), firstTimeout: config.StallTimeout, http: &http.Client{
@@ -171,8 +171,8 @@ const (
 	idleTimeout = time.Minute
 )
 
-var sharedTransport = sync.OnceValue(func() *deadconn.Transport {
-	return deadconn.New(&http.Transport{
+var sharedTransport = sync.OnceValue(func() http.RoundTripper {
+	return NewTransport(&http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		TLSHandshakeTimeout: dialTimeout,

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,6 +32,8 @@ const (
 	reportAfter = 10 * time.Second
 	// errorPause is the pause after a request that failed in spite of the client's retries.
 	errorPause = time.Second
+	// gatewayErrors is how often in a row a consumer repeats a request after a rejection that may be a gateway's.
+	gatewayErrors = 30
 	// maxRatePause limits how long the consumer waits for a queue's rate limit to allow another delivery,
 	// because the limit may be raised meanwhile.
 	maxRatePause = 10 * time.Second
@@ -59,8 +62,8 @@ type Consumer struct {
 
 	// Handle processes one message. Its result decides what the consumer does with the message:
 	//   - If it returns nil, the consumer acks the message.
-	//   - If it returns [ErrSettled], the consumer does nothing, because the handler has ended the lease
-	//     itself.
+	//   - If it has settled the message itself, or returns [ErrSettled], the consumer leaves the message alone.
+	//     The consumer notices a settlement that uses the handler's context, and any ack by its own Client.
 	//   - If it returns the [DedupClaimed] error of its own [Client.AckAndSend] or [Client.AckAndPublish], the
 	//     consumer acks the message, because its successor is stored already.
 	//   - If it returns a [Permanent] error, the message fails without further retries.
@@ -70,7 +73,7 @@ type Consumer struct {
 	// The error's text is stored as the failure reason.
 	//
 	// The context is cancelled when the lease is lost, when Timeout expires, and when a shutdown has lasted
-	// for DrainFor.
+	// for DrainFor. The handler's own settlement does not cancel it.
 	Handle func(ctx context.Context, d *Delivery) error
 
 	Workers  int           // how many messages are handled at a time; the default is 1
@@ -109,6 +112,7 @@ type consumerRun struct {
 	renewer   *renewer
 
 	leaseForIgnored sync.Once
+	hasReceived     atomic.Bool // whether a receive has succeeded, even without a message
 }
 
 // Run consumes until ctx ends. It then stops receiving, lets running handlers finish, settles their
@@ -180,7 +184,7 @@ func (c *Consumer) Run(ctx context.Context) error {
 func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, error) {
 	c, key := r.fastFailoverClient(failoverAfter), rand.Text()
 	unresolved := false // whether an attempt without a response may have leased messages
-	reported := false
+	reported, rejections := false, 0
 	c.config.RetryFor = reportAfter
 	if !c.reachedCluster.Load() { // The address may be wrong.
 		c.config.RetryFor = errorPause
@@ -188,11 +192,17 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 	for r.receiving.Err() == nil {
 		deliveries, retried, err := r.poll(polling, c, key, count)
 		unresolved = unresolved || retried || errors.Is(err, Unknown)
+		if rejections++; !mayBeFromGateway(err) {
+			rejections = 0
+		}
+		awaitsGateway := r.hasReceived.Load() && rejections > 0 && rejections <= gatewayErrors
 		switch {
 		case len(deliveries) > 0, errors.Is(err, ReceiveKeySpent), err == nil && !unresolved:
 			return deliveries, nil
 		case err == nil, r.receiving.Err() != nil:
-		case !temporary(err):
+		case rejections == 1: // A mistake in the configuration ends a new consumer after the second one.
+			sleep(r.receiving, errorPause)
+		case !temporary(err) && !awaitsGateway:
 			return nil, err
 		case errors.Is(err, RateLimited):
 			e, _ := errors.AsType[*Error](err)
@@ -216,7 +226,7 @@ func (r *consumerRun) next(polling context.Context, count int) ([]*Delivery, err
 	return nil, nil
 }
 
-var errExpiredOnArrival = fmt.Errorf("the message was not processed, because it took longer to arrive than its lease lasts; use a longer lease: %w", ErrLeaseLost)
+var errExpiredOnArrival = fmt.Errorf("the message was not processed, because it took longer to arrive than its lease lasts; unless the process was frozen, use a longer lease: %w", ErrLeaseLost)
 
 // poll makes one receive request. The retried result reports whether the request took more than one
 // attempt.
@@ -233,10 +243,12 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 	// response would therefore expire, and every message in the batch would use up a retry.
 	k.fallback = new(c.receiveCall(r.Queue, "/recv", ReceiveOptions{Wait: pollWait}))
 	k.retrying, k.ownRateWait = r.receiving, true
+	requested := time.Now()
 	deliveries, a, err := c.receive(ctx, k)
 	if err != nil {
 		return nil, false, err
 	}
+	r.hasReceived.Store(true)
 	r.slots.batch.fit(len(deliveries), time.Since(a.began), downloadTarget)
 	for _, d := range deliveries {
 		d.end = a.localEnd(d.LeaseExpiresAt)
@@ -260,6 +272,11 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		}
 		return expired
 	})
+	// A response may have waited in a buffer, so a lease may end this much earlier than it seems.
+	age := ageOf(requested)
+	for _, d := range deliveries {
+		d.inDoubt = !d.end.IsZero() && age > time.Until(d.end)/2
+	}
 	return deliveries, a.attempts > 1, nil
 }
 
@@ -285,6 +302,13 @@ func temporary(err error) bool {
 	return ok && (e.retriable() || e.foreign || busy(e.Status) || e.Status == http.StatusPaymentRequired)
 }
 
+// mayBeFromGateway reports whether a rejection lacks a kind. Gateways word theirs as nodes do. A 400 does not count,
+// because the client has already repeated that request in its older form.
+func mayBeFromGateway(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && !temporary(err) && e.Kind == "" && e.Status > http.StatusBadRequest
+}
+
 // process runs the handler for one delivery and settles it.
 func (r *consumerRun) process(d *Delivery) {
 	l := r.keep(d)
@@ -292,6 +316,12 @@ func (r *consumerRun) process(d *Delivery) {
 		r.leaseForIgnored.Do(func() {
 			r.reportLater(nil, errors.New("the queue's lease timeout applies instead of the worker's until every node is upgraded"))
 		})
+	}
+	l.awaitConfirmation()
+	if l.lost() {
+		l.close()
+		r.report(d, errExpiredOnArrival)
+		return
 	}
 	if r.receiving.Err() != nil {
 		l.settle(Settle{Op: OpRelease})
@@ -302,11 +332,18 @@ func (r *consumerRun) process(d *Delivery) {
 		l.close()
 		return
 	}
+	if l.settledByHandler() {
+		l.close()
+		if err != nil {
+			r.report(d, err)
+		}
+		return
+	}
 	if err == nil || isDuplicate(d, err) { // Try the ack even if the lease seems lost, because only the cluster knows for certain.
 		l.settle(Settle{Op: OpAck})
 		return
 	}
-	if errors.Is(context.Cause(l.ctx), ErrLeaseLost) {
+	if l.lost() {
 		l.close()
 		r.report(d, ErrLeaseLost)
 		if _, panicked := errors.AsType[*panicError](err); panicked {

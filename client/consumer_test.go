@@ -50,7 +50,7 @@ func TestConsumerLosesLease(t *testing.T) {
 	told := make(chan error, 10)
 	consume(t, client.Consumer{Client: c, Queue: queue, OnError: func(err error) { told <- err },
 		Handle: func(ctx context.Context, d *client.Delivery) error {
-			if err := c.Discard(ctx, d.Lease); err != nil {
+			if err := c.Discard(t.Context(), d.Lease); err != nil {
 				return err
 			}
 			<-ctx.Done()
@@ -58,6 +58,36 @@ func TestConsumerLosesLease(t *testing.T) {
 		}}, func(s client.Stats) bool { return s.DiscardedTotal == 1 })
 	if err := <-told; !errors.Is(err, client.ErrLeaseLost) {
 		t.Errorf("the consumer told of %v", err)
+	}
+}
+
+// After a handler's own settlement, even a rejection of its lease neither cancels it nor is reported.
+func TestHandlerOutlivesItsSettlement(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	for name, settle := range map[string]func(ctx context.Context, lease string) error{
+		"ack": c.Ack, "fail": c.Fail, "discard": c.Discard, "another client": newClient(t).Ack,
+		"another context": func(_ context.Context, lease string) error { return c.Ack(t.Context(), lease) },
+		"postpone":        func(ctx context.Context, lease string) error { return c.Postpone(ctx, lease, time.Hour, "later") },
+		"batch": func(ctx context.Context, lease string) error {
+			_, err := c.SettleBatch(ctx, []client.Settle{{Lease: lease, Op: client.OpFail}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			queue := newQueue(t, c, client.Settings{})
+			sendOne(t, c, queue)
+			running, stop := context.WithCancel(t.Context())
+			defer stop()
+			must(t, (&client.Consumer{Client: c, Queue: queue, OnError: func(err error) { t.Error(err) }, Handle: func(ctx context.Context, d *client.Delivery) error {
+				defer stop()
+				err := settle(ctx, d.Lease)
+				if _, err := c.Renew(ctx, d.Lease); !errors.Is(err, client.StaleToken) {
+					t.Errorf("the renewal got %v", err)
+				}
+				return errors.Join(err, context.Cause(ctx))
+			}}).Run(running))
+		})
 	}
 }
 
@@ -122,15 +152,12 @@ func TestConsumerStopsIfQueueIsMissing(t *testing.T) {
 // delivering returns a client of a fake server that delivers one message with the given lease
 // length. The function settle handles every request that uses the lease.
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
-	var given atomic.Bool
 	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // The server notices a disconnect only after it has read the body.
 		switch {
 		case !strings.Contains(r.URL.Path, "/recv"):
 			settle(w, r)
-		case given.Swap(true):
-			<-r.Context().Done()
-		default:
+		default: // A slow machine may need several deliveries before one arrives in time for the handler.
 			response(200, "Spooler-Message-Id", "1-1", "Spooler-Lease", "l", "Spooler-Lease-Expires-At", "2026-01-02T03:04:35.678Z",
 				"Spooler-Lease-Remaining-Ms", strconv.FormatInt(lease.Milliseconds(), 10))(w, r)
 		}
@@ -228,6 +255,7 @@ func TestLeaseIsGone(t *testing.T) {
 				ended := make(chan error, 1)
 				go func() {
 					_ = (&client.Consumer{Client: c, Queue: "q", Handle: func(work context.Context, d *client.Delivery) error {
+						rejections.Store(0)
 						if stop(); name == "handler" {
 							_, _ = c.Renew(work, d.Lease)
 						}

@@ -169,6 +169,11 @@ func (e *Error) retriable() bool {
 	}
 }
 
+// tooLargeForProxy reports whether a proxy refused the request for its size. A node's 413 has a kind.
+func (e *Error) tooLargeForProxy() bool {
+	return e != nil && e.Status == http.StatusRequestEntityTooLarge && e.Kind == ""
+}
+
 // invalid returns the error for a request that the client cannot send.
 func invalid(err error) *Error {
 	return &Error{Outcome: Failed, cause: err, final: true, Message: fmt.Sprintf("The request is invalid and was not sent: %s.", reason(err))}
@@ -182,10 +187,15 @@ func responseError(a *response, change bool) *Error {
 		Details Details
 	}
 	e := &Error{Outcome: outcomeOf(a.status, change), Status: a.status, RetryAfter: retryAfter(a.header)}
+	decoded := json.Unmarshal(a.body, &body) == nil
+	if a.status == http.StatusRequestEntityTooLarge && body.Kind == "" {
+		e.Message = "A proxy refused the request as too large (413), so nothing changed. Raise its limit on request bodies, or send less."
+		return e
+	}
 	// A node's error has a JSON body with a message, and a node's 503 always has Retry-After. Any other
 	// response comes from a gateway. The difference matters for a 503: from a node it means that nothing
 	// changed, but a gateway may already have forwarded the request.
-	if json.Unmarshal(a.body, &body) != nil || body.Message == "" || a.status == http.StatusServiceUnavailable && e.RetryAfter == 0 {
+	if !decoded || body.Message == "" || a.status == http.StatusServiceUnavailable && e.RetryAfter == 0 {
 		e = foreign(a, change)
 		e.RetryAfter = retryAfter(a.header)
 		return e

@@ -22,25 +22,49 @@ type keptLease struct {
 	ctx    context.Context // ends when the lease is lost, or when a stopping consumer's drain deadline passes
 	cancel context.CancelCauseFunc
 
-	// settlements is read-locked while a settlement that the handler itself requested is in flight. A
-	// concurrent renewal may find that this settlement has ended the lease. The renewal then takes the write
-	// lock before it cancels the handler's context, so that the settlement still gets its response.
-	settlements sync.RWMutex
+	// confirmed is nil unless the lease is in doubt. It then gets a value after each timely renewal.
+	confirmed chan struct{}
+
+	mu       sync.Mutex
+	settling int  // the handler's own settlements that are in flight
+	settled  bool // whether one of them has succeeded
+	ended    bool // whether the lease has expired, or a node has said that it is gone
 }
 
 // leaseKey is the context key of a handler's *keptLease.
 type leaseKey struct{}
 
-// beginSettlement records that a consumer's handler is ending a lease itself, for example by an ack. Until
-// end is called, a renewal that finds the lease gone does not cancel the handler's context, so the request
-// still gets its response. beginSettlement does nothing if ctx is not a handler's context.
-func beginSettlement(ctx context.Context) (end func()) {
-	l, ok := ctx.Value(leaseKey{}).(*keptLease)
-	if !ok {
-		return func() {}
+// beginSettlement records an operation of the application on a lease. If that is a handler's own settlement, the end
+// of the lease does not cancel the handler before end is called, nor afterwards if the operation has succeeded.
+func (c *Client) beginSettlement(ctx context.Context, lease string, op Op) (end func(succeeded bool)) {
+	l := c.settledLease(ctx, lease, op)
+	if l == nil {
+		return func(bool) {}
 	}
-	l.settlements.RLock()
-	return l.settlements.RUnlock
+	l.update(func() { l.settling++ })
+	return func(settled bool) {
+		l.update(func() {
+			l.settling--
+			l.settled = l.settled || settled
+		})
+		if settled {
+			l.run.renewer.remove(l)
+		}
+	}
+}
+
+// settledLease returns the kept lease that a handler settles with an operation, or nil. Without the handler's context,
+// only an ack counts, because another goroutine may release or discard a message in order to stop its handler.
+func (c *Client) settledLease(ctx context.Context, lease string, op Op) *keptLease {
+	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && l.delivery.Lease == lease && op != OpRenew {
+		return l
+	}
+	if op != OpAck {
+		return nil
+	}
+	found, _ := c.kept.Load(lease)
+	l, _ := found.(*keptLease)
+	return l
 }
 
 // leaseGone reports whether a request failed because its lease has ended. The usual error is StaleToken. A
@@ -54,7 +78,7 @@ func leaseGone(err error) bool {
 // shows that the lease has ended.
 func noteLeaseError(ctx context.Context, lease string, err error) {
 	if l, ok := ctx.Value(leaseKey{}).(*keptLease); ok && lease == l.delivery.Lease && leaseGone(err) {
-		go l.loseAfterSettlements()
+		l.lose()
 	}
 }
 
@@ -71,14 +95,49 @@ func (r *consumerRun) keep(d *Delivery) *keptLease {
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
+	if d.inDoubt {
+		l.confirmed = make(chan struct{}, 1)
+	}
+	l.client.kept.Store(d.Lease, l)
 	r.renewer.add(l)
 	return l
 }
 
-func (l *keptLease) loseAfterSettlements() {
-	l.settlements.Lock()
-	defer l.settlements.Unlock()
-	l.cancel(ErrLeaseLost)
+// update changes what is known about the lease. It cancels the handler if something else has ended the lease.
+func (l *keptLease) update(change func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	change()
+	if l.ended && l.settling == 0 && !l.settled {
+		l.cancel(ErrLeaseLost)
+	}
+}
+
+func (l *keptLease) lose() { l.update(func() { l.ended = true }) }
+
+func (l *keptLease) lost() bool { return errors.Is(context.Cause(l.ctx), ErrLeaseLost) }
+
+func (l *keptLease) settledByHandler() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.settled
+}
+
+// awaitConfirmation returns once the lease is known to hold or to be lost, or when the shutdown begins.
+func (l *keptLease) awaitConfirmation() {
+	if l.confirmed == nil {
+		return
+	}
+	select {
+	case <-l.confirmed:
+	case <-l.ctx.Done():
+	case <-l.run.receiving.Done():
+	}
+}
+
+// ageOf returns how old the response to a request may be. Only the wall clock runs while the machine is suspended.
+func ageOf(requested time.Time) time.Duration {
+	return max(time.Since(requested), time.Since(requested.Round(0)))
 }
 
 // settle sends the operation s, such as an ack or a nack, for this lease, and retries it after temporary
@@ -90,7 +149,7 @@ func (l *keptLease) settle(s Settle) {
 	defer cancel()
 	s.Lease = l.delivery.Lease
 	err := l.run.settler.settle(ctx, l.client, s)
-	for temporary(err) && sleep(ctx, errorPause) {
+	for tries := 1; (temporary(err) || mayBeFromGateway(err) && tries <= gatewayErrors) && sleep(ctx, errorPause); tries++ {
 		err = l.run.settler.settle(ctx, l.client, s)
 	}
 	switch {
@@ -107,5 +166,6 @@ func (l *keptLease) settle(s Settle) {
 
 func (l *keptLease) close() {
 	l.cancel(nil)
+	l.client.kept.CompareAndDelete(l.delivery.Lease, l)
 	l.run.renewer.remove(l)
 }

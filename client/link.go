@@ -98,3 +98,25 @@ func (l *batchLimit) fit(size int, took, target time.Duration) {
 		l.set(fitting)
 	}
 }
+
+// itemWeight stands for the bytes that an item of a batch takes beside its payload and attributes.
+const itemWeight = 128
+
+// proxyLimit keeps batches to half the size of the smallest one that a proxy has refused.
+type proxyLimit struct{ refused atomic.Int64 }
+
+func weightOf(items, bytes int) int64 { return int64(items*itemWeight + bytes) }
+
+func (l *proxyLimit) allows(items, bytes int) bool {
+	refused := l.refused.Load()
+	return refused == 0 || weightOf(items, bytes) <= refused/2
+}
+
+func (l *proxyLimit) noteRefusal(items, bytes int) {
+	for weight := weightOf(items, bytes); ; {
+		smallest := l.refused.Load()
+		if smallest != 0 && smallest <= weight || l.refused.CompareAndSwap(smallest, weight) {
+			return
+		}
+	}
+}

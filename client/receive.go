@@ -32,6 +32,7 @@ type Delivery struct {
 
 	// Only a [Consumer] sets the following fields.
 	end          time.Time // when the lease expires, by this process's clock; zero if it never does
+	inDoubt      bool      // whether the response may be so old that the lease must be renewed before the handler starts
 	legacy       bool      // whether the message came from a cluster that is too old to support [ReceiveOptions.Key]
 	queueBackoff bool      // whether the queue has its own retry backoff
 }

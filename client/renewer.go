@@ -121,7 +121,11 @@ func newRenewer() *renewer {
 func (n *renewer) add(l *keptLease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.schedule(l, l.delivery.end, time.Until(l.delivery.end)/3)
+	pause := time.Until(l.delivery.end) / 3
+	if l.delivery.inDoubt {
+		pause = 0
+	}
+	n.schedule(l, l.delivery.end, pause)
 }
 
 func (n *renewer) remove(l *keptLease) {
@@ -142,7 +146,7 @@ func (n *renewer) schedule(l *keptLease, end time.Time, pause time.Duration) {
 	}
 	n.leases[l] = &renewalTimes{
 		earliest: time.Now().Add(pause / 2), end: end,
-		expiry: time.AfterFunc(time.Until(end), func() { l.cancel(ErrLeaseLost) }),
+		expiry: time.AfterFunc(time.Until(end), l.lose),
 		due: time.AfterFunc(pause, func() {
 			select {
 			case n.due <- struct{}{}:
@@ -189,20 +193,26 @@ func (n *renewer) renewDue(ctx context.Context) {
 		leaseFor = 0
 	}
 	for i, r := range c.renewAll(ctx, tokens, leaseFor) {
-		n.record(due[i], r)
+		n.record(due[i], r, now)
 	}
 }
 
-func (n *renewer) record(l *keptLease, r renewal) {
+func (n *renewer) record(l *keptLease, r renewal, requested time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch times := n.leases[l]; {
 	case times == nil: // The message was settled meanwhile.
 	case r.err == nil:
 		n.schedule(l, r.end, time.Until(r.end)/3)
+		if r.end.IsZero() || ageOf(requested) < time.Until(r.end) {
+			select {
+			case l.confirmed <- struct{}{}:
+			default:
+			}
+		}
 	case leaseGone(r.err):
 		n.schedule(l, time.Time{}, 0)
-		go l.loseAfterSettlements()
+		l.lose()
 	default:
 		n.schedule(l, times.end, min(max(time.Until(times.end)/4, firstPause), errorPause))
 		l.run.reportLater(l.delivery, r.err)

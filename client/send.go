@@ -178,12 +178,14 @@ func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message)
 // ackAndSend implements AckAndSend and AckAndPublish. It sends the destination's name in the given header,
 // which is headerQueue or headerTopic.
 func (c *Client) ackAndSend(ctx context.Context, lease, header, destination string, m Message) (Sent, error) {
-	defer beginSettlement(ctx)()
 	k := m.call(c.inSpool("/ack-and-send"))
 	k.effect = once
 	k.header.Set(headerLease, lease)
 	k.header.Set(header, destination)
-	return c.post(ctx, c.repeatable(k), m)
+	end := c.beginSettlement(ctx, lease, OpAck)
+	sent, err := c.post(ctx, c.repeatable(k), m)
+	end(err == nil)
+	return sent, err
 }
 
 func (m *Message) call(path string) call {

@@ -112,8 +112,9 @@ func (c *Client) Release(ctx context.Context, lease string, delay time.Duration)
 func (c *Client) Postpone(ctx context.Context, lease string, delay time.Duration, reason string) error {
 	k := c.settleCall(Settle{Lease: lease, Op: OpRelease, Delay: delay, Reason: reason})
 	k.path, k.fallback, k.ownFallback = c.inSpool("/postpone"), nil, true
-	defer beginSettlement(ctx)()
+	end := c.beginSettlement(ctx, lease, OpRelease)
 	_, err := c.do(ctx, k)
+	end(err == nil)
 	return err
 }
 
@@ -122,8 +123,9 @@ func (c *Client) Settle(ctx context.Context, s Settle) error {
 	if err := s.check(); err != nil {
 		return invalid(err)
 	}
-	defer beginSettlement(ctx)()
+	end := c.beginSettlement(ctx, s.Lease, s.Op)
 	_, err := c.do(ctx, c.settleCall(s))
+	end(err == nil)
 	return err
 }
 

@@ -106,7 +106,10 @@ func (c *Client) attemptSettles(ctx context.Context, p *pace, settles []Settle) 
 		_, err := c.attemptOrFallback(ctx, p, c.settleCall(settles[0]))
 		return []itemOutcome{{err: err}}
 	}
-	outcomes, _ := c.attemptBatch(ctx, p, c.settleBatch(settles), indexes(len(settles)))
+	outcomes, refused := c.attemptBatch(ctx, p, c.settleBatch(settles), indexes(len(settles)))
+	if half := len(settles) / 2; refused.tooLargeForProxy() {
+		return append(c.attemptSettles(ctx, p, settles[:half]), c.attemptSettles(ctx, p, settles[half:])...)
+	}
 	return outcomes
 }
 

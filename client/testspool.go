@@ -221,5 +221,7 @@ func (s *TestSpool) settle(d *Delivery, result error) {
 	} else if result != nil {
 		settle.Op, settle.Reason, settle.Backoff = OpNack, failureReason(result), new(time.Duration)
 	}
-	s.must(s.Client.Settle(s.t.Context(), settle))
+	if err := s.Client.Settle(s.t.Context(), settle); !errors.Is(err, StaleToken) { // The handler may have settled it.
+		s.must(err)
+	}
 }

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -242,18 +244,17 @@ func TestMachineIsPure(t *testing.T) {
 	}
 }
 
-// Importing the Go client must not add any other module to a user's program.
+// The reference tells users that they can copy the Go client's directory into their own module.
 func TestClientHasNoDependencies(t *testing.T) {
-	const shared = module + "/internal/deadconn" // The client imports it, so the same rule applies to it.
-	for _, p := range list(t) {
-		if p.top() != "client" && p.ImportPath != shared {
-			continue
-		}
-		for _, path := range p.Imports {
-			if strings.Contains(path, ".") && path != shared {
-				t.Errorf("%s imports %s, which is not of the standard library", p.name(), path)
-			}
-		}
+	project := t.TempDir()
+	copied := os.CopyFS(filepath.Join(project, "client"), os.DirFS("../../client"))
+	if err := errors.Join(copied, os.WriteFile(filepath.Join(project, "go.mod"), []byte("module shop\ngo 1.26.0\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	build := exec.Command("go", "build", "./...")
+	build.Dir, build.Env = project, append(os.Environ(), "GOPROXY=off", "GOWORK=off")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Errorf("a copy of the client does not compile with the standard library alone: %v\n%s", err, out)
 	}
 }
 

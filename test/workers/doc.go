@@ -14,6 +14,12 @@
 //   - "stuck" ignores the handler's cancellation.
 //   - Anything else succeeds.
 //
+// The handlers that have a client or the command line know further words:
+//
+//   - "settle" acks its own message, and then behaves like "wait". The command line cannot do that.
+//   - "forward" sends one message without a key to the queue "next", with a timeout of two minutes.
+//   - "import" sends the messages of the file "batch.json" to that queue.
+//
 // The benchmark needs a handler that does nothing. The flag --empty selects one in the Go, Python and
 // TypeScript workers, and --empty-async selects a coroutine in Python.
 package workers

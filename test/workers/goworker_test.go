@@ -2,6 +2,7 @@ package workers
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -35,14 +36,21 @@ func runGoWorker(args []string) error {
 	timeout, drain, lease := f.Int("timeout", 0, ""), f.Int("drain-timeout", 0, ""), f.Int("lease", 0, "")
 	empty := f.Bool("empty", false, "")
 	_ = f.Parse(args) // Parse exits on an error.
-	c, err := client.New(client.Config{Nodes: strings.Split(os.Getenv("SPOOLER_API"), ","), Key: os.Getenv("SPOOLER_KEY"), Spool: *spool, InOrder: true})
+	config := client.Config{Nodes: strings.Split(os.Getenv("SPOOLER_API"), ","), Key: os.Getenv("SPOOLER_KEY"), Spool: *spool, InOrder: true}
+	c, err := client.New(config)
+	if err != nil {
+		return err
+	}
+	config.Timeout = 2 * time.Minute
+	patient, err := client.New(config)
 	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	consumer := client.Consumer{
-		Client: c, Queue: f.Arg(0), Handle: handle, Workers: *concurrency,
+		Client: c, Queue: f.Arg(0), Workers: *concurrency,
+		Handle:  func(ctx context.Context, d *client.Delivery) error { return handle(ctx, patient, d) },
 		Timeout: seconds(*timeout), DrainFor: seconds(*drain), LeaseFor: seconds(*lease),
 		OnError: func(err error) { log.Print(strings.SplitN(err.Error(), "\n", 2)[0]) },
 	}
@@ -52,7 +60,7 @@ func runGoWorker(args []string) error {
 	return consumer.Run(ctx)
 }
 
-func handle(ctx context.Context, d *client.Delivery) error {
+func handle(ctx context.Context, c *client.Client, d *client.Delivery) error {
 	fmt.Printf("start %s\n", d.Payload)
 	if exists("down") {
 		return errors.New("the database is down")
@@ -67,6 +75,19 @@ func handle(ctx context.Context, d *client.Delivery) error {
 		time.Sleep(500 * time.Millisecond)
 	case "invalid":
 		return client.Permanent(errors.New("no such customer"))
+	case "forward":
+		if _, err := c.Send(ctx, "next", client.Message{}); err != nil {
+			return err
+		}
+	case "import":
+		if err := importBatch(ctx, c); err != nil {
+			return err
+		}
+	case "settle":
+		if err := c.Ack(ctx, d.Lease); err != nil {
+			return err
+		}
+		fallthrough
 	case "wait":
 		for !exists("go") {
 			select {
@@ -80,6 +101,20 @@ func handle(ctx context.Context, d *client.Delivery) error {
 	}
 	fmt.Printf("done %s\n", d.Payload)
 	return nil
+}
+
+func importBatch(ctx context.Context, c *client.Client) error {
+	var file batchFile
+	text, err := os.ReadFile("batch.json")
+	if err := errors.Join(err, json.Unmarshal(text, &file)); err != nil {
+		return err
+	}
+	var messages []client.Message
+	for _, item := range file.Items {
+		messages = append(messages, client.Message{Payload: []byte(item["payload"]), Group: item["group"]})
+	}
+	_, err = c.SendBatch(ctx, "next", messages)
+	return err
 }
 
 func exists(path string) bool {

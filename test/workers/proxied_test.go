@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -18,6 +19,13 @@ import (
 type traffic struct {
 	connections atomic.Int64
 	timeouts    atomic.Int64 // requests that a worker abandoned, which closes their connection
+}
+
+// connectionKey is the context key of the [net.Conn] on which a proxy or a service got a request.
+type connectionKey struct{}
+
+func withConnection(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, c)
 }
 
 // proxy puts a proxy between the scenario's workers and a node. The proxy calls see with each request, and
@@ -50,6 +58,7 @@ func (s *site) proxy(see func(*http.Request), observers ...func(*http.Response))
 			seen.connections.Add(1)
 		}
 	}
+	server.Config.ConnContext = withConnection
 	server.Start()
 	s.t.Cleanup(server.Close)
 	s.nodes = []string{server.URL}

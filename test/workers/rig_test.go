@@ -58,7 +58,9 @@ func workerKinds(t testing.TB, binary string) []kind {
 		}},
 		typescriptKind(t, root),
 		{"shell", func(queue string, flags []string) *exec.Cmd {
-			return exec.Command(binary, slices.Concat([]string{"work", queue}, flags, []string{"--", "sh", filepath.Join(testdata, "handler.sh")})...)
+			cmd := exec.Command(binary, slices.Concat([]string{"work", queue}, flags, []string{"--", "sh", filepath.Join(testdata, "handler.sh")})...)
+			cmd.Env = []string{"SPOOLRAFT=" + binary}
+			return cmd
 		}},
 		{urlKind, func(queue string, flags []string) *exec.Cmd {
 			return exec.Command(binary, append([]string{"work", queue}, flags...)...)

@@ -57,6 +57,7 @@ func TestWorkers(t *testing.T) {
 					"invalid-lease": invalidLease, "idle-slots": idleSlots, "connections": connectionsAreReused,
 					"slow-download": slowDownload, "stop-during-download": stopDuringDownload, "cannot-work": cannotWork, "fatal": fatalMessage,
 					"hanging-tenant": hangingTenant, "hanging-first-job": hangingFirstJob, "urgent-first": urgentFirst,
+					"packet-loss": packetLoss, "gateway-error": gatewayError, "frozen": frozenDuringPoll, "short-freeze": shortFreeze,
 				} {
 					each.runInTurn(name+"/"+k.name, func(t *testing.T) { scenario(t, k, on) })
 				}
@@ -65,6 +66,12 @@ func TestWorkers(t *testing.T) {
 					each.runInTurn("retry-after/"+k.name, func(t *testing.T) { retryAfter(t, k, on) })
 					each.runInTurn("rejected-messages/"+k.name, func(t *testing.T) { rejectedMessages(t, k, on) })
 					each.runInTurn("refused-tenant/"+k.name, func(t *testing.T) { refusedTenant(t, k, on) })
+				}
+				if k.name != urlKind {
+					each.runInTurn("default-nginx/"+k.name, func(t *testing.T) { behindDefaultNginx(t, k, on) })
+				}
+				if k.name != urlKind && k.name != "shell" {
+					each.runInTurn("own-settlement/"+k.name, func(t *testing.T) { ownSettlement(t, k, on) })
 				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.
 					each.runInTurn("second-signal/"+k.name, func(t *testing.T) { secondSignal(t, k, on) })

@@ -26,6 +26,7 @@ func (s *site) startPosting(serve func(http.ResponseWriter, *http.Request, *proc
 	service := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(w, r, worker) }))
 	s.t.Cleanup(service.Close)
 	worker = s.run(s.kind.command("q", append([]string{"--spool", s.spool, "--url", "http://" + service.Listener.Addr().String()}, flags...)))
+	service.Config.ConnContext = withConnection
 	service.Start()
 	return worker
 }

@@ -6,6 +6,8 @@ import { now } from "./time.js";
 import type { Request, Transport } from "./transport.js";
 
 export const MAX_ITEMS = 1000;
+/** It stands for the bytes that an item takes beside its payload and attributes. */
+const ITEM_WEIGHT = 128;
 
 export interface Success {
   status: number;
@@ -72,36 +74,47 @@ export class Batch<T> {
     );
     let outage: SpoolraftError | undefined;
     for (let start = 0; start < items.length && !outage; ) {
-      const part = this.#fitting(items.slice(start, start + MAX_ITEMS));
+      const part = this.#fitting(items.slice(start, start + MAX_ITEMS), this.transport.batchBytes.size);
       start += part.length;
       outage = await this.#runPart(part);
     }
-    const unsent = `It was not sent, because an earlier request of the batch failed: ${outage?.message}`;
+    const unsent = `It was not sent, because an earlier request of the batch failed${outage ? `: ${outage.message}` : "."}`;
     return items.map((item) => item.result ?? new UnavailableError(unsent));
   }
 
-  /** Returns the leading items that fit the link, and always at least one. */
-  #fitting(items: Item<T>[]): Item<T>[] {
-    let left = this.transport.batchBytes.size;
+  /** Returns the leading items that fit into `limit` bytes and pass the proxy, and always at least one. */
+  #fitting(items: Item<T>[], limit: number): Item<T>[] {
+    let size = 0;
     return items.filter((item, i) => {
-      left -= item.size;
-      return left >= 0 || i === 0;
+      size += item.size;
+      return i === 0 || (size <= limit && size + (i + 1) * ITEM_WEIGHT <= this.transport.proxyLimit);
     });
+  }
+
+  #withoutFailedGroups(items: Item<T>[]): Item<T>[] {
+    for (const item of items.filter(({ group }) => this.#failedGroups.has(group))) {
+      const message = "It was not sent, because an earlier message of its group failed. Send that message first.";
+      item.result ??= new RefusedError(message, { status: 409, kind: "predecessor_failed" });
+    }
+    return items.filter(({ group }) => !this.#failedGroups.has(group));
   }
 
   /** Returns an error if it gave up on a cluster that accepts no requests. */
   async #runPart(part: Item<T>[]): Promise<SpoolraftError | undefined> {
-    for (const item of part.filter(({ group }) => this.#failedGroups.has(group))) {
-      const message = "It was not sent, because an earlier message of its group failed. Send that message first.";
-      item.result = new RefusedError(message, { status: 409, kind: "predecessor_failed" });
-    }
-    const pace = this.transport.pace(this.limits);
-    let pending = part.filter((item) => !item.result);
+    const { transport } = this;
+    const pace = transport.pace(this.limits);
+    let pending = this.#withoutFailedGroups(part);
     while (pending.length > 0) {
-      const sent = pace.attempts === 1 ? pending : this.#fitting(pending); // It may have been too large for the link.
+      // A request that has failed may have been too large for the link.
+      const sent = this.#fitting(pending, pace.attempts === 1 ? Infinity : transport.batchBytes.size);
       const outcomes = await this.#attempt(sent, pace);
+      if (outcomes instanceof Failure && outcomes.tooLargeForProxy && sent.length > 1) {
+        const weight = sent.reduce((sum, item) => sum + item.size + ITEM_WEIGHT, 0);
+        transport.proxyLimit = Math.min(transport.proxyLimit, weight / 2);
+        continue;
+      }
       const { repeat, last } = this.#record(sent, outcomes, pace);
-      const rest = pending.slice(sent.length).filter(({ group }) => !this.#failedGroups.has(group));
+      const rest = this.#withoutFailedGroups(pending.slice(sent.length));
       const late = pace.over && rest.some((item) => item.history.unknown); // It could miss the deduplication window.
       pending = [...repeat, ...rest];
       if (late || (last && !(await pace.next(last)))) {

@@ -159,6 +159,8 @@ export class Link {
           watch.unref();
         }
         if (!socket.writable) return fail("the node had closed the connection");
+        // Node's probes end a connection after eleven silent seconds. The agent turns them on again when it is idle.
+        if (!this.#isExpendable(request)) socket.setKeepAlive(false);
         if (socket.connecting) socket.once(this.#secure ? "secureConnect" : "connect", onConnect);
         else onConnect();
         // Node holds the bytes back until it is connected. HTTP mocks connect only once they have the request.
@@ -172,6 +174,7 @@ export class Link {
           began: now(),
         };
         head = arrived;
+        if (Number(arrived.headers["content-length"]) > LARGE_BODY) outgoing.socket?.setKeepAlive(false);
         progress();
         incoming.on("error", fail);
         incoming.on("data", (piece) => {
@@ -181,6 +184,12 @@ export class Link {
         incoming.on("end", () => finish({ ...arrived, body: Buffer.concat(pieces) }));
       });
     });
+  }
+
+  /** Reports whether a request is safe and cheap to repeat, and whether the client would repeat it. */
+  #isExpendable({ idempotent, body, wait, query }: Exchange): boolean {
+    const strandsLeases = wait !== undefined && !query?.receiveKey;
+    return idempotent && !strandsLeases && (body?.length ?? 0) <= LARGE_BODY && this.#config.retryForMs > 0;
   }
 
   #open({ method, path, query = {}, headers = {}, body }: Exchange): http.ClientRequest {

@@ -2,7 +2,7 @@ import { Batch } from "./batch.js";
 import { leaseIsGone, requestError, SpoolraftError } from "./errors.js";
 import type { Requests } from "./requests.js";
 import { ERROR_PAUSE, failoverWithin } from "./retry.js";
-import { clamp, now, sleep, TICK } from "./time.js";
+import { clamp, now, sleep, stopwatch, TICK } from "./time.js";
 import type { Transport } from "./transport.js";
 
 export class Lease {
@@ -11,6 +11,8 @@ export class Lease {
   due = 0;
   /** It is left to expire unless this is reset in time. */
   suspended = false;
+  /** It must be renewed before its handler starts. */
+  inDoubt = false;
 
   constructor(
     readonly token: string,
@@ -48,10 +50,12 @@ export class Renewer {
       const ready = [...this.leases].filter((lease) => !lease.suspended && lease.earliest <= time && !lease.lost);
       if (!ready.some((lease) => lease.due <= time)) continue;
       let failure: SpoolraftError | undefined;
+      const elapsed = stopwatch();
       for (const [i, result] of (await this.#renew(ready)).entries()) {
         const lease = ready[i];
         if (typeof result === "number") {
           lease.deadline = result;
+          if (elapsed() < result - now()) lease.inDoubt = false;
           lease.renewAfter();
         } else if (leaseIsGone(result)) {
           lease.deadline = Math.min(lease.deadline, now());

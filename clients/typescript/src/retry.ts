@@ -27,6 +27,14 @@ export function isTemporary(error: SpoolraftError): boolean {
   return isRetryable(error) || error.status === 402 || error.status === 507;
 }
 
+/** How often in a row a worker repeats a request after a rejection that may be a gateway's. */
+export const GATEWAY_ERRORS = 30;
+
+/** Gateways word their rejections as nodes do, but name no kind. After a 400, the fallback was already tried. */
+export function mayBeFromGateway(error: SpoolraftError): boolean {
+  return !isTemporary(error) && !error.kind && error.status > 400;
+}
+
 export interface ErrorBody {
   message?: string;
   kind?: string;
@@ -60,6 +68,10 @@ export class Failure {
 
   get unknown(): boolean {
     return this.error instanceof OutcomeUnknownError;
+  }
+
+  get tooLargeForProxy(): boolean {
+    return this.error.status === 413 && !this.error.kind;
   }
 
   get tryElsewhere(): boolean {

@@ -7,6 +7,15 @@ import timers from "node:timers";
 export const { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate } = timers;
 export const now = performance.now.bind(performance);
 
+/** Adding this to a time makes it comparable between threads. */
+export const { timeOrigin } = performance;
+
+/** Tells how old the response to a request may be. Only the wall clock runs while the machine is suspended. */
+export function stopwatch(): () => number {
+  const [monotonic, wall] = [now(), Date.now()];
+  return () => Math.max(now() - monotonic, Date.now() - wall);
+}
+
 /** How often a wait checks whether its deadline has moved. */
 export const TICK = 50;
 

@@ -9,6 +9,8 @@ import { afterPoll, now } from "./time.js";
 import { Turns } from "./turns.js";
 
 const LEGACY_FOR = 5000; // Fallbacks are used for this long before the client checks for an upgrade.
+const TOO_LARGE_FOR_PROXY =
+  "A proxy refused the request as too large (413), so nothing changed. Raise its limit on request bodies, or send less.";
 
 export interface Request<T> extends Exchange {
   /** Reads a 2xx response, and throws if no node would have sent it. `legacy` means that the fallback was used. */
@@ -23,6 +25,8 @@ export interface Request<T> extends Exchange {
 export class Transport {
   /** It counts the bytes of payloads, which base64 enlarges by a third. */
   readonly batchBytes = new BatchLimit({ least: LARGE_BODY, first: 256 << 10, most: 4 << 20, target: 5000 });
+  /** It is half the weight of the smallest batch that a proxy has refused. */
+  proxyLimit = Infinity;
   /** A node has responded. */
   met = false;
   readonly #links: Record<string, Link>;
@@ -155,6 +159,9 @@ export class Transport {
     const { status, headers, body } = response;
     const change = isChange(request);
     const retryAfterMs = Math.max(Number(headers["retry-after-ms"]) || 1000 * Number(headers["retry-after"]) || 0, 0);
+    if (status === 413 && !body.includes('"payload_too_large"')) {
+      return new Failure(new RefusedError(TOO_LARGE_FOR_PROXY, { status }));
+    }
     try {
       if (status >= 200 && status <= 299) return request.read(response, legacy);
       // Gateways send 503 too, but without Retry-After.

@@ -19,6 +19,8 @@ invalid*)
   echo "no such customer" >&2
   exit 65
   ;;
+forward*) "$SPOOLRAFT" send next x --timeout 2m >&2 || exit 1 ;;
+import*) "$SPOOLRAFT" send next --batch --file batch.json >&2 || exit 1 ;;
 wait*) until [ -e go ]; do sleep 0.2; done ;;
 stuck*)
   trap '' TERM

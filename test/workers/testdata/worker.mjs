@@ -1,13 +1,14 @@
 // The handler that doc.go describes, in a TypeScript worker.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Client, PermanentError, runWorkers, Worker } from "spoolraft";
 
 const print = (line) => new Promise((resolve) => process.stdout.write(`${line}\n`, resolve));
 
-async function handle({ text, signal }) {
+async function handle(delivery) {
+  const { text, signal } = delivery;
   await print(`start ${text}`);
   if (existsSync("down")) throw new Error("the database is down");
   switch (text.split(" ")[0]) {
@@ -21,7 +22,15 @@ async function handle({ text, signal }) {
       break;
     case "invalid":
       throw new PermanentError("no such customer");
+    case "forward":
+      await patient.send("next", "");
+      break;
+    case "import":
+      await patient.sendBatch("next", JSON.parse(readFileSync("batch.json")).items);
+      break;
+    case "settle":
     case "wait":
+      if (text === "settle") await patient.ack(delivery);
       while (!existsSync("go")) await setTimeout(200, undefined, { signal });
       break;
     case "stuck":
@@ -35,6 +44,7 @@ const options = Object.fromEntries(flags.map((flag) => [flag, { type: "string" }
 options.empty = { type: "boolean" };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const ms = (flag) => values[flag] && 1000 * values[flag];
+const patient = new Client({ spool: values.spool, timeoutMs: 120_000 });
 const handler = values.empty ? async () => {} : handle;
 await runWorkers(
   new Worker(new Client({ spool: values.spool, inOrder: true }), positionals[0], handler, {

@@ -1,6 +1,7 @@
 """The handler that doc.go describes, in a Python worker."""
 
 import argparse
+import json
 import os
 import time
 
@@ -21,7 +22,14 @@ def handle(delivery: spoolraft.Delivery) -> None:
             time.sleep(0.5)
         case "invalid":
             raise spoolraft.Permanent("no such customer")
-        case "wait":
+        case "forward":
+            patient.send("next", "")
+        case "import":
+            with open("batch.json") as file:
+                patient.send_batch("next", [spoolraft.Message(**item) for item in json.load(file)["items"]])
+        case "wait" | "settle":
+            if delivery.text == "settle":
+                patient.ack(delivery)
             while not os.path.exists("go"):
                 delivery.sleep(0.2)
         case "stuck":
@@ -48,5 +56,6 @@ parser.add_argument("--empty", dest="handler", action="store_const", const=do_no
 parser.add_argument("--empty-async", dest="handler", action="store_const", const=do_nothing_async)
 parser.set_defaults(handler=handle)
 options = vars(parser.parse_args())
+patient = spoolraft.Client(spool=options["spool"], timeout=120)
 client = spoolraft.Client(spool=options.pop("spool"), in_order=True)
 spoolraft.Worker(client, **options).run()

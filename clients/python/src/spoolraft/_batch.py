@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -14,6 +15,8 @@ from ._transport import Failure, History, Pace, Request, Response, Transport, er
 T = TypeVar("T")
 
 MAX_ITEMS = 1000
+ITEM_WEIGHT = 128  # stands for the bytes that an item takes beside its payload and attributes
+NOT_SENT = "Not sent, because an earlier request of the batch failed"
 
 Outcomes = list[Json | Failure]
 
@@ -28,6 +31,7 @@ class Item:
     group: str | None = None
     result: Json | Error = field(default_factory=dict)
     history: History = field(default_factory=History)
+    attempted: bool = False  # `result` comes from a request
 
 
 def read_outcomes(response: Response, count: int, *, repeatable: bool = False) -> Outcomes:
@@ -80,50 +84,62 @@ class Batch:
     def run(self, items: Sequence[Item]) -> None:
         start, outage = 0, None
         while start < len(items) and outage is None:
-            part = self._fitting(items[start : start + MAX_ITEMS])
+            part = self._fitting(items[start : start + MAX_ITEMS], self._transport.batch_bytes.size)
             start, outage = start + len(part), self._run_part(part)
         for item in items[start:]:
-            item.result = Unavailable(f"Not sent, because an earlier request of the batch failed: {outage}")
+            item.result = Unavailable(f"{NOT_SENT}: {outage}")
 
-    def _fitting(self, items: Sequence[Item]) -> Sequence[Item]:
-        """Returns the leading items that fit the link, and always at least one."""
-        left = self._transport.batch_bytes.size
+    def _fitting(self, items: Sequence[Item], limit: float) -> Sequence[Item]:
+        """Returns the leading items that fit into `limit` bytes and pass the proxy, and always at least one."""
+        size = 0
         for count, item in enumerate(items):
-            if (left := left - item.size) < 0 and count:
+            size += item.size
+            if count and (size > limit or size + (count + 1) * ITEM_WEIGHT > self._transport.proxy_limit):
                 return items[:count]
         return items
 
-    def _run_part(self, part: Sequence[Item]) -> Error | None:
-        """Returns an error if it gave up on a cluster that accepts no requests."""
-        pending = []
-        for item in part:
-            if item.group in self._failed_groups:
+    def _without_failed_groups(self, items: Sequence[Item]) -> list[Item]:
+        for item in items:
+            if item.group in self._failed_groups and not item.attempted:
                 message = "Not sent, because an earlier message of its group failed. Send that message first."
                 item.result = Refused(message, 409, "predecessor_failed")
-            else:
-                pending.append(item)
-        pace = self._new_pace()
+        return [item for item in items if item.group not in self._failed_groups]
+
+    def _run_part(self, part: Sequence[Item]) -> Error | None:
+        """Returns an error if it gave up on a cluster that accepts no requests."""
+        transport, pending, pace = self._transport, self._without_failed_groups(part), self._new_pace()
         while pending:
-            sent = pending if pace.attempts == 1 else self._fitting(pending)  # it may have been too large for the link
+            # A request that has failed may have been too large for the link.
+            sent = self._fitting(pending, math.inf if pace.attempts == 1 else transport.batch_bytes.size)
             outcomes, whole = self._attempt(sent, pace)
+            if whole and whole.too_large_for_proxy and len(sent) > 1:
+                transport.proxy_limit = min(transport.proxy_limit, sum(item.size + ITEM_WEIGHT for item in sent) / 2)
+                continue
             repeat, last = self._record(sent, outcomes, pace)
-            rest = [item for item in pending[len(sent) :] if item.group not in self._failed_groups]
+            rest = self._without_failed_groups(pending[len(sent) :])
             late = pace.over and any(item.history.unknown for item in rest)  # it could miss the deduplication window
             pending = repeat + rest
             if late or (last is not None and not pace.next(last)):
-                self._failed_groups.update(item.group for item in pending if item.group)
-                return whole
+                self._give_up(pending)
+                return whole.error if whole else None
         return None
 
-    def _attempt(self, items: Sequence[Item], pace: Pace) -> tuple[Outcomes, Error | None]:
-        """Also returns the error of a request that failed as a whole."""
+    def _give_up(self, items: Sequence[Item]) -> None:
+        for item in items:
+            if item.group:
+                self._failed_groups.add(item.group)
+            if not item.attempted:
+                item.result = Unavailable(f"{NOT_SENT}.")
+
+    def _attempt(self, items: Sequence[Item], pace: Pace) -> tuple[Outcomes, Failure | None]:
+        """Also returns the failure of a request that failed as a whole."""
         began, size = time.monotonic(), sum(item.size for item in items)
         try:
             outcomes = attempt_batch(self._transport, self._request, items, pace)
         except Failure as failure:
             if size and (failure.timed_out or failure.error.status == 408):
                 self._transport.batch_bytes.shrink(size)
-            return [failure] * len(items), failure.error
+            return [failure] * len(items), failure
         if size:
             self._transport.batch_bytes.fit(size, time.monotonic() - began)
         return outcomes, None
@@ -132,6 +148,7 @@ class Batch:
         """Returns the items to retry, and the failure that decides when."""
         repeat, last = [], None
         for item, outcome in zip(items, outcomes, strict=True):
+            item.attempted = True
             if not isinstance(outcome, Failure):
                 item.result = outcome
                 continue

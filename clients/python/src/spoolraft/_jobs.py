@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from queue import Empty, SimpleQueue
 
 from ._client import Client
-from ._errors import Error, Permanent
+from ._errors import Cancelled, Error, Permanent
 from ._lease import Renewer
 from ._log import describe, warn
 from ._messages import Delivery, Settlement, check_seconds
@@ -73,18 +73,32 @@ class Jobs:
     def start(self, deliveries: Sequence[Delivery]) -> None:
         """Starts the handlers. That can take long on a busy machine, so all leases are kept first."""
         for delivery in deliveries:
-            self._renewer.add(delivery)
+            self._renewer.add(delivery, due=delivery._state.in_doubt)
         self._newest = set(deliveries)
         for delivery in deliveries:
             handling = None
-            delivery._state.check()
+            self._await_confirmation(delivery)
             if not self._shutdown.begun and not delivery._state.lost:
-                handle = functools.partial(self._options.handler, delivery)
+                handle = functools.partial(self._handle, delivery)
                 try:
                     handling = self._runner.start(handle, self._waker(delivery), on_loop=self._is_async)
                 except Exception as e:  # the system has no threads or memory left, which is not the message's fault
                     self._fail(e)
             self._woken.put((delivery, self._process(delivery, handling, time.monotonic())))
+
+    def _await_confirmation(self, delivery: Delivery) -> None:
+        """Returns once the lease is known to hold or to be lost, or when the shutdown begins."""
+        state = delivery._state
+        state.check()
+        while state.in_doubt and not state.lost and not self._shutdown.begun:
+            time.sleep(QUICK)
+            state.check()
+
+    def _handle(self, delivery: Delivery) -> object:
+        delivery._state.check()  # the call may have waited for its thread or its event loop
+        if delivery._state.lost:
+            raise Cancelled
+        return self._options.handler(delivery)
 
     def run(self, receive: Callable[[], None]) -> None:
         """Runs `receive` in a thread. Returns when that has cleared `receiving` and every message is settled."""

@@ -34,6 +34,17 @@ def as_error(e: BaseException) -> Error:
     return e if isinstance(e, Error) else OutcomeUnknown(f"The request was interrupted by {describe(e)}")
 
 
+class Stopwatch:
+    """Tells how old the response to a request may be. Only the wall clock runs while the machine is suspended."""
+
+    def __init__(self) -> None:
+        self._monotonic, self._wall = time.monotonic(), time.time()
+
+    @property
+    def elapsed(self) -> float:
+        return max(time.monotonic() - self._monotonic, time.time() - self._wall)
+
+
 @dataclass
 class _Times:
     earliest: float = 0
@@ -78,10 +89,13 @@ class Renewer:
             }
             if not any(times.due <= now for times in ready.values()):
                 continue
+            stopwatch = Stopwatch()
             for (delivery, times), result in zip(ready.items(), self._renew(list(ready)), strict=True):
                 state = delivery._state
                 if not isinstance(result, Error):
                     state.deadline = result
+                    if stopwatch.elapsed < result - time.monotonic():
+                        state.in_doubt = False
                     times.wait((result - time.monotonic()) / 3)
                 elif delivery in self._leases:
                     state.note(result)

@@ -62,7 +62,8 @@ class Requests:
     """Builds the requests for one spool."""
 
     def __init__(self, spool: str) -> None:
-        self._spool = f"/v1/spools/{quote(spool, safe='')}"
+        self.quoted_spool = quote(spool, safe="")
+        self._spool = f"/v1/spools/{self.quoted_spool}"
 
     def _queue(self, queue: str) -> str:
         return f"{self._spool}/queues/{quote(queue, safe='')}"

@@ -19,12 +19,18 @@ MAX_REQUESTS = 2  # how many shared requests may be in flight before settlements
 MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later settlements
 MAX_LINGER = 0.002  # limits the wait for the other quick handlers of a receive
 MAX_THREADS = 8  # limits the requests in flight even then
+GATEWAY_ERRORS = 30  # how often in a row a request is repeated after a rejection that may be a gateway's
 SETTLE_GRACE = 5.0  # how long a settlement is still tried after the drain deadline or the end of its lease
 
 
 def is_temporary(e: Error) -> bool:
     """Reports whether a worker should wait for the cause of an error to go away. 402 is a suspended spool."""
     return is_retryable(e) or e.status in (402, 507)
+
+
+def may_be_from_gateway(e: Error) -> bool:
+    """Gateways word their rejections as nodes do, but name no kind. After a 400, the fallback was already tried."""
+    return not is_temporary(e) and not e.kind and e.status > 400
 
 
 @dataclass
@@ -71,7 +77,8 @@ class Settler:
             error = history.record(outcome, pace)
             if error.kind == "stale_token" and isinstance(error, OutcomeUnknown):
                 return  # the attempt whose response was lost has probably succeeded, without a receipt
-            if not is_temporary(error):
+            awaits_gateway = may_be_from_gateway(error) and pace.attempts <= GATEWAY_ERRORS
+            if not is_temporary(error) and not awaits_gateway:
                 raise error
             resume = pace.next_at(outcome) if outcome.retryable else time.monotonic() + ERROR_PAUSE
             while time.monotonic() < resume <= deadline():
@@ -121,6 +128,8 @@ class Settler:
             transport.attempt(requests.settle(settlements[0]), pace)
             return [{}]
         except Failure as failure:
+            if failure.too_large_for_proxy and (half := len(settlements) // 2):
+                return self._attempt(settlements[:half], pace) + self._attempt(settlements[half:], pace)
             return [failure] * len(settlements)
         except BaseException as e:
             return [Failure(as_error(e))] * len(settlements)

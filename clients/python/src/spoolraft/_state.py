@@ -24,6 +24,7 @@ class LeaseState:
     legacy: bool = False  # the cluster did not support the receive key
     queue_backoff: bool = False  # the queue has its own retry backoff
     settled: bool = False
+    in_doubt: bool = False  # the lease must be renewed before the handler starts
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
     lost_at: float = math.inf
     cancelled: threading.Event = field(default_factory=threading.Event)

@@ -36,6 +36,10 @@ LEGACY_FOR = 5.0  # how long fallbacks are used before the client checks for an 
 FIRST_BATCH_BYTES, MAX_BATCH_BYTES = 256 << 10, 4 << 20  # of payloads, which base64 enlarges by a third
 UPLOAD_TARGET = 5.0  # how long one request of a batch should take at most
 RECEIPT_WINDOW = 100.0  # the server keeps the receipt of a settlement for 120 seconds by its own clock
+TOO_LARGE_FOR_PROXY = (
+    "A proxy refused the request as too large (413), so nothing changed. "
+    "Raise its limit on request bodies, or send less."
+)
 
 # An asyncio caller sets this event when it is cancelled, so that its thread makes no further attempts.
 caller_gone: ContextVar[threading.Event | None] = ContextVar("caller_gone", default=None)
@@ -96,6 +100,10 @@ class Failure(Exception):
     def timed_out(self) -> bool:
         cause = self.error.__cause__
         return isinstance(cause, urllib3.exceptions.TimeoutError) and not _never_connected(cause)
+
+    @property
+    def too_large_for_proxy(self) -> bool:
+        return self.error.status == 413 and not self.error.kind
 
     @property
     def try_elsewhere(self) -> bool:
@@ -246,6 +254,7 @@ class Transport:
         self.timeout = timeout
         self.retry_for = retry_for
         self.batch_bytes = BatchLimit(LARGE_BODY, FIRST_BATCH_BYTES, MAX_BATCH_BYTES, UPLOAD_TARGET)
+        self.proxy_limit = math.inf  # half the weight of the smallest batch that a proxy has refused
         self._api_key = api_key
         self._pool_count = max(10, len(nodes))
         self._pool = pool or urllib3.PoolManager(self._pool_count, maxsize=0)  # 0 keeps every connection for reuse
@@ -439,6 +448,8 @@ class Transport:
         status, change = response.status, request.is_change
         retry_after = _retry_after(response.headers)
         succeeded = 200 <= status <= 299
+        if status == 413 and b'"payload_too_large"' not in response.body:
+            raise Failure(Refused(TOO_LARGE_FOR_PROXY, status))
         try:
             if succeeded:
                 return request.read(response)

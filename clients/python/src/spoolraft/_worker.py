@@ -18,13 +18,13 @@ from ._batch import MAX_ITEMS
 from ._client import Client
 from ._errors import Error
 from ._jobs import Jobs, Options
-from ._lease import ERROR_PAUSE, FAILOVER_AFTER, Receive, as_error
+from ._lease import ERROR_PAUSE, FAILOVER_AFTER, Receive, Stopwatch, as_error
 from ._link import BatchLimit
 from ._log import describe, warn
 from ._messages import Delivery, check_seconds, whole_seconds
 from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS
-from ._settler import SETTLE_GRACE, is_temporary
+from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
 from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
 from ._threads import start_thread
@@ -75,6 +75,7 @@ class Worker:
         self._options = Options(handler, float(timeout or math.inf), lease and min(lease, LONGEST_LEASE), backoff)
         self._shutdown = Shutdown(float(drain_timeout))
         self._batch = BatchLimit(1, 1, MAX_ITEMS, DOWNLOAD_TARGET)  # the first message shows what the link can carry
+        self._has_received = False  # a receive has succeeded, even without a message
         self._out_of_work = False  # the latest poll found nothing, and no message was held during it
 
     def stop(self) -> None:
@@ -168,25 +169,36 @@ class Worker:
         request = client._requests.receive(self._queue, key, min(idle, self._batch.size), POLL_WAIT)
         request = replace(request, query={**request.query, "leaseSeconds": whole_seconds(self._options.lease)})
         failed: Pace | None = None
+        rejections = 0
         while not shutdown.begun:
             receive, pace = Receive(client._transport, client._requests, request), self._receive_pace(failed)
             holds_nothing = idle + jobs.freed.qsize() == self._concurrency
             try:
+                stopwatch = Stopwatch()
                 deliveries = receive.call(pace, history)
+                # The response may have waited in a buffer, so a lease may end that much earlier than it seems.
+                doubtful_before = time.monotonic() + 2 * stopwatch.elapsed
+                for delivery in deliveries:
+                    delivery._state.in_doubt = delivery._state.deadline < doubtful_before
+                self._has_received = True
                 self._out_of_work = holds_nothing and not deliveries
                 if deliveries:
                     self._batch.fit(len(deliveries), receive.took)
                     return deliveries
-                failed = None
+                failed, rejections = None, 0
             except BaseException as cause:
                 self._out_of_work = False
                 history.unknown |= not isinstance(cause, Error)
                 e, failed = as_error(cause), pace
                 if e.kind == "receive_key_spent":
                     return []
-                if not is_temporary(e):
+                rejections = rejections + 1 if may_be_from_gateway(e) else 0
+                awaits_gateway = self._has_received and 0 < rejections <= GATEWAY_ERRORS
+                if rejections == 1:  # a mistake in the configuration ends a new worker after the second one
+                    shutdown.pause(ERROR_PAUSE)
+                elif not is_temporary(e) and not awaits_gateway:
                     raise
-                if e.kind == "rate_limited":
+                elif e.kind == "rate_limited":
                     shutdown.pause(min(e.retry_after or ERROR_PAUSE, POLL_WAIT))  # the limit may be lifted meanwhile
                 elif not shutdown.begun:
                     warn("queue %s: receiving failed and will be retried: %s", self._queue, e)

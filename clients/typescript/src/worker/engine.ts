@@ -7,8 +7,26 @@ import { BatchLimit } from "../link.js";
 import { Receive } from "../receive.js";
 import { Lease, Renewer } from "../renewer.js";
 import { type Grant, Requests } from "../requests.js";
-import { ERROR_PAUSE, FAILOVER_AFTER, failoverWithin, isTemporary, type Pace } from "../retry.js";
-import { clearInterval, now, setImmediate, setInterval, sleepUntil, TICK } from "../time.js";
+import {
+  ERROR_PAUSE,
+  FAILOVER_AFTER,
+  failoverWithin,
+  GATEWAY_ERRORS,
+  isTemporary,
+  mayBeFromGateway,
+  type Pace,
+} from "../retry.js";
+import {
+  clearInterval,
+  now,
+  setImmediate,
+  setInterval,
+  sleep,
+  sleepUntil,
+  stopwatch,
+  TICK,
+  timeOrigin,
+} from "../time.js";
 import { Transport } from "../transport.js";
 import {
   CANCEL_GRACE,
@@ -36,7 +54,7 @@ interface Job {
   retries: number;
   lease: Lease;
   index: number;
-  offer: { at: number; stages: Int32Array; legacy: boolean; queueBackoff: boolean };
+  offer: { at: number; stages: Int32Array; leaseEnds: Float64Array; legacy: boolean; queueBackoff: boolean };
   startedAt?: number;
   cancelled?: CancelReason;
 }
@@ -64,6 +82,8 @@ export class Engine {
   #pingedAt: number | undefined;
   #watchedAt = now();
   #leaseWarned = false;
+  /** A receive has succeeded, even without a message. */
+  #hasReceived = false;
   #onChange: (() => void) | undefined;
 
   constructor(
@@ -150,19 +170,27 @@ export class Engine {
     const poll = { queue, key: randomUUID(), count: 0, waitMs: POLL_WAIT, leaseMs, leaseIsOptional: true };
     const receive = new Receive(this.#transport, this.#requests, poll);
     let failed: Pace | undefined;
+    let rejections = 0;
     while (!this.#stopping && !this.#stalled && this.#idle > 0) {
       poll.count = Math.min(this.#idle, this.#batch.size);
       const pace = this.#receivePace(failed);
+      const elapsed = stopwatch();
       const result = await receive.call(pace).catch(requestError);
+      rejections = result instanceof SpoolraftError && mayBeFromGateway(result) ? rejections + 1 : 0;
       if (!(result instanceof SpoolraftError)) {
-        if (result.items.length > 0) return this.#offer(result);
+        this.#hasReceived = true;
+        if (result.items.length > 0) return this.#offer(result, await this.#keep(result, elapsed()));
         failed = undefined;
         continue;
       }
       failed = pace;
       if (result.kind === "receive_key_spent") return;
-      if (!isTemporary(result)) throw result;
-      if (result.kind === "rate_limited") {
+      const awaitsGateway = this.#hasReceived && rejections > 0 && rejections <= GATEWAY_ERRORS;
+      if (rejections === 1) {
+        await this.#pause(ERROR_PAUSE); // A mistake in the configuration ends a new worker after the second one.
+      } else if (!isTemporary(result) && !awaitsGateway) {
+        throw result;
+      } else if (result.kind === "rate_limited") {
         await this.#pause(Math.min(result.retryAfterMs || ERROR_PAUSE, POLL_WAIT)); // The limit may be lifted.
       } else if (!this.#stopping) {
         this.#warn("Receiving failed and will be retried", result);
@@ -184,19 +212,31 @@ export class Engine {
     });
   }
 
-  #offer({ items, deadlines, took, legacy, queueBackoff }: Grant): void {
+  /** Has the leases renewed. It resolves once each is known to hold or to be lost, or when the shutdown begins. */
+  async #keep({ items, deadlines }: Grant, age: number): Promise<Lease[]> {
+    const leases = items.map((item, index) => new Lease(item.lease, deadlines[index]));
+    for (const lease of leases) {
+      // The response may have waited in a buffer, so the lease may end that much earlier than it seems.
+      lease.inDoubt = age > (lease.deadline - now()) / 2;
+      if (!lease.inDoubt) lease.renewAfter();
+      this.#renewer.leases.add(lease);
+    }
+    while (!this.#stopping && leases.some((lease) => lease.inDoubt && !lease.lost)) await sleep(TICK / 10);
+    return leases;
+  }
+
+  #offer({ items, took, legacy, queueBackoff }: Grant, leases: Lease[]): void {
     this.#batch.fit(items.length, took);
     const stages = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT * items.length));
-    const offer = { at: now(), stages, legacy, queueBackoff };
+    const leaseEnds = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT * items.length));
+    const offer = { at: now(), stages, leaseEnds, legacy, queueBackoff };
     const firstJob = this.#nextJob;
-    for (const [index, { id, retries, lease: token }] of items.entries()) {
-      const job = { number: this.#nextJob++, id, retries, lease: new Lease(token, deadlines[index]), index, offer };
-      job.lease.renewAfter();
-      this.#renewer.leases.add(job.lease);
+    for (const [index, { id, retries }] of items.entries()) {
+      const job = { number: this.#nextJob++, id, retries, lease: leases[index], index, offer };
       this.#jobs.set(job.number, job);
       this.#inspect(job);
     }
-    this.#post({ type: "offer", firstJob, items, stages });
+    this.#post({ type: "offer", firstJob, items, stages, leaseEnds });
     if (legacy && this.plan.leaseMs && !this.#leaseWarned) {
       this.#leaseWarned = true;
       this.#warn("The queue's lease timeout applies instead of leaseMs until the cluster is upgraded.");
@@ -244,6 +284,7 @@ export class Engine {
   }
 
   #inspectOffered({ number, id, lease, offer, index }: Job): void {
+    offer.leaseEnds[index] = timeOrigin + lease.deadline;
     const { lost } = lease;
     const late = now() >= offer.at + START_WITHIN;
     if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;

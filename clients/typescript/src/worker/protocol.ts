@@ -39,8 +39,17 @@ export type ToEngine =
   | { type: "verdict"; job: number; verdict: Verdict }
   | { type: "stop" | "abort" | "pong" };
 
+export interface Offer {
+  type: "offer";
+  firstJob: number;
+  items: Received[];
+  stages: Int32Array;
+  /** When each lease ends, plus `timeOrigin`. After a freeze, the Worker may run before the engine withdraws a job. */
+  leaseEnds: Float64Array;
+}
+
 export type FromEngine =
-  | { type: "offer"; firstJob: number; items: Received[]; stages: Int32Array }
+  | Offer
   | { type: "cancel"; job: number; why: CancelReason }
   | { type: "warning"; text: string; cause?: PackedError }
   | { type: "fatal"; error: PackedError }

@@ -1,7 +1,7 @@
 import { attemptBatch, MAX_ITEMS, outcomeAt } from "../batch.js";
 import type { SpoolraftError } from "../errors.js";
 import type { Requests, Settle } from "../requests.js";
-import { Failure, History, isTemporary, type Limits, type Pace } from "../retry.js";
+import { Failure, GATEWAY_ERRORS, History, isTemporary, type Limits, mayBeFromGateway, type Pace } from "../retry.js";
 import { clearTimeout, setImmediate, setTimeout } from "../time.js";
 import type { Transport } from "../transport.js";
 
@@ -40,7 +40,8 @@ export class Settler {
       const error = history.record(failure, pace);
       // The attempt whose response was lost has probably succeeded, without a receipt.
       if (error.kind === "stale_token" && history.unknown) return undefined;
-      if (!isTemporary(error) || !(await pace.next(failure))) return error;
+      const awaitsGateway = mayBeFromGateway(error) && pace.attempts <= GATEWAY_ERRORS;
+      if (!(isTemporary(error) || awaitsGateway) || !(await pace.next(failure))) return error;
     }
   }
 
@@ -76,6 +77,11 @@ export class Settler {
       ? transport.attempt(requests.settle(settles[0]), pace)
       : attemptBatch(transport, requests.settleBatch, settles, pace));
     this.#inFlight--;
+    if (outcomes instanceof Failure && outcomes.tooLargeForProxy && attempts.length > 1) {
+      const half = Math.floor(attempts.length / 2);
+      await this.#send(attempts.slice(0, half));
+      return this.#send(attempts.slice(half));
+    }
     for (const [i, attempt] of attempts.entries()) {
       const outcome = outcomes && outcomeAt(outcomes, i);
       if (pace.attempts === 1) attempt.pace.shortcut = pace.shortcut;

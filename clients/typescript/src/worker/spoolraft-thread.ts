@@ -2,6 +2,10 @@
 
 import { parentPort } from "node:worker_threads";
 import { Engine } from "./engine.js";
+import { adopt } from "./network.js";
 
-parentPort?.on("message", ({ plan, port }) => new Engine(plan, port).run());
+parentPort?.on("message", ({ plan, port, defaults }) => {
+  adopt(defaults);
+  void new Engine(plan, port).run();
+});
 parentPort?.postMessage("ready");

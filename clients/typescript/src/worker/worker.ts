@@ -3,12 +3,21 @@ import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { AnyPayloads, CallOptions, Name } from "../admin.js";
 import { checkMs, checkOptions, checkText } from "../check.js";
 import type { Client } from "../client.js";
-import { type CancelReason, Delivery, type Received } from "../delivery.js";
+import { type CancelReason, Delivery } from "../delivery.js";
 import { describe } from "../errors.js";
 import { LONGEST_LEASE } from "../requests.js";
-import { clamp, clearTimeout, setImmediate, setTimeout } from "../time.js";
+import { clamp, clearTimeout, now, setImmediate, setTimeout, timeOrigin } from "../time.js";
 import { type Handler, handle, type Result } from "./handler.js";
-import { CANCEL_GRACE, claim, type FromEngine, type Plan, Stage, type ToEngine, unpack } from "./protocol.js";
+import {
+  CANCEL_GRACE,
+  claim,
+  type FromEngine,
+  type Offer,
+  type Plan,
+  Stage,
+  type ToEngine,
+  unpack,
+} from "./protocol.js";
 import { runEngine } from "./thread.js";
 
 const LONGEST_DELAY = 7 * 24 * 3600_000;
@@ -127,9 +136,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     switch (message.type) {
       case "offer":
         // Each gets its own callback, so that one handler's result is recorded before the next can block the loop.
-        for (const [index, item] of message.items.entries()) {
-          setImmediate(this.#start, message.firstJob + index, item, message.stages, index);
-        }
+        for (const index of message.items.keys()) setImmediate(this.#start, message, index);
         break;
       case "cancel":
         this.#cancel(message.job, message.why);
@@ -145,9 +152,11 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     }
   }
 
-  readonly #start = async (job: number, item: Received, stages: Int32Array, index: number): Promise<void> => {
-    if (this.#stopping || !claim(stages, index, Stage.started)) return;
-    const delivery = new Delivery<P[Q]>(item);
+  readonly #start = async ({ firstJob, items, stages, leaseEnds }: Offer, index: number): Promise<void> => {
+    const expired = timeOrigin + now() >= leaseEnds[index];
+    if (this.#stopping || expired || !claim(stages, index, Stage.started)) return;
+    const job = firstJob + index;
+    const delivery = new Delivery<P[Q]>(items[index]);
     this.#calls.set(job, { delivery });
     const result = await handle(this.#handler, delivery);
     if (result.op === "ack") Atomics.store(stages, index, Stage.succeeded);

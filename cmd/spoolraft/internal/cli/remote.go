@@ -23,7 +23,6 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
-	"github.com/spoolraft/spoolraft/internal/deadconn"
 )
 
 // remote holds the flags and state of a command that sends requests to a server.
@@ -182,7 +181,7 @@ func newTransport(roots *x509.CertPool) *trustingTransport {
 	t.DialContext = (&net.Dialer{Timeout: 3 * time.Second}).DialContext
 	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 10_000 // Keep enough idle connections for all concurrent jobs of "spoolraft work".
 	t.IdleConnTimeout = time.Minute                   // This is shorter than the server's idle timeout, so the client closes an idle connection before the server does.
-	return &trustingTransport{deadconn.New(t), roots}
+	return &trustingTransport{client.NewTransport(t), roots}
 }
 
 // responseRecorder is an HTTP transport that keeps the body of the last response. The --json flag prints

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -174,5 +175,6 @@ func nextRequest(entries []entry) []client.Message {
 // continue. It reports false for a message in a group, because continuing would store later messages of
 // the group ahead of m.
 func affectsOnly(m client.Message, err error) bool {
-	return m.Group == "" && errors.Is(err, client.PayloadTooLarge)
+	e, ok := errors.AsType[*client.Error](err)
+	return m.Group == "" && ok && e.Status == http.StatusRequestEntityTooLarge
 }

@@ -1,4 +1,4 @@
-package deadconn
+package client
 
 import (
 	"net"
@@ -15,7 +15,8 @@ func TestKernelProbesTheHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	socket, err := c.(*conn).Conn.(*net.TCPConn).File()
+	watched := c.(*watchedConn)
+	socket, err := watched.Conn.(*net.TCPConn).File()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +28,17 @@ func TestKernelProbesTheHost(t *testing.T) {
 		}
 		return value
 	}
-	if limit := option(syscall.TCP_KEEPIDLE) + option(syscall.TCP_KEEPCNT)*option(syscall.TCP_KEEPINTVL); limit != 10 {
-		t.Errorf("the kernel waits %d seconds for a vanished host", limit)
+	want := func(seconds int) {
+		t.Helper()
+		if limit := option(syscall.TCP_KEEPIDLE) + option(syscall.TCP_KEEPCNT)*option(syscall.TCP_KEEPINTVL); limit != seconds {
+			t.Errorf("the kernel waits %d seconds for a vanished host, want %d", limit, seconds)
+		}
 	}
+	want(10)
+	watched.protect()
+	watched.protect()
+	watched.unprotect()
+	want(150)
+	watched.unprotect()
+	want(10)
 }

@@ -1,4 +1,6 @@
-package deadconn
+// Package testsite has a server whose connections can freeze, for the tests of HTTP transports. It needs the virtual
+// clock of package synctest.
+package testsite
 
 import (
 	"bytes"
@@ -15,23 +17,26 @@ import (
 	"time"
 )
 
-// site is a server behind one address, on a network in memory. Its handler takes as long as the parameter
+// Site is a server behind one address, on a network in memory. Its handler takes as long as the parameter
 // "work" says, and echoes the body.
-type site struct {
+type Site struct {
+	Context context.Context // the parent of each request's context
+
 	t        *testing.T
 	client   http.Client
-	rate     int // of each connection, in bytes per second; 0 is unlimited
+	Rate     int // of each connection, in bytes per second; 0 is unlimited
 	accepted chan net.Conn
 	closed   chan struct{}
 	closing  sync.Once
 
-	packets atomic.Int64
-	dialed  atomic.Int64
-	frozen  atomic.Int64 // The connections up to this number carry nothing.
+	Packets atomic.Int64
+	Dialed  atomic.Int64
+	Frozen  atomic.Int64 // The connections up to this number carry nothing.
 }
 
-func newSite(t *testing.T, http2 bool, wrap func(*http.Transport) *Transport) *site {
-	s := &site{t: t, accepted: make(chan net.Conn), closed: make(chan struct{})}
+// New starts a site, whose client uses the result of wrap.
+func New[T http.RoundTripper](t *testing.T, http2 bool, wrap func(*http.Transport) T) *Site {
+	s := &Site{Context: context.Background(), t: t, accepted: make(chan net.Conn), closed: make(chan struct{})}
 	server := &httptest.Server{Listener: s, EnableHTTP2: http2, Config: &http.Server{Handler: s, ErrorLog: log.New(io.Discard, "", 0)}}
 	server.StartTLS()
 	roots := server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
@@ -43,21 +48,25 @@ func newSite(t *testing.T, http2 bool, wrap func(*http.Transport) *Transport) *s
 	return s
 }
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP implements [http.Handler].
+func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	work, _ := time.ParseDuration(r.URL.Query().Get("work"))
 	time.Sleep(work)
 	w.Write(body)
 }
 
-func (s *site) Addr() net.Addr { return &net.TCPAddr{} }
+// Addr implements [net.Listener].
+func (s *Site) Addr() net.Addr { return &net.TCPAddr{} }
 
-func (s *site) Close() error {
+// Close implements [net.Listener].
+func (s *Site) Close() error {
 	s.closing.Do(func() { close(s.closed) })
 	return nil
 }
 
-func (s *site) Accept() (net.Conn, error) {
+// Accept implements [net.Listener].
+func (s *Site) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
 		return c, nil
@@ -66,10 +75,10 @@ func (s *site) Accept() (net.Conn, error) {
 	}
 }
 
-func (s *site) dial(context.Context, string, string) (net.Conn, error) {
+func (s *Site) dial(context.Context, string, string) (net.Conn, error) {
 	client, front := net.Pipe()
 	back, server := net.Pipe()
-	number := s.dialed.Add(1)
+	number := s.Dialed.Add(1)
 	go s.carry(number, front, back)
 	go s.carry(number, back, front)
 	s.accepted <- server
@@ -77,7 +86,7 @@ func (s *site) dial(context.Context, string, string) (net.Conn, error) {
 }
 
 // carry forwards one direction of a connection through a large buffer.
-func (s *site) carry(number int64, from, to net.Conn) {
+func (s *Site) carry(number int64, from, to net.Conn) {
 	defer to.Close()
 	buffer := make(chan []byte, 4096)
 	go func() {
@@ -92,23 +101,24 @@ func (s *site) carry(number int64, from, to net.Conn) {
 		}
 	}()
 	for packet := range buffer {
-		for number <= s.frozen.Load() {
+		for number <= s.Frozen.Load() {
 			select {
 			case <-s.closed:
 				return
 			case <-time.After(100 * time.Millisecond):
 			}
 		}
-		if s.rate > 0 {
-			time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(s.rate))
+		if s.Rate > 0 {
+			time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(s.Rate))
 		}
-		s.packets.Add(1)
+		s.Packets.Add(1)
 		to.Write(packet)
 	}
 }
 
-func (s *site) post(size int, work, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+// Post makes a request of size bytes.
+func (s *Site) Post(size int, work, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(s.Context, timeout)
 	defer cancel()
 	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, "https://example.com/?work="+work.String(), bytes.NewReader(make([]byte, size)))
 	response, err := s.client.Do(r)
@@ -120,9 +130,10 @@ func (s *site) post(size int, work, timeout time.Duration) error {
 	return err
 }
 
-func (s *site) mustPost(size int, work time.Duration) {
+// MustPost is like [Site.Post], and fails the test after an error.
+func (s *Site) MustPost(size int, work time.Duration) {
 	s.t.Helper()
-	if err := s.post(size, work, time.Hour); err != nil {
+	if err := s.Post(size, work, time.Hour); err != nil {
 		s.t.Errorf("a request of %d bytes with %v of work failed: %v", size, work, err)
 	}
 }

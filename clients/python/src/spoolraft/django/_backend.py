@@ -14,6 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any
 
+import django.conf
 from django.apps import apps
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
@@ -23,7 +24,7 @@ from .._errors import Error, Permanent, Refused
 from .._log import describe, warn
 from .._messages import Delivery, Inspected, Message, parse_optional_time
 from .._transport import is_retryable
-from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals
+from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
 from ._record import Record, now
 from ._unsent import send_after_commit
@@ -92,6 +93,10 @@ class Backend(BaseTaskBackend):
                 yield f"{name} must be True or False, but is {value!r}."
         if self._uses_outbox and not apps.is_installed("spoolraft.django"):
             yield "OUTBOX needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
+        elif self._uses_outbox:
+            from ._outbox.places import mistakes
+
+            yield from mistakes()
         if type(self._max_payload) is not int or self._max_payload < 1:
             yield f"MAX_PAYLOAD must be a positive number of bytes, but is {self._max_payload!r}."
 
@@ -313,6 +318,15 @@ class Backend(BaseTaskBackend):
                     return None
                 if e.kind != "stale_token":
                     raise
+
+
+def backends_with_outbox() -> list[Backend]:
+    aliases = [
+        alias
+        for alias, params in getattr(django.conf.settings, "TASKS", {}).items()
+        if params.get("OPTIONS", {}).get("OUTBOX")
+    ]
+    return [backend for alias in aliases if isinstance(backend := tasks.task_backends[alias], Backend)]
 
 
 def _size(message: Message) -> int:

@@ -14,7 +14,7 @@ from .._log import describe
 from .._messages import Delivery
 from .._threads import start_thread
 from .._worker import Worker, run_workers
-from ._backend import Backend
+from ._backend import Backend, backends_with_outbox
 from ._dead_letters import DeadLetterLog
 from ._reason import with_place
 
@@ -23,6 +23,11 @@ if TYPE_CHECKING:
 
 IDLE_CHECK_EVERY = 0.25
 FINISH_WITHIN = 2.0  # for the background threads, whose work the next worker can repeat
+
+
+def _shares_spool(a: Backend, b: Backend) -> bool:
+    first, second = (backend.options.get("CLIENT", {}) for backend in (a, b))
+    return all(first.get(name) == second.get(name) for name in ("nodes", "spool"))
 
 
 class Work:
@@ -39,10 +44,11 @@ class Work:
         self._task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
         self._workers = [*self._task_workers]
         self._relays: list[Relay] = []
-        if outbox := backend._outbox:
-            from ._outbox.relay import relays_of
+        for sender in backends_with_outbox():  # another alias may send to these queues, and have no worker of its own
+            if not sender.queues.isdisjoint(queues) and _shares_spool(sender, backend) and (outbox := sender._outbox):
+                from ._outbox.relay import relays_of
 
-            self._relays = relays_of(outbox)
+                self._relays += relays_of(outbox)
 
     def run(self, *others: Worker, batch: bool, on_ready: Callable[[], None]) -> None:
         """The other workers run as long as those of the tasks."""

@@ -10,9 +10,11 @@ from typing import Any
 from unittest import mock
 
 from asgiref.sync import async_to_sync
+from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
+from django.db.models.signals import post_delete, post_save
 from django.test import override_settings
 
 import spoolraft
@@ -211,3 +213,51 @@ class OutboxTest(SpoolTest):
                 results.append(echo.enqueue(database))
         self.work("--batch")
         assert tuple(refreshed(result).return_value for result in results) == DATABASES
+
+    def test_a_relay_sends_the_rows_of_its_own_spool_and_those_of_release_0_8(self) -> None:
+        own = self.spool.name
+        with crash_after_commit(), transaction.atomic():
+            for spool in own, own.upper(), f"{own}2", f"2{own}":
+                with mock.patch.object(backend.client._requests, "quoted_spool", spool):
+                    echo.enqueue(spool)
+            rows("default").filter(id=echo.enqueue("old").id).update(task=echo.module_path)
+        rows("default").update(due_at=0)
+        with self.logged() as lines:
+            assert f"for spool {own}2" in command("spoolraft_outbox", "--send")
+        assert (unsent(), self.waiting()) == (3, [own, "old"])
+        assert "no worker sends the tasks of backend default for spool" in lines[0]
+
+    def test_send_fails_if_a_row_remains(self) -> None:
+        with crash_after_commit(), transaction.atomic():
+            rows("default").filter(id=echo.enqueue().id).update(payload="damaged")
+            echo.enqueue("good")
+        with self.assertRaisesRegex(CommandError, "stay in the database default: 1"):
+            command("spoolraft_outbox", "--send")
+        assert self.waiting() == ["good"]
+
+    def test_the_worker_sends_the_rows_of_another_alias_for_its_queues(self) -> None:
+        with override_settings(TASKS={**settings.TASKS, "second": settings.TASKS["default"]}):
+            with crash_after_commit(), transaction.atomic():
+                result = echo.using(backend="second").enqueue("ran")
+            self.work("--batch")
+            assert refreshed(result).return_value == "ran"
+
+    def test_rows_send_no_signals(self) -> None:
+        def audit(**_: object) -> None:
+            echo.enqueue("audit")
+
+        for signal in post_save, post_delete:
+            signal.connect(audit)
+            self.addCleanup(signal.disconnect, audit)
+        echo.enqueue("alone")
+        assert (unsent(), self.waiting()) == (0, ["alone"])
+
+    def test_two_transactions_in_one_database_are_refused(self) -> None:
+        same = {"NAME": connections.settings["default"]["NAME"], "ATOMIC_REQUESTS": True}
+        with contextlib.ExitStack() as stack:
+            for database in DATABASES:
+                stack.enter_context(transaction.atomic(database))
+                stack.enter_context(mock.patch.dict(connections.settings[database], same))
+            assert "name one database" in backend.check()[0].msg
+            with self.assertRaisesRegex(ImproperlyConfigured, "name one database"):
+                echo.enqueue()

@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
+import functools
 import json
 import time
 from typing import Any
+from urllib.parse import unquote
 
-from django.db import connections, models, router
+from django.apps.registry import Apps
+from django.db import models
+
+from .places import TABLE, table_in
+
+# The spool shares a column that 0.8.0 only prints, so both releases send each other's rows without a migration.
+FOR_SPOOL = " for spool "
 
 
-class UnsentTask(models.Model):
+class Row(models.Model):
     """Times are seconds since the epoch, which depend neither on USE_TZ nor on the database."""
 
     id = models.CharField(primary_key=True, max_length=32)
     backend = models.CharField(max_length=255)  # its alias in TASKS
-    task = models.TextField()  # its dotted path
+    task = models.TextField()  # its dotted path and, unless 0.8.0 wrote it, FOR_SPOOL and its spool
     payload = models.TextField()
     databases = models.TextField()  # a JSON list of the aliases that have a row for the task, if there are several
     created_at = models.FloatField()
@@ -22,13 +30,19 @@ class UnsentTask(models.Model):
     error = models.TextField()  # why a relay could not send it
 
     class Meta:
-        app_label = "spoolraft"
-        db_table = "spoolraft_outbox"
-        default_permissions = ()
+        abstract = True
 
     def __str__(self) -> str:
-        text = f"task {self.id} ({self.task}), enqueued {self.age:.0f} seconds ago"
+        text = f"task {self.id} ({self.path}), enqueued {self.age:.0f} seconds ago"
         return f"{text}: {self.error}" if self.error else text
+
+    @property
+    def path(self) -> str:
+        return str(self.task).partition(FOR_SPOOL)[0]
+
+    @property
+    def owner(self) -> str:
+        return f"backend {self.backend}{unquote(self.task.removeprefix(self.path))}"
 
     @property
     def age(self) -> float:
@@ -39,14 +53,26 @@ class UnsentTask(models.Model):
         return [alias for alias in json.loads(self.databases or "[]") if alias != self._state.db]
 
 
+class UnsentTask(Row):
+    """The model that migrations and routers see."""
+
+    class Meta:
+        app_label = "spoolraft"
+        db_table = TABLE
+        default_permissions = ()
+
+
+@functools.cache
+def _model_of(table: str) -> Any:
+    class UnsentTask(Row):
+        class Meta:
+            apps = Apps()
+            app_label = "spoolraft"
+            db_table = table
+            auto_created = True  # such a model sends no signals, whose receivers might enqueue further tasks
+
+    return UnsentTask
+
+
 def rows(database: str) -> Any:
-    return UnsentTask.objects.using(database)
-
-
-def outbox_databases() -> list[str]:
-    """Returns the aliases of the databases in which `migrate` creates the table."""
-    return [
-        alias
-        for alias, settings in connections.settings.items()
-        if settings["ENGINE"] != "django.db.backends.dummy" and router.allow_migrate_model(alias, UnsentTask)
-    ]
+    return _model_of(table_in(database)).objects.using(database)

@@ -8,6 +8,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Sequence
+from typing import Any
 
 from django.db import connections, reset_queries, transaction
 
@@ -16,7 +17,8 @@ from ..._errors import BatchError
 from ..._log import describe, warn
 from ..._messages import Message, Sent
 from .._record import Record
-from .models import UnsentTask, outbox_databases, rows
+from .models import Row, rows
+from .places import gather_tenants_rows, outbox_databases
 from .store import Outbox, is_outage, uncommitted_databases
 
 POLL_EVERY = 1.0
@@ -27,6 +29,7 @@ SHORTEST_DELAY, LONGEST_DELAY = 60.0, 3600.0  # before a refused row is tried ag
 LONGEST_TRANSACTION = 24 * 3600.0
 UNCOMMITTED = "it has no committed row in the database"
 REPORT_EVERY = 60.0
+SURVEY_EVERY = 600.0
 LATE_AFTER, STUCK_AFTER = 30.0, 600.0  # the ages at which the oldest row is a warning and an error
 
 
@@ -42,8 +45,11 @@ class Relay:
         self._has_backlog = False  # more rows may be due than it has just tried
         self._outbox = outbox
         self._database = database
-        self._rows = rows(database).filter(backend=outbox.backend)
-        self._reported_at = -math.inf
+        self._reported_at = self._surveyed_at = -math.inf
+
+    @property
+    def _rows(self) -> Any:
+        return rows(self._database).filter(self._outbox.owns)
 
     @property
     def out_of_work(self) -> bool:
@@ -53,6 +59,7 @@ class Relay:
     def run(self, stopped: threading.Event) -> None:
         while not stopped.is_set():
             try:
+                self._survey()
                 if self._rows.filter(error="").exists():
                     self._busy_at = math.inf
                 else:
@@ -72,9 +79,36 @@ class Relay:
                 stopped.wait(POLL_EVERY)
         close_connections()
 
+    def _survey(self) -> None:
+        """Looks for rows that no relay may be reading."""
+        if time.monotonic() < self._surveyed_at + SURVEY_EVERY:
+            return
+        self._surveyed_at = time.monotonic()
+        gather_tenants_rows(self._database)
+        neglected = rows(self._database).filter(due_at__lt=time.time() - STUCK_AFTER)
+        if row := neglected.exclude(self._outbox.owns).defer("payload").first():
+            text = (
+                "outbox of database %s: no worker sends the tasks of %s; run spoolraft_outbox --send with its settings"
+            )
+            warn(text, self._database, row.owner, level=logging.ERROR)
+
+    def send_all(self) -> int:
+        """Sends the rows that exist now, and returns how many remain. It retries for as long as the client would."""
+        self._survey()
+        present = self._rows.filter(created_at__lte=time.time())
+        patience, progress_at = max(self._outbox.client._transport.retry_for, 2 * CLAIM_FOR), time.monotonic()
+        while (
+            time.monotonic() < progress_at + patience and present.filter(due_at__lte=time.time() + CLAIM_FOR).exists()
+        ):
+            if self.send_due():
+                progress_at = time.monotonic()
+            elif not self._has_backlog:
+                time.sleep(POLL_EVERY)
+        return int(present.count())
+
     def send_due(self) -> int:
         """Tries one batch of rows, and returns how many were sent."""
-        by_queue: defaultdict[str, dict[UnsentTask, Message]] = defaultdict(dict)
+        by_queue: defaultdict[str, dict[Row, Message]] = defaultdict(dict)
         for row in self._claim():
             try:
                 if uncommitted := uncommitted_databases(row):
@@ -86,7 +120,7 @@ class Relay:
                 self._set_aside(row, e)
         return sum(self._send(queue, messages) for queue, messages in by_queue.items())
 
-    def _claim(self) -> list[UnsentTask]:
+    def _claim(self) -> list[Row]:
         now = time.time()
         due = self._rows.filter(due_at__lte=now)
         keys = sorted(due.order_by("due_at").values_list("id", flat=True)[:BATCH])
@@ -97,7 +131,7 @@ class Relay:
             claimed = [key for key in keys if due.filter(id=key).update(due_at=now + CLAIM_FOR)]
         return sorted(self._rows.filter(id__in=claimed), key=lambda row: row.created_at)
 
-    def _send(self, queue: str, messages: dict[UnsentTask, Message]) -> int:
+    def _send(self, queue: str, messages: dict[Row, Message]) -> int:
         results: Sequence[object]
         try:
             results = self._outbox.client.send_batch(queue, messages.values(), timeout=SEND_FOR)
@@ -120,7 +154,7 @@ class Relay:
         self._delete(sent)
         return len(sent)
 
-    def _delete(self, done: Sequence[UnsentTask]) -> None:
+    def _delete(self, done: Sequence[Row]) -> None:
         keys: defaultdict[str, list[str]] = defaultdict(list)
         for row in done:
             for database in self._database, *row.other_databases:
@@ -130,18 +164,18 @@ class Relay:
                 for key in sorted(keys[database]):
                     rows(database).filter(id=key).delete()
 
-    def _postpone(self, row: UnsentTask, delay: float, error: str) -> None:
+    def _postpone(self, row: Row, delay: float, error: str) -> None:
         storable = error.encode("unicode_escape").decode()  # in any character set
         self._rows.filter(id=row.id).update(due_at=time.time() + delay, error=storable)
 
-    def _set_aside(self, row: UnsentTask, error: BaseException) -> None:
+    def _set_aside(self, row: Row, error: BaseException) -> None:
         """Keeps a refused row, because an operator can lift a quota or a limit."""
         delay = min(max(row.age, SHORTEST_DELAY), LONGEST_DELAY)
         text = "task %s (%s): it cannot be sent, and stays in the outbox; fix the cause, or see spoolraft_outbox: %s"
-        warn(text, row.id, row.task, describe(error), level=logging.ERROR)
+        warn(text, row.id, row.path, describe(error), level=logging.ERROR)
         self._postpone(row, delay, describe(error))
 
-    def _await_commit(self, row: UnsentTask, databases: Sequence[str]) -> None:
+    def _await_commit(self, row: Row, databases: Sequence[str]) -> None:
         """A transaction that is still open looks like one that was rolled back, so only time can tell."""
         age, cause = row.age, f"{UNCOMMITTED} {databases[0]}"
         overdue = f"{cause}, whose transaction was probably rolled back or cut off"

@@ -9,9 +9,11 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DatabaseError, connections, router, transaction
+from django.db.models import Q
 
 from ..._client import Client
 from ..._errors import Error
@@ -20,7 +22,8 @@ from ..._messages import Message
 from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
-from .models import UnsentTask, outbox_databases, rows
+from .models import FOR_SPOOL, Row, UnsentTask, rows
+from .places import conflict_among, how_to_create_table, outbox_databases
 
 ATTEMPT_FOR = 0.5
 HEAD_START = 2.0  # how long relays leave a new row to the process that added it
@@ -28,8 +31,8 @@ SHORTEST_REST, LONGEST_REST = 1.0, 30.0
 
 
 def is_outage(error: BaseException) -> bool:
-    """Reports whether an error says nothing about the task. A 413 does, even if a proxy sent it."""
-    return isinstance(error, Error) and is_retryable(error) and error.status != 413
+    """Reports whether an error says nothing about the task."""
+    return isinstance(error, Error) and is_retryable(error)
 
 
 @dataclass
@@ -60,13 +63,22 @@ class Outbox:
     message_of: Callable[[Record], Message]
     create_queues: Callable[[float], None]  # takes the timeout of each request
 
+    @property
+    def _destination(self) -> str:
+        return FOR_SPOOL + self.client._requests.quoted_spool
+
+    @property
+    def owns(self) -> Any:
+        """The condition for its rows. Only a regular expression is case-sensitive in every database."""
+        return Q(backend=self.backend, task__regex=f"^[^ ]*({self._destination})?$")
+
     def add(self, record: Record, message: Message, announce: Callable[[], None]) -> None:
         databases, now = _databases_for_a_new_task(), time.time()
         for database in databases:
             rows(database).create(
                 id=record.id,
                 backend=self.backend,
-                task=record.task,
+                task=record.task + self._destination,
                 payload=message.payload,
                 databases=json.dumps(databases) if len(databases) > 1 else "",
                 created_at=now,
@@ -117,13 +129,13 @@ class Outbox:
     def find(self, task_id: str) -> Record | None:
         for database in outbox_databases():
             with contextlib.suppress(DatabaseError):  # one database must not hide all results; the relay reports it
-                row = rows(database).filter(id=task_id, backend=self.backend).first()
+                row = rows(database).filter(self.owns, id=task_id).first()
                 if row and not uncommitted_databases(row):
                     return Record.parse(row.payload)
         return None
 
 
-def uncommitted_databases(row: UnsentTask) -> list[str]:
+def uncommitted_databases(row: Row) -> list[str]:
     return [database for database in row.other_databases if not rows(database).filter(id=row.id).exists()]
 
 
@@ -148,6 +160,8 @@ def _databases_for_a_new_task() -> list[str]:
     if not chosen:
         raise ImproperlyConfigured(
             "The task was not enqueued, because the database of its transaction has no outbox. "
-            "Let your routers' allow_migrate accept the app 'spoolraft' there, and run migrate."
+            + how_to_create_table(min(in_transaction, default="default"))
         )
+    if conflict := conflict_among(chosen):
+        raise ImproperlyConfigured(f"The task was not enqueued. {conflict}")
     return chosen

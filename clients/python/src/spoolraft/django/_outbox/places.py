@@ -1,0 +1,162 @@
+"""Finds the databases and schemas that relays read.
+
+Routers and search paths can depend on the current request or tenant. A relay has neither, so these functions ask in a
+new thread, as a relay would.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import functools
+import itertools
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+from django.apps import apps
+from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connections, router
+
+from ..._threads import start_thread
+
+T = TypeVar("T")
+
+TABLE = "spoolraft_outbox"
+FIND_TABLES = """
+    SELECT nspname, pg_table_is_visible(c.oid) FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE relname = %s
+"""
+
+_tables: dict[tuple[str, str], str] = {}  # by the database's alias and name, which Django's test runner changes
+
+
+def _outside_request(function: Callable[[], T]) -> T:
+    result: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            try:
+                value = function()
+            finally:
+                connections.close_all()
+            result.set_result(value)
+        except BaseException as e:
+            result.set_exception(e)
+
+    start_thread("outbox", functools.partial(contextvars.Context().run, run))
+    return result.result()
+
+
+def real_databases() -> tuple[str, ...]:
+    return tuple(alias for alias, db in connections.settings.items() if db["ENGINE"] != "django.db.backends.dummy")
+
+
+def outbox_databases() -> list[str]:
+    """Returns the aliases of the databases in which `migrate` creates the table."""
+    return _migrated_among(real_databases(), tuple(map(id, router.routers)))
+
+
+@functools.lru_cache(1)
+def _migrated_among(aliases: tuple[str, ...], router_ids: tuple[int, ...]) -> list[str]:
+    if not router_ids:
+        return list(aliases)
+    model = apps.get_model("spoolraft", "UnsentTask")
+    return _outside_request(lambda: [alias for alias in aliases if router.allow_migrate_model(alias, model)])
+
+
+def table_in(database: str) -> str:
+    """Returns a name for the relays' table that does not depend on the search path."""
+    connection = connections[database]
+    if connection.vendor != "postgresql":
+        return TABLE
+    if (key := (database, connection.settings_dict["NAME"])) not in _tables:
+        schemas, schema = _find_tables(connection)
+        if schemas and schemas != [schema]:
+            visible_here, schema = schema, _outside_request(lambda: _default_schema(database))
+            if visible_here and not schema:
+                raise ImproperlyConfigured(
+                    f"Workers cannot find the outbox in the schema {visible_here}, so no task is enqueued. "
+                    f"It must be in the default search path. {how_to_create_table(database)}"
+                )
+        if not schema:
+            return TABLE  # the database will report that it is missing
+        _tables[key] = _qualified(schema)
+    return _tables[key]
+
+
+def _qualified(schema: str) -> str:
+    return '"{}"."{}"'.format(schema.replace('"', '""'), TABLE)
+
+
+def _find_tables(connection: Any) -> tuple[list[str], str | None]:
+    """Returns the schemas that have the table, and the one in which the connection finds it."""
+    with connection.cursor() as logged, connection.wrap_database_errors:
+        cursor = logged.cursor  # this query runs only once, which would upset an application's assertNumQueries
+        cursor.execute(FIND_TABLES, [TABLE])
+        found = dict(cursor.fetchall())
+    return list(found), next((schema for schema, visible in found.items() if visible), None)
+
+
+def _default_schema(database: str) -> str | None:
+    connection = connections[database]
+    options = {name: value for name, value in connection.settings_dict["OPTIONS"].items() if name != "pool"}
+    connection.settings_dict = {
+        **connection.settings_dict,
+        "OPTIONS": options,
+    }  # the waiting requests may hold the whole pool
+    return _find_tables(connection)[1]
+
+
+def _has_tenants(database: str) -> bool:
+    """Reports whether a database uses the engine of django-tenants."""
+    return any(base.__module__.startswith("django_tenants.") for base in type(connections[database]).__mro__)
+
+
+def gather_tenants_rows(database: str) -> None:
+    """Moves to the relays' table the rows that 0.8.0 wrote into the schemas of django-tenants."""
+    if not _has_tenants(database):
+        return
+    tenants = apps.get_model(settings.TENANT_MODEL)._base_manager.using(database)
+    connection, shared = connections[database], table_in(database)
+    schemas = set(_find_tables(connection)[0]).intersection(tenants.values_list("schema_name", flat=True))
+    with connection.cursor() as cursor:
+        for table in set(map(_qualified, schemas)) - {shared}:
+            cursor.execute(
+                f"WITH moved AS (DELETE FROM {table} RETURNING *) "
+                f"INSERT INTO {shared} TABLE moved ON CONFLICT DO NOTHING"
+            )
+
+
+def how_to_create_table(database: str) -> str:
+    """Django records a migration as applied even where a router has skipped it, so a plain migrate would do nothing."""
+    if _has_tenants(database):
+        change, migrate = "Add 'spoolraft.django' to SHARED_APPS", "migrate_schemas --shared"
+    else:
+        change, migrate = (
+            "Let your routers' allow_migrate accept the app 'spoolraft' there",
+            f"migrate --database {database}",
+        )
+    return f'{change}. Then run "{migrate} --fake spoolraft zero" and "{migrate} --fake-initial spoolraft".'
+
+
+def conflict_among(aliases: Iterable[str]) -> str | None:
+    """Explains why one task cannot have a row in each of these databases, if so. One insert would await the other."""
+    for pair in itertools.combinations(aliases, 2):
+        first, second = (connections.settings[alias] for alias in pair)
+        same = all(first[name] == second[name] for name in ("ENGINE", "HOST", "PORT", "NAME", "USER", "OPTIONS"))
+        if same and first["NAME"] != ":memory:":
+            return (
+                f"The aliases {pair[0]} and {pair[1]} name one database, and both have a transaction. "
+                "Let a router's allow_migrate refuse the app 'spoolraft' for one of them."
+            )
+    return None
+
+
+def mistakes() -> list[str]:
+    """Returns what Django's system check reports."""
+    real, with_table = real_databases(), outbox_databases()
+    if real and not with_table:
+        return [f"Workers would find no outbox, not even in the database {real[0]}. {how_to_create_table(real[0])}"]
+    conflict = conflict_among(alias for alias in with_table if connections.settings[alias]["ATOMIC_REQUESTS"])
+    return [conflict] if conflict else []

@@ -1,0 +1,45 @@
+"""The outbox with django-tenants on PostgreSQL, through outages and an upgrade from 0.8.0."""
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import psycopg
+import pytest
+from conftest import ROOT, unpack_release
+
+from spoolraft.testing import Spool
+
+
+def test_every_tenants_task_runs(
+    binary: Path, db: psycopg.Connection, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def manage(outbox_in: str, *arguments: str, checkout: Path = ROOT, status: int = 0) -> str:
+        env = {**os.environ, "OUTBOX_IN": outbox_in, "PYTHONPATH": str(checkout / "clients/python/src")}
+        command = [sys.executable, "-B", "-m", "django", *arguments, "--settings", "settings"]
+        run = subprocess.run(
+            command, cwd=Path(__file__).with_name("tenants_project"), env=env, text=True, capture_output=True
+        )
+        assert run.returncode == status, run.stderr
+        return run.stdout + run.stderr
+
+    def enqueue(outbox_in: str, *tasks: tuple[str, str], checkout: Path = ROOT) -> None:
+        source = f"from customers.models import *\nfor pair in {tasks}: enqueue_in_an_outage(*pair)"
+        manage(outbox_in, "shell", "-c", source, checkout=checkout)
+
+    def work(checkout: Path) -> list[str]:
+        return sorted(re.findall(r"^ran (.*)", manage("shared", "spoolraft_work", "--batch", checkout=checkout), re.M))
+
+    monkeypatch.setenv("SPOOLRAFT_BINARY", str(binary))
+    unpack_release("a6e5315b", tmp_path)
+    with Spool():
+        manage("tenant", "migrate_schemas", "--shared", "--run-syncdb", checkout=tmp_path)
+        for advice in re.findall(r'"(migrate_schemas .*?)"', manage("tenant", "check", status=1)):
+            manage("shared tenant", *advice.split())
+        enqueue("shared tenant", ("acme", "stranded by 0.8.0"), checkout=tmp_path)
+        enqueue("shared", ("acme", "beside an old table"), ("globex", "of a new tenant"))
+        assert work(tmp_path) == ["beside an old table", "of a new tenant"]
+        enqueue("shared", ("public", "left by 0.8.0"), checkout=tmp_path)
+        assert work(ROOT) == ["left by 0.8.0", "stranded by 0.8.0"]

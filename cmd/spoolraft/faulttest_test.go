@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +55,7 @@ func (tr trial) writeOrders(count int) {
 type trialCase struct {
 	Case, Outcome, Mistake, Remedy, Reason, Repeat string
 	Sent, Stored, Injected                         int
+	Unproven                                       bool
 	Lost, Repeated                                 []string
 }
 
@@ -98,7 +100,7 @@ func (tr trial) dev() string {
 
 func (tr trial) wantNoTraces(api string) {
 	tr.t.Helper()
-	for _, what := range []string{"faults", "queue", "topic"} {
+	for _, what := range []string{"faults", "queue", "topic", "spool"} {
 		if r := runCLI(tr.t, nil, what, "list", "--api", api, "--key", "k"); r.code != 0 || strings.Contains(r.stdout, "faults-test") {
 			tr.t.Errorf("%s list: %+v", what, r)
 		}
@@ -117,7 +119,7 @@ func TestFaultsTestPassesACorrectProducer(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
-	if got := strings.Join(names, " "); got != "none drop reset refuse cut 409 500 502 504 503 delay delay-after all leader items 429 full suspended unavailable quorum" {
+	if got := strings.Join(names, " "); got != "none drop reset refuse cut 409 500 502 504 503 delay delay-after all leader items 429 full suspended unavailable quorum unknown" {
 		t.Errorf("the cases are %s", got)
 	}
 }
@@ -144,6 +146,12 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 		{"gives-up-silently", "--case full", "lost", "skipped silently"},
 		{"-echo gives-up-silently", "--case unavailable", "lost", "goes on silently"},
 		{"-wrap no-key", "--case drop --topic", "repeated", "no deduplication key"},
+		{"-together checks-first-item", "--case items", "lost", "stored in part"},
+		{"-together checks-first-item", "--case items --topic", "lost", "stored in part"},
+		{"key-per-ten-attempts", "--case unknown", "repeated", "outside every loop"},
+		{"logs-refusals", "--case full --strict", "lost", "--reports"},
+		{"logs-refusals", "--case full --reports ^failed", "lost", "--reports"},
+		{"", "--case unavailable --strict --attempt-timeout 1ms --hang-after 4s", "left-out", ""},
 		{"one-key", "", "lost", "a key of its own"},
 		{"changes-payload", "", "changed", "differs from its line"},
 		{"-batch", "--case 409", "left-out", ""},
@@ -164,8 +172,15 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 func TestFaultsTestPassesALoggedRefusal(t *testing.T) {
 	tr := newTrial(t)
 	api := tr.dev()
-	if got := tr.run("--case full --api "+api, "-echo logs-refusals", true)[0]; got.Stored != 0 || !strings.Contains(got.Reason, "only its output") {
+	if got := tr.run("--case full --api "+api, "-echo logs-refusals", true)[0]; got.Stored != 0 || !strings.Contains(got.Reason, "only its output") || got.Outcome != "passed" || !got.Unproven {
 		t.Errorf("got %+v", got)
+	}
+	if got := tr.run("--case full --reports ^refused: --api "+api, "-echo logs-refusals", true); len(got) != 1 || got[0].Unproven {
+		t.Errorf("got %+v", got)
+	}
+	r := runCLI(t, nil, "faults", "test", "--sent", tr.sent, "--api", api, "--key", "k", "--case", "full", "--reports", "attempt", "--", tr.producer, "-echo")
+	if r.code != 1 || !strings.Contains(r.stderr, "matches a run without faults") {
+		t.Errorf("got %+v", r)
 	}
 	tr.wantNoTraces(api)
 }
@@ -256,5 +271,43 @@ func TestFaultsTestLeavesNothingAfterASignal(t *testing.T) {
 				tr.wantNoTraces(api)
 			}
 		})
+	}
+}
+
+func TestFaultsTestPassesAProducerThatCompletesItsBatch(t *testing.T) {
+	tr := newTrial(t)
+	tr.writeOrders(10)
+	tr.run("--strict --case items", "-together", true)
+}
+
+func TestNoNodeOutlivesAKilledFaultsTest(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux ends a process with its parent")
+	}
+	tr := newTrial(t)
+	p := launch(t, []string{"TMPDIR=" + tr.temp}, "faults", "test", "--sent", tr.sent, "--case", "none", "--", "sh", "-c", "echo started; exec sleep 1000")
+	await.Until(t, "the producer", func() bool { return strings.Contains(p.stderr.String(), "started") })
+	p.signal(syscall.SIGKILL)
+	await.Until(t, "the end of the nodes", func() bool {
+		processes, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		return !slices.ContainsFunc(processes, func(file string) bool {
+			command, _ := os.ReadFile(file)
+			return strings.Contains(string(command), tr.temp)
+		})
+	})
+}
+
+func TestConsumerTestGivesEveryCommandItsCluster(t *testing.T) {
+	tr := newTrial(t)
+	tr.writeOrders(20)
+	var shell []string
+	for _, name := range strings.Fields("SPOOLER_API SPOOLER_SPOOL SPOOLER_PUBLISH_URL SQS_QUEUE_URL SNS_TOPIC_ARN AWS_ENDPOINT_URL_SQS AWS_ENDPOINT_URL_SNS") {
+		shell = append(shell, name+"=of-the-team")
+	}
+	const show = `env >&2; echo "for $SPOOLER_QUEUE" >&2`
+	// An effect that exists already ends the test early.
+	r := runCLI(t, shell, "faults", "test-consumer", "--sent", tr.sent, "--case", "none", "--reset", show, "--effects", show+"; echo order-1", "--", "true")
+	if strings.Contains(r.stderr, "of-the-team") || strings.Count(r.stderr, "for faults-test-consumer") != 2 {
+		t.Errorf("got %+v", r)
 	}
 }

@@ -3,12 +3,15 @@ package cli
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/faulttest"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
@@ -18,21 +21,24 @@ const (
 	maxAttemptTimeout = 80 * time.Second
 	// hangMargin is how much longer than --attempt-timeout a producer may store nothing by default.
 	hangMargin = 30 * time.Second
+	// leastPatience outlasts the retries of our own clients, with their last attempt.
+	leastPatience = client.DefaultRetryFor + 15*time.Second
 )
 
 // trialFlags are the flags of "faults test".
 type trialFlags struct {
 	remote
-	shared faultTestFlags
-	test   faulttest.Producer
-	sqs    string
+	shared  faultTestFlags
+	test    faulttest.Producer
+	sqs     string
+	reports string
 }
 
 func faultsTestCommand() *cobra.Command {
 	var t trialFlags
 	t.shared = faultTestFlags{options: &t.test.Options, role: "producer", cases: faulttest.ProducerCases()}
 	c := &cobra.Command{
-		Use:   "test --sent FILE -- COMMAND [ARG...]",
+		Use:   "test --strict --sent FILE -- COMMAND [ARG...]",
 		Short: "Test whether a producer is safe to retry",
 		Long: `Test whether a producer is safe to retry. This starts a temporary three-node cluster and
 runs COMMAND without faults, then once for each fault, with all together, across a killed
@@ -41,7 +47,8 @@ that this shows.
 
 COMMAND gets the lines of FILE on standard input, except blank ones. It must send each as
 one message, unchanged or inside JSON or base64, and exit with 0 only if all are stored.
-Its environment says where to send:
+If it prints a failure instead, give that wording to --reports. Its environment says
+where to send:
 
   SPOOLER_API       the addresses of all nodes, separated by commas
   SPOOLER_KEY       the API key
@@ -56,17 +63,21 @@ With --topic, it publishes to SPOOLER_TOPIC, SPOOLER_PUBLISH_URL or SNS_TOPIC_AR
 test then removes its own queues and rules afterwards, and kills no node.
 
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
-		Example: `  spoolraft faults test --sent orders.txt -- python3 producer.py
-  spoolraft faults test --sent orders.txt --case drop --seed 7 -- ./producer
-  spoolraft faults test --sent orders.txt --api http://127.0.0.1:8081 --key dev -- ./producer`,
+		Example: `  spoolraft faults test --strict --sent orders.txt -- python3 producer.py
+  spoolraft faults test --strict --sent orders.txt --case drop --seed 7 -- ./producer
+  spoolraft faults test --strict --sent orders.txt --api http://127.0.0.1:8081 --key dev -- ./producer`,
 		Args: cobra.ArbitraryArgs,
 		RunE: t.run,
 	}
 	f := c.Flags()
 	t.shared.register(f)
+	outage := f.Lookup("outage")
+	outage.DefValue, outage.Usage = "0", "fixed length of an outage (default: until the producer gives up; see --hang-after)"
+	f.BoolVar(&t.test.Strict, "strict", false, "count every missing line as lost, unless the producer exits with an error or matches --reports")
+	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send; implies --strict")
 	f.BoolVar(&t.test.Topic, "topic", false, "test publishes to a topic instead of sends to a queue")
 	f.DurationVar(&t.test.AttemptTimeout, "attempt-timeout", 30*time.Second, "longest time that the producer may wait for one response, up to 80s")
-	f.DurationVar(&t.test.HangAfter, "hang-after", 0, "stop a producer that stores nothing new for this long (default: 30s more than --attempt-timeout)")
+	f.DurationVar(&t.test.HangAfter, "hang-after", 0, "stop a producer that stores nothing new for this long, and end an outage (default: 30s more than --attempt-timeout, but at least 75s for an outage)")
 	f.StringVar(&t.api, "api", "", "addresses of a running cluster, separated by commas (default: a temporary cluster)")
 	f.StringVar(&t.context, "context", "", "saved context of a running cluster (see spoolraft context)")
 	f.StringVar(&t.key, "key", "", "API key of the running cluster, with all scopes; prefer SPOOLER_KEY, which does not show in the process list")
@@ -93,6 +104,10 @@ func (t *trialFlags) run(c *cobra.Command, argv []string) (err error) {
 	case t.sqs != "" && !strings.HasPrefix(t.sqs, "http://") && !strings.HasPrefix(t.sqs, "https://"):
 		return exit.Usagef("--sqs must be a URL, like http://127.0.0.1:9324")
 	}
+	if err := t.parseReports(f); err != nil {
+		return err
+	}
+	t.setPatience(f)
 	if err := t.shared.complete(c, argv); err != nil {
 		return err
 	}
@@ -105,6 +120,31 @@ func (t *trialFlags) run(c *cobra.Command, argv []string) (err error) {
 		t.test.Hurry = hurry
 		return t.test.Run(ctx)
 	})
+}
+
+func (t *trialFlags) parseReports(f *pflag.FlagSet) (err error) {
+	if !f.Changed("reports") {
+		return nil
+	}
+	if t.test.Reports, err = regexp.Compile(t.reports); err != nil {
+		return exit.Usagef("--reports must be a regular expression: %v", err)
+	}
+	if t.test.Reports.MatchString("") {
+		return exit.Usagef("--reports matches even an empty line, so it would excuse any loss: make it match only a failure")
+	}
+	t.test.Strict = true
+	return nil
+}
+
+// setPatience decides how long a lasting fault waits for the producer to give up.
+func (t *trialFlags) setPatience(f *pflag.FlagSet) {
+	switch test := &t.test; {
+	case f.Changed("outage"):
+	case f.Changed("hang-after"):
+		test.Patience, test.FullPatience = test.HangAfter, test.HangAfter
+	default:
+		test.Patience, test.FullPatience = max(test.HangAfter, leastPatience), faulttest.FullOutages*test.Outage
+	}
 }
 
 // connect finds the nodes of the running cluster.
@@ -121,6 +161,10 @@ func (t *trialFlags) connect(c *cobra.Command) (*faulttest.Target, error) {
 	}
 	t.retryFor = longestRefusal
 	target := &faulttest.Target{Admin: admin, Endpoints: faulttest.Endpoints{API: t.addresses(), SQS: t.sqs, Key: t.key, Spool: t.spool}}
+	target.AdminOf = func(spool string) (*client.Client, error) {
+		t.spool = spool
+		return t.clientOf(target.API)
+	}
 	for _, n := range set.nodes {
 		if err := n.refresh(c.Context()); err != nil {
 			return nil, set.at(n, err)

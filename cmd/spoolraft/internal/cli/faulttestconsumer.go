@@ -34,6 +34,8 @@ CONSUMER must keep running. Its environment says where to receive:
   SQS_QUEUE_URL         the queue for an SQS consumer; the AWS_ variables are set too
   SPOOLER_TEST_PROCESS  0, or 1 for the second of two processes
 
+The commands of --effects, --reset and --producer get the test's cluster in the same way.
+
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 		Example: `  spoolraft faults test-consumer --sent orders.txt --effects 'cat charges.txt' -- ./worker
   spoolraft faults test-consumer --sent orders.txt --effects ./list-charges --reset ./empty-tables --case kill -- ./worker`,
@@ -42,6 +44,8 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 			switch {
 			case blank(test.Effects):
 				return exit.Usagef("--effects is required before the consumer: it is a shell command that prints one line for each effect")
+			case test.KillFor < time.Second:
+				return exit.Usagef("--kill-for must be at least 1s")
 			case test.HangAfter < time.Second:
 				return exit.Usagef("--hang-after must be at least 1s")
 			}
@@ -59,6 +63,7 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	f.StringVar(&test.Effects, "effects", "", "shell `command` that prints one line for each effect")
 	f.StringVar(&test.Reset, "reset", "", "shell `command` that runs first, and removes the effects of earlier tests and the consumer's records of them")
 	f.StringVar(&test.Producer, "producer", "", "shell `command` that sends the lines, as for faults test (default: each line is a payload)")
+	f.DurationVar(&test.KillFor, "kill-for", 40*time.Second, "how long the case kill makes attempts, each of which uses one line")
 	f.DurationVar(&test.HangAfter, "hang-after", time.Minute, "longest time that the consumer may take to start and finish a message")
 	return c
 }

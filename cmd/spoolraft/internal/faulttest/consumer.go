@@ -21,6 +21,7 @@ type Consumer struct {
 	// These are shell commands. Effects prints a line for each effect. The others are optional: Reset removes
 	// the effects of earlier tests, and Producer turns the lines into messages.
 	Effects, Reset, Producer string
+	KillFor                  time.Duration // how long the case "kill" samples timings
 
 	cluster   *tempCluster
 	endpoints Endpoints
@@ -91,7 +92,7 @@ func (t *Consumer) prepare(ctx context.Context) error {
 		return err
 	}
 	if t.Reset != "" {
-		if _, err := t.shell(ctx, "--reset", t.Reset, command{}); err != nil {
+		if _, err := t.shell(ctx, "--reset", t.Reset, nil); err != nil {
 			return err
 		}
 	}
@@ -122,8 +123,7 @@ func (t *Consumer) makeMessages(ctx context.Context) error {
 		}
 		return nil
 	}
-	env := t.endpoints.environment(t.endpoints.API[0], t.queue, "")
-	if _, err := t.shell(ctx, "--producer", t.Producer, command{env: env, input: t.Lines}); err != nil {
+	if _, err := t.shell(ctx, "--producer", t.Producer, t.Lines); err != nil {
 		return err
 	}
 	stored, err := inspectQueue(ctx, t.cluster.admin, t.queue)
@@ -145,17 +145,17 @@ func (t *Consumer) makeMessages(ctx context.Context) error {
 
 // effectsOf runs the effects command, and returns what it says about the lines.
 func (t *Consumer) effectsOf(ctx context.Context, lines []string) (effectList, error) {
-	output, err := t.shell(ctx, "--effects", t.Effects, command{})
+	output, err := t.shell(ctx, "--effects", t.Effects, nil)
 	return t.lineSet.readEffects(output, lines), err
 }
 
-// shell runs the script of a flag with the environment and input of c, and returns its output.
-func (t *Consumer) shell(ctx context.Context, flag, script string, c command) (string, error) {
+// shell runs the script of a flag in the environment of the test's cluster, and returns its output.
+func (t *Consumer) shell(ctx context.Context, flag, script string, input []string) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, max(t.HangAfter, time.Minute), errors.New("it did not finish in time; see --hang-after"))
 	defer cancel()
 	var output bytes.Buffer
-	c.argv, c.stdout, c.stderr = []string{"sh", "-c", script}, &output, t.Output
-	p, err := c.start()
+	env := t.endpoints.environment(t.endpoints.API[0], t.queue, "")
+	p, err := command{argv: []string{"sh", "-c", script}, env: env, input: input, stdout: &output, stderr: t.Output}.start()
 	if err != nil {
 		return "", fmt.Errorf("the command of %s could not be started: %w", flag, err)
 	}

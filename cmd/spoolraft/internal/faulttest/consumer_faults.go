@@ -8,9 +8,8 @@ import (
 )
 
 const (
-	// These limit how long a case samples timings.
+	// togetherBudget limits how long the case "together" samples timings.
 	togetherBudget = 15 * time.Second
-	killBudget     = 40 * time.Second
 
 	// stopBurst is how many messages are sent before a SIGTERM, so that one may be waiting inside the consumer.
 	stopBurst = 2
@@ -113,7 +112,7 @@ func (r *consumerRun) offerToBoth(ctx context.Context) (held []*event, err error
 // has missed, and the next ones aim earlier.
 func (r *consumerRun) killInHandlers(ctx context.Context) error {
 	span := r.handlerTime()
-	for r.samplesMore(killBudget) {
+	for r.samplesMore(r.KillFor) {
 		moment := time.Duration(r.fraction() * float64(span))
 		acked, err := r.handle(ctx, 1, moment)
 		if err != nil {

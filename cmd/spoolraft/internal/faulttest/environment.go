@@ -21,7 +21,7 @@ type Endpoints struct {
 // instead of Amazon.
 func (e Endpoints) environment(first, queue, topic string) []string {
 	spoolURL := strings.TrimSuffix(strings.TrimRight(first, "/"), "/v1") + "/v1/spools/" + url.PathEscape(e.Spool)
-	env := append(environWithout("AWS_PROFILE=", "AWS_DEFAULT_PROFILE=", "SQS_QUEUE_URL="),
+	env := append(environWithout("AWS_PROFILE=", "AWS_DEFAULT_PROFILE=", "SQS_QUEUE_URL=", "SNS_TOPIC_ARN=", "SPOOLER_PUBLISH_URL="),
 		"SPOOLER_API="+strings.Join(e.API, ","), "SPOOLER_KEY="+e.Key, "SPOOLER_SPOOL="+e.Spool, "SPOOLER_QUEUE="+queue,
 		"SPOOLER_SEND_URL="+spoolURL+"/queues/"+queue+"/send")
 	if topic != "" {
@@ -32,10 +32,11 @@ func (e Endpoints) environment(first, queue, topic string) []string {
 	}
 	endpoint, account := strings.TrimRight(e.SQS, "/"), sqsAccountOf(e.Spool)
 	if topic != "" {
-		env = append(env, "SNS_TOPIC_ARN=arn:aws:sns:us-east-1:"+account+":"+sqsName(topic), "AWS_ENDPOINT_URL_SNS="+endpoint)
+		env = append(env, "SNS_TOPIC_ARN=arn:aws:sns:us-east-1:"+account+":"+sqsName(topic))
 	}
 	return append(env, "SQS_QUEUE_URL="+endpoint+"/"+account+"/"+sqsName(queue),
-		"AWS_ENDPOINT_URL_SQS="+endpoint, "AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
+		"AWS_ENDPOINT_URL_SQS="+endpoint, "AWS_ENDPOINT_URL_SNS="+endpoint, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false",
+		"AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
 		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_SESSION_TOKEN="+e.Key)
 }
 

@@ -12,10 +12,9 @@ import (
 
 // producerCase is one run of the producer.
 type producerCase struct {
-	name    string
-	steps   []step
-	kind    caseKind
-	outages int // for how many times --outage a lasting fault strikes
+	name  string
+	steps []step
+	kind  caseKind
 	// onlyFor is set if the fault cannot happen to every correct producer, and says which sends get it.
 	onlyFor string
 	// mayGiveUp means that the case looks only for silent mistakes, so an exit with an error or a logged loss passes.
@@ -35,17 +34,24 @@ const (
 	lasting              // The fault strikes every send, until the producer ends or the time is up.
 	killsLeader          // The node that holds the first send is killed.
 	killsQuorum          // The other nodes are killed, for the length of an outage.
+	partial              // A quota refuses a part of each batch.
 )
 
 const (
 	caseDrop     = "drop"
 	caseNoLeader = "503"
+	caseItems    = "items"
+	caseFull     = "full"
+	caseUnknown  = "unknown"
 
 	before, after = "before", "after"
 
 	refusalTime = 10 * time.Second
 	// DelayMargin is how much longer than the attempt timeout a send is delayed.
 	DelayMargin = 3 * time.Second
+	// FullOutages is for how many times --outage the spool is full. A correct producer stops at a 507, so it
+	// loses no time if that outlasts the retries of a wrong one.
+	FullOutages = 8
 )
 
 const (
@@ -58,7 +64,7 @@ const (
 	mistakeCancelled = "A cancelled attempt is assumed not to have happened, so its retry gets a new key."
 	mistakeNotStored = "An error is taken to mean that nothing was stored, so the retry gets a new key."
 	mistakeSurrender = "The producer goes on silently after its last attempt, or ignores the failed items of a batch. Exit with an error if a line may not be stored."
-	mistakeRefusal   = "A refused send or batch item is skipped silently. Exit with an error if a line is not stored. If the producer keeps such lines elsewhere, make the command print them."
+	mistakeRefusal   = "A refused send or batch item is skipped silently. Exit with an error if a line is not stored. If the producer prints the failure instead, give its wording to --reports."
 	mistakeMixed     = "If the single faults pass, the producer gives up too soon when several follow each other."
 	mistakeNoFault   = "No fault struck, so nothing was tested. Send to SPOOLER_QUEUE, or with --topic to SPOOLER_TOPIC, at the addresses in SPOOLER_API; --case none shows the producer's output."
 
@@ -83,8 +89,8 @@ func producerCases(attemptTimeout time.Duration, seed uint32) []producerCase {
 		return producerCase{name: name, kind: slow, steps: []step{delay(attemptTimeout+DelayMargin, when)},
 			loses: "A timeout is treated as success.", givesUp: "A timeout is not retried." + hintKey, repeats: mistakeCancelled}
 	}
-	outage := func(name string, outages int, fault client.FaultRule, loses string) producerCase {
-		return producerCase{name: name, kind: lasting, outages: outages, steps: []step{{fault: fault}}, mayGiveUp: true, loses: loses}
+	outage := func(name string, fault client.FaultRule, loses string) producerCase {
+		return producerCase{name: name, kind: lasting, steps: []step{{fault: fault}}, mayGiveUp: true, loses: loses}
 	}
 	inItems := func(when string) step {
 		return step{fault: client.FaultRule{Fault: "500", When: when, Count: 1, PerItem: true}, onlyBatches: true}
@@ -113,15 +119,16 @@ func producerCases(attemptTimeout time.Duration, seed uint32) []producerCase {
 		delayed("delay-after", after),
 		{name: "all", steps: mixture(seed), loses: mistakeMixed, givesUp: mistakeMixed},
 		{name: "leader", kind: killsLeader, steps: []step{{holdsResponse: true}}, loses: mistakeTooSoon, givesUp: mistakeTooSoon},
-		{name: "items", steps: strikes(inItems(before), inItems(after)), onlyFor: "batches", mayGiveUp: true,
+		{name: caseItems, steps: strikes(inItems(before), inItems(after)), onlyFor: "batches", mayGiveUp: true,
 			loses: "Only the status of the response is checked. A batch gets 200 even if its items fail, so check each item.", repeats: mistakeNotStored},
 		{name: "429", steps: []step{once("429", before)}, onlyFor: "sends over the native API", mayGiveUp: true,
 			loses: "A 429 is skipped silently. Retry it after the time in Retry-After."},
-		// A correct producer stops at a 507, so it loses no time if that outlasts the retries of a wrong one.
-		outage("full", 8, client.FaultRule{Fault: "507"}, mistakeRefusal),
-		outage("suspended", 1, client.FaultRule{Fault: "402"}, mistakeRefusal),
-		outage("unavailable", 1, client.FaultRule{Fault: "503", PerItem: true}, mistakeSurrender),
+		outage(caseFull, client.FaultRule{Fault: "507"}, mistakeRefusal),
+		outage("suspended", client.FaultRule{Fault: "402"}, mistakeRefusal),
+		outage("unavailable", client.FaultRule{Fault: "503", PerItem: true}, mistakeSurrender),
 		{name: "quorum", kind: killsQuorum, steps: []step{{}}, mayGiveUp: true, loses: mistakeSurrender, repeats: mistakeNotStored},
+		{name: caseUnknown, kind: lasting, steps: []step{{fault: client.FaultRule{Fault: "drop"}}}, mayGiveUp: true, loses: mistakeSurrender,
+			repeats: "After the client has given up, the call is repeated with a new key. Choose the key once, outside every loop."},
 	}
 }
 
@@ -160,39 +167,47 @@ func mixture(seed uint32) (steps []step) {
 	return append(steps, refuse(time.Second))
 }
 
-// judge decides a case's outcome, and which mistake it shows. exit is how the producer ended, and logged is
-// the line of its output that reports a loss, if there is one.
-func (c producerCase) judge(v Verdict, exit error, logged string, attemptTimeout time.Duration) Result {
-	r := Result{Case: c.name, Verdict: v}
+// ending says how a run of the producer ended.
+type ending struct {
+	exit      error  // nil if it exited with 0
+	report    string // the line of its output that reports a failure, if there is one
+	outlasted bool   // whether it was still running when a lasting fault ran out of patience
+}
+
+// judge decides a case's outcome, and which mistake it shows.
+func (c producerCase) judge(v Verdict, end ending, attemptTimeout time.Duration) Result {
+	r, exit := Result{Case: c.name, Verdict: v, report: end.report}, end.exit
 	missed := v.Injected == 0 && c.name != caseNone
 	excused := c.mayGiveUp && !missed
-	lossIsLogged := excused && logged != ""
+	lossIsLogged := end.report != "" && len(v.Lost) > 0
 	waited := time.Duration(v.LongestWaitMs) * time.Millisecond
 	switch {
+	case len(v.Repeated) > 0:
+		r.Outcome, r.Mistake = outcomeRepeated, cmp.Or(c.repeats, mistakeNoKey)
+	case len(v.Unexpected) > 0 && (exit == nil || excused):
+		r.Outcome, r.Mistake = outcomeChanged, mistakeChanged
 	case exit == errHung && excused:
 		r.Outcome, r.Reason = outcomeLeftOut, "The producer was still waiting when it was stopped. Raise --hang-after to see how it ends."
 	case exit == errHung:
 		r.Outcome, r.Mistake = outcomeHung, mistakeHang
 	case exit != nil && excused:
 		r.Outcome, r.Passed, r.Reason = outcomePassed, true, "The producer reported the failure with "+exit.Error()+"."
-	case exit != nil:
+	case exit != nil, lossIsLogged && !excused:
 		r.Outcome, r.Mistake = outcomeError, c.givesUp
-	case len(v.Unexpected) > 0:
-		r.Outcome, r.Mistake = outcomeChanged, mistakeChanged
 	case len(v.Lost) > 0 && !lossIsLogged:
 		r.Outcome, r.Mistake = outcomeLost, c.loses
-	case len(v.Repeated) > 0:
-		r.Outcome, r.Mistake = outcomeRepeated, cmp.Or(c.repeats, mistakeNoKey)
-	case lossIsLogged:
-		r.Outcome, r.Passed, r.Reason = outcomePassed, true, fmt.Sprintf("The producer exited with 0, and only its output or a file shows the failure: %q. An exit with an error is safer.", logged)
+	case end.report != "" && excused:
+		r.Outcome, r.Passed, r.Reason = outcomePassed, true, fmt.Sprintf("The producer exited with 0, and only its output shows the failure: %q. An exit with an error is safer.", end.report)
 	case c.kind == slow && waited > attemptTimeout:
 		r.Outcome, r.Mistake = outcomeNoTimeout, mistakeNoTimeout
 	case missed && c.onlyFor != "":
 		r.Outcome, r.Reason = outcomeLeftOut, "The fault happens only to "+c.onlyFor+"."
 	case missed:
 		r.Outcome = outcomeUntested
-	case c.kind == lasting:
-		r.Outcome, r.Passed, r.Reason = outcomePassed, true, "The producer retried until the fault ended. To see how it gives up, raise --outage."
+	case end.outlasted:
+		r.Outcome, r.outlasted, r.Reason = outcomeLeftOut, true, "The producer stored every line, but had not given up when the fault ended. To see how it does, raise --hang-after."
+	case c.kind == lasting && c.name != caseUnknown:
+		r.Outcome, r.Passed, r.Reason = outcomePassed, true, "The producer retried until the fault ended. To see how it gives up, omit --outage."
 	default:
 		r.Outcome, r.Passed = outcomePassed, true
 	}

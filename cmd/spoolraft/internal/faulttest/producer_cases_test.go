@@ -30,7 +30,7 @@ func TestCasesFailFewAttempts(t *testing.T) {
 
 func TestALoggedLossExcusesNoRepeat(t *testing.T) {
 	v := Verdict{Injected: 1, Lost: []string{"a"}, Repeated: []string{"b"}}
-	if got := (producerCase{mayGiveUp: true}).judge(v, nil, "refused a", time.Second); got.Outcome != outcomeRepeated {
+	if got := (producerCase{mayGiveUp: true}).judge(v, ending{report: "refused a"}, time.Second); got.Outcome != outcomeRepeated {
 		t.Errorf("got %s", got.Outcome)
 	}
 }
@@ -49,9 +49,30 @@ func TestOnlyAReportedLossIsExcused(t *testing.T) {
 		{true, 0, exit, outcomeError},
 		{false, 1, exit, outcomeError},
 	} {
-		got := producerCase{mayGiveUp: tt.mayGiveUp}.judge(Verdict{Injected: tt.injected, Lost: []string{"a"}}, tt.exit, "", time.Second)
+		got := producerCase{mayGiveUp: tt.mayGiveUp}.judge(Verdict{Injected: tt.injected, Lost: []string{"a"}}, ending{exit: tt.exit}, time.Second)
 		if got.Outcome != tt.want {
 			t.Errorf("%+v: got %s", tt, got.Outcome)
+		}
+	}
+}
+
+// Every combination of facts is judged in every case.
+func TestWhatAPassProves(t *testing.T) {
+	for _, c := range append(producerCases(time.Second, 1), partialBatches) {
+		for _, exit := range []error{nil, errHung, errors.New("exit status 1")} {
+			for facts := range 1 << 6 {
+				bit := func(n int) int { return facts >> n & 1 }
+				v := Verdict{Injected: uint64(bit(0)), Lost: make([]string, bit(1)), Repeated: make([]string, bit(2)), Unexpected: make([]string, bit(3))}
+				end := ending{exit: exit, report: "x"[:bit(4)], outlasted: bit(5) == 1}
+				got := c.judge(v, end, time.Second)
+				struck := v.Injected > 0 || c.name == caseNone
+				gaveUpAloud := c.mayGiveUp && exit != errHung && (exit != nil || end.report != "")
+				finished := exit == nil && len(v.Lost) == 0 && !end.outlasted
+				damaged := len(v.Repeated)+len(v.Unexpected) > 0
+				if got.Passed != (struck && !damaged && (gaveUpAloud || finished)) || damaged && !got.failed() {
+					t.Fatalf("%s with %+v and %+v: got %s", c.name, v, end, got.Outcome)
+				}
+			}
 		}
 	}
 }

@@ -1,70 +1,59 @@
 package faulttest
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"fmt"
-	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 	"unicode"
 	"unicode/utf8"
 )
 
-const (
-	// maxTranscript is how many bytes of each stream are kept.
-	maxTranscript = 16 << 20
-	// maxWordRunes separates words from random keys that happen to have no digit.
-	maxWordRunes = 15
-)
+// This file and producer_files.go guess whether a producer has reported a loss. Only a test without --strict uses
+// the guess, for the sake of its released verdicts. Do not refine it: no rule can tell a report from an echo.
 
-// transcript keeps what a producer prints to one stream, and forwards it.
-type transcript struct {
-	forward io.Writer // may be nil
+// maxWordRunes separates words from random keys that happen to have no digit.
+const maxWordRunes = 15
 
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (t *transcript) Write(p []byte) (int, error) {
-	_, _ = cmp.Or(t.forward, io.Discard).Write(p) // The verdict does not depend on the copy.
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.text.Write(p[:min(len(p), maxTranscript-t.text.Len())])
-	return len(p), nil
-}
-
-func (t *transcript) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.text.String()
-}
-
-// pipe returns a file that leads to t, and a function that closes it and awaits the rest of the text. Unlike
-// the pipe of package exec, it stays open for the producer's background processes.
-func (t *transcript) pipe() (*os.File, func(), error) {
-	read, write, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
+// excuseIfLogged judges a loss again if the producer's output reports it.
+func (t *Producer) excuseIfLogged(ctx context.Context, c producerCase, lost Result) (Result, error) {
+	if lost.printed == (printed{}) {
+		return lost, nil
 	}
-	copied := make(chan struct{})
-	go func() {
-		defer close(copied)
-		defer read.Close()
-		_, _ = io.Copy(t, read) // An error only ends the text.
-	}()
-	return write, func() {
-		write.Close()
-		select {
-		case <-copied:
-		case <-time.After(outputWait):
+	routine, err := t.routineOutput(ctx)
+	if routine == nil {
+		return lost, err
+	}
+	result := c.judge(lost.Verdict, ending{report: lost.printed.reportOf(lost.Lost, *routine, t.Lines)}, t.AttemptTimeout)
+	result.Unproven = result.Passed
+	return result, nil
+}
+
+// routineOutput returns what the producer prints while it sends and retries with success, or nil if it fails
+// even without faults. It makes its own runs, so that a case has the same verdict alone as in the whole test.
+func (t *Producer) routineOutput(ctx context.Context) (*printed, error) {
+	if t.routine != nil {
+		return t.routine, nil
+	}
+	quiet, routine := *t, new(printed)
+	quiet.Output = nil
+	for _, c := range producerCases(t.AttemptTimeout, t.Seed) {
+		if c.name != caseNone && c.name != caseNoLeader {
+			continue
 		}
-	}, nil
+		result, err := quiet.runCase(ctx, c)
+		if err != nil || c.name == caseNone && result.failed() {
+			return nil, err
+		}
+		if result.Passed {
+			*routine = routine.plus(result.printed)
+		}
+	}
+	t.routine = routine
+	return routine, nil
 }
 
 // printed is the output of a producer, or of several runs of it.

@@ -29,6 +29,7 @@ type Result struct {
 	Case    string `json:"case"`
 	Outcome string `json:"outcome"`
 	Verdict
+	Unproven bool   `json:"unproven,omitempty"` // whether it passed only by a guess, which --strict does not make
 	Attempts int    `json:"attempts,omitempty"` // how many timings the case sampled; Injected of them hit the handler
 	Exit     string `json:"exit,omitempty"`     // how the program ended, unless it exited with 0
 	Stderr   string `json:"stderr,omitempty"`   // the error that it printed
@@ -37,8 +38,10 @@ type Result struct {
 	Reason   string `json:"reason,omitempty"` // why the case was left out, or how it passed
 	Repeat   string `json:"repeat"`           // the command that runs this case again
 
-	facts   string  // the counts, in words
-	printed printed // by a producer
+	facts     string  // the counts, in words
+	printed   printed // by a producer
+	report    string  // see [ending]
+	outlasted bool    // whether it was left out only because the producer never gave up
 }
 
 func (r Result) failed() bool { return !r.Passed && r.Outcome != outcomeLeftOut }
@@ -64,6 +67,7 @@ type Report struct {
 	Cases  []Result `json:"cases"`
 
 	Heading string `json:"-"` // the text before the first case
+	strict  bool
 	role    string // producer or consumer
 	width   int    // of the column with the cases' names
 }
@@ -75,6 +79,11 @@ func (t *Report) Add(r Result) string {
 	switch {
 	case r.Outcome == outcomeLeftOut:
 		notes = []string{r.Reason}
+	case r.Unproven:
+		outcome = "unproven"
+		notes = []string{r.facts, r.Reason, "That this line reports the loss is only a guess."}
+	case r.Outcome == outcomeError && r.Exit == "" && r.report != "":
+		notes = append(notes, "The "+t.role+" reported: "+r.report)
 	case r.Outcome == outcomeError:
 		notes = append(notes, strings.TrimSuffix("The "+t.role+" ended with "+r.Exit+": "+r.Stderr, ": "))
 	case r.failed() && r.Stderr != "":
@@ -90,7 +99,11 @@ func (t *Report) Add(r Result) string {
 // Conclude sets t.Passed and prints the summary. It returns an error unless the program passed.
 func (t *Report) Conclude(w io.Writer) error {
 	var passed, failed []Result
+	var unproven []string
 	for _, r := range t.Cases {
+		if r.Unproven {
+			unproven = append(unproven, r.Case)
+		}
 		if r.Passed {
 			passed = append(passed, r)
 		} else if r.failed() {
@@ -99,13 +112,18 @@ func (t *Report) Conclude(w io.Writer) error {
 	}
 	fmt.Fprintf(w, "\n%d passed, %d failed, %d left out.\n", len(passed), len(failed), len(t.Cases)-len(passed)-len(failed))
 	if slices.ContainsFunc(passed, func(r Result) bool { return r.Attempts > 0 }) {
-		fmt.Fprintln(w, "Cases with attempts sample timings, so they can miss a short gap. More lines and other seeds try more timings.")
+		fmt.Fprintln(w, "Cases with attempts sample timings, so they can miss a short gap. Other seeds, or more lines with a longer --kill-for, try more timings.")
 	}
+	if len(unproven) > 0 {
+		fmt.Fprintf(w, "These passes are unproven, because lines were lost and the producer exited with 0: %s.\n", strings.Join(unproven, ", "))
+		fmt.Fprintln(w, "Add --strict, and either exit with an error or give the wording of a failure to --reports.")
+	}
+	keepsReleasedExitCode := !t.strict && slices.ContainsFunc(t.Cases, func(r Result) bool { return r.outlasted })
 	switch {
 	case len(failed) > 0:
 		fmt.Fprintf(w, "To repeat a case and see the %s's output:\n  %s\n", t.role, failed[0].Repeat)
 		return fmt.Errorf("the %s failed %s", t.role, howMany(len(failed), "case"))
-	case len(passed) == 0:
+	case len(passed) == 0 && !keepsReleasedExitCode:
 		return fmt.Errorf("the case %s was left out, so nothing was tested", t.Cases[0].Case)
 	}
 	t.Passed = true

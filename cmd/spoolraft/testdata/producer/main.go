@@ -4,6 +4,8 @@ package main
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -14,19 +16,21 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
 
 var (
-	timeout = flag.Duration("timeout", 20*time.Second, "the limit of one attempt")
-	batch   = flag.Bool("batch", false, "send each line as a batch, whose response has a body")
-	wrap    = flag.Bool("wrap", false, "put each line into JSON")
-	echo    = flag.Bool("echo", false, "log each attempt")
-	sentOne bool
-	nodes   = strings.Split(os.Getenv("SPOOLER_API"), ",")
-	node    int
+	timeout  = flag.Duration("timeout", 20*time.Second, "the limit of one attempt")
+	batch    = flag.Bool("batch", false, "send each line as a batch, whose response has a body")
+	wrap     = flag.Bool("wrap", false, "put each line into JSON")
+	echo     = flag.Bool("echo", false, "log each attempt")
+	together = flag.Bool("together", false, "send all lines in one batch")
+	sentOne  bool
+	nodes    = strings.Split(os.Getenv("SPOOLER_API"), ",")
+	node     int
 )
 
 func makes(mistake string) bool { return flag.Arg(0) == mistake }
@@ -37,9 +41,38 @@ func main() {
 	if makes("no-timeout") {
 		*timeout = 0
 	}
+	if *together {
+		sendTogether()
+		return
+	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		send(lines.Text())
 		sentOne = true
+	}
+}
+
+// sendTogether repeats one batch until all its items are stored.
+func sendTogether() {
+	var items []map[string]string
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		items = append(items, map[string]string{"payload": lines.Text(), "dedupString": lines.Text()})
+	}
+	body, _ := json.Marshal(map[string]any{"items": items})
+	for {
+		req, _ := http.NewRequest(http.MethodPost, cmp.Or(os.Getenv("SPOOLER_PUBLISH_URL"), os.Getenv("SPOOLER_SEND_URL"))+"-batch", bytes.NewReader(body))
+		req.Header.Set("Authorization", "Bearer "+os.Getenv("SPOOLER_KEY"))
+		res, err := http.DefaultClient.Do(req)
+		var outcome struct{ Items []struct{ Status int } }
+		if err != nil || json.NewDecoder(res.Body).Decode(&outcome) != nil || len(outcome.Items) == 0 {
+			log.Fatal("the batch failed")
+		}
+		res.Body.Close()
+		if makes("checks-first-item") {
+			outcome.Items = outcome.Items[:1]
+		}
+		if !slices.ContainsFunc(outcome.Items, func(item struct{ Status int }) bool { return item.Status/100 != 2 }) {
+			return
+		}
 	}
 }
 
@@ -82,7 +115,7 @@ func send(line string) {
 			time.Sleep(time.Hour)
 		case makes("parses-every-error") && err == nil && !json.Valid(body):
 			log.Fatal("the response is not JSON")
-		case makes("key-per-attempt"), makes("error-means-not-stored") && status == 500, makes("cancelled-means-not-stored") && timedOut:
+		case makes("key-per-attempt"), makes("key-per-ten-attempts") && attempt%10 == 0, makes("error-means-not-stored") && status == 500, makes("cancelled-means-not-stored") && timedOut:
 			key = rand.Text()
 		}
 		if !makes("gives-up") && !makes("awaits-port-only-at-start") {

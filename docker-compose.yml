@@ -5,6 +5,7 @@
 #
 # The first start builds the image, and --build builds it again. SPOOLRAFT_IMAGE names an existing
 # image to use instead. SPOOLRAFT_FAULTS=true enables fault injection.
+# To add the cluster to an application, include docker-compose.app.yml.
 #
 # The API is at ports 8081, 8082 and 8083 of the loopback interface, and the Amazon SQS
 # API at 9324, 9325 and 9326. Both accept ANY API key.
@@ -21,6 +22,7 @@ x-node: &node
   image: "${SPOOLRAFT_IMAGE:-spoolraft:latest}"
   networks:
     - cluster
+    - default # An application that includes this file has its services there.
   restart: unless-stopped
   # A node writes only to its volume.
   read_only: true

@@ -91,11 +91,26 @@ has_pods() {
   [ "${replicas:-0}" -gt 0 ]
 }
 
+# drops_a_ca NEW OLD succeeds if directory OLD trusts a CA that NEW does not.
+drops_a_ca() { tr -d '\r' <"$2/ca.crt" | sed -n '/BEGIN CERT/{n;p;}' | while read -r serial; do grep -qF "$serial" "$1/ca.crt" || echo "$serial"; done | grep -q .; }
+
+# predates_its_secret POD succeeds if a running pod may have an earlier key than its secret.
+predates_its_secret() {
+  created=$(kubectl get pods --namespace="$namespace" --field-selector="metadata.name=$1,status.phase=Running" --output='jsonpath={.items[*].metadata.creationTimestamp}') || exit
+  saved=$(kubectl get secret "$1" --namespace="$namespace" --output='jsonpath={.metadata.managedFields[?(@.manager=="spoolraft")].time}') || exit
+  [ -n "$created" ] && ! printf '%s\n' "$saved" "$created" | LC_ALL=C sort -c 2>/dev/null
+}
+
 for node in "$nodes/$name"-*; do
   load "${node##*/}"
   if [ -s "$stored/ca.crt" ] && may_replace "$node" "$node" "$stored" && ! trust_each_other "$stored" "$node" && has_pods; then
     echo "No secret was changed, because ${node##*/} has missed a step in the change of the CA, or belongs to another cluster. The pods would reject each other." \
       "To go on with an outage, scale the stateful set $name to 0, run this script again, and scale it back." >&2
+    exit 1
+  fi
+  if may_replace "$node" "$node" "$stored" && drops_a_ca "$node" "$stored" && has_pods && predates_its_secret "${node##*/}"; then
+    echo "No secret was changed, because ${node##*/} may still use a key of the CA that this step removes." \
+      "Run \"kubectl rollout restart statefulset $name\", wait for \"kubectl rollout status statefulset $name\", and run this script again." >&2
     exit 1
   fi
 done

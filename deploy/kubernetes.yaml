@@ -35,6 +35,12 @@ spec:
     - ports:
         - {port: 53}
         - {port: 53, protocol: UDP}
+    - to: # OpenShift's DNS pods listen on another port, which is the one that a policy sees.
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: openshift-dns}
+      ports:
+        - {port: 5353}
+        - {port: 5353, protocol: UDP}
 ---
 # A drain waits until the cluster can tolerate the loss of another node.
 apiVersion: policy/v1

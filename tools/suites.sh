@@ -253,6 +253,11 @@ kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail
   long_test . ./cmd/spoolraft -timeout 0 -run '^TestKafka$' -soak "${SOAK:-5m}" "$@" ;;
 kubernetes) ## The chart and its page, on a real API server
   long_test test/deploy -tags apiserver -run TestAPIServer . "$@" ;;
+pods) ## The chart's runbooks with real pods, on three kubelets of its own or on the cluster of -context
+  own_cluster=(-exec "'$PWD/test/deploy/kubernetes/run.sh'")
+  [[ $* != *-context* ]] || own_cluster=()
+  long_test test/deploy -tags apiserver "${own_cluster[@]}" -run TestRealPods . "$@"
+  ;;
 restore) ## A backup and a restore of 1 GiB, in containers with 128 MiB of memory
   long_test . -tags docker ./test/compose -run '^TestRestoreInImage$' -backup-mib 1024 "$@" ;;
 soak) ## An hour of mixed load and an operator's steps, on containers with 512 MiB of memory, with a plot in out/soak

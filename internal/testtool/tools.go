@@ -11,6 +11,9 @@ import (
 var (
 	Cargo          = Tool{Name: "cargo", advice: "install Rust 1.94 or later, for example with: rustup default stable"}
 	Chromium       = Tool{Name: "chromium-headless-shell", Debian: "chromium-headless-shell", elsewhere: []string{"chromium", "chromium-browser", "google-chrome"}}
+	CNIPlugins     = Tool{Name: "host-local", Debian: "containernetworking-plugins", elsewhere: []string{"/usr/lib/cni/host-local"}}
+	Containerd     = Tool{Name: "containerd", Debian: "containerd"}
+	IPTables       = Tool{Name: "iptables", Debian: "iptables", elsewhere: []string{"/usr/sbin/iptables"}}
 	Curl           = Tool{Name: "curl", Debian: "curl", quick: true}
 	Dpkg           = Tool{Name: "dpkg", advice: "run on Debian"}
 	HAProxy        = Tool{Name: "haproxy", Debian: "haproxy", elsewhere: []string{"/usr/sbin/haproxy"}}
@@ -31,6 +34,8 @@ var (
 	ShellCheck     = Tool{Name: "shellcheck", Debian: "shellcheck"}
 	SystemdAnalyze = Tool{Name: "systemd-analyze", Debian: "systemd"}
 
+	CoreDNS               = Tool{Name: "coredns", conda: "coredns"}
+	Kubelet               = Tool{Name: "kubelet", conda: "kubernetes-node"}
 	Etcd                  = Tool{Name: "etcd", conda: "etcd"}
 	Helm                  = Tool{Name: "helm", conda: "kubernetes-helm"}
 	KubeAPIServer         = Tool{Name: "kube-apiserver", conda: "kubernetes-server"}
@@ -53,6 +58,8 @@ var (
 	// DockerCompose is the standalone Compose program, which is used if Docker lacks the
 	// Compose plugin.
 	DockerCompose = Tool{Name: "docker-compose", Debian: "docker-compose"}
+	// CurrentCompose is a release of Compose that has "include", which Debian's lacks.
+	CurrentCompose = Tool{Name: "current-compose", conda: "docker-compose", elsewhere: []string{filepath.Join(Tool{conda: "docker-compose"}.condaPrefix(), "bin/docker-compose")}}
 
 	// FUSE is the fusermount3 program, with permission to mount a user-space file system. Root does not need
 	// the program, so looking it up as root returns an empty path.
@@ -68,6 +75,7 @@ var (
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
+	CNIPlugins, Containerd, CoreDNS, CurrentCompose, IPTables, Kubelet,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }

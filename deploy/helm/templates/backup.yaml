@@ -47,6 +47,8 @@ spec:
           serviceAccountName: {{ quote .Values.backup.serviceAccountName }}
           automountServiceAccountToken: false
           imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+          nodeSelector: {{ toJson (.Values.nodeSelector | default dict) }}
+          tolerations: {{ toJson (.Values.tolerations | default list) }}
           securityContext:
             {{- include "spoolraft.podSecurity" . | nindent 12 }}
           initContainers:

@@ -56,13 +56,14 @@ func (i *Identity) Files() []string {
 }
 
 // Reload reads the files again. If a file is invalid, Reload returns an error and keeps the previous
-// certificate.
+// certificate. It may still take the new CAs.
 //
 // Reload normally also rejects a certificate that would fail verification. It accepts such a certificate
 // with a warning if lenient is set, or if the previous certificate had failed verification too.
 func (i *Identity) Reload(lenient bool) (warning string, err error) {
 	next, err := i.read()
 	if err != nil {
+		i.reloadAuthorities()
 		return "", fmt.Errorf("the certificate in %s cannot be used: %w", i.dir, err)
 	}
 	if err := next.check(i.node); err != nil {
@@ -77,6 +78,20 @@ func (i *Identity) Reload(lenient bool) (warning string, err error) {
 	}
 	i.now.Store(next)
 	return warning, nil
+}
+
+// reloadAuthorities trusts the CAs on disk if they accept the current certificate. A pod gets a new key only when it
+// restarts, but must trust the pods that restart before it.
+func (i *Identity) reloadAuthorities() {
+	current := i.now.Load()
+	authorities, unread, err := readAuthorities(filepath.Join(i.dir, AuthorityFile))
+	if current == nil || i.node == "" || err != nil {
+		return
+	}
+	next := *current
+	if next.authorities, next.unread = poolOf(authorities...), unread; next.check(i.node) == nil {
+		i.now.Store(&next)
+	}
 }
 
 func (i *Identity) read() (*identity, error) {

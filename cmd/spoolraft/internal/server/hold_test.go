@@ -13,7 +13,7 @@ import (
 )
 
 func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
-	const never = -1
+	const never, staleChecks, uselessChecks, turnChecks = -1, 8, 4, 20
 	well, needed := podView{others: 2, members: 3, mayFail: true}, podView{others: 1, members: 3}
 	for name, tt := range map[string]struct {
 		views  []podView // The last one repeats.
@@ -28,7 +28,10 @@ func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
 		"two of five are deleted":      {[]podView{{others: 3, members: 5, mayFail: true}}, 1},
 		"DNS lags behind a scale-down": {[]podView{{others: 6, listed: true, members: 7, mayFail: true}, {others: 3, members: 7, mayFail: true}}, never},
 		"only the container restarts":  {[]podView{{others: 2, listed: true, members: 3, mayFail: true}}, staleChecks + 1},
-		"all are deleted":              {[]podView{{members: 3}}, uselessChecks},
+		"all are deleted":              {[]podView{{alone: true, members: 3}}, uselessChecks},
+		"it was replaced":              {[]podView{{others: 3, replaced: true, members: 3}}, uselessChecks},
+		"DNS fails":                    {[]podView{{members: 3, mayFail: true}}, never},
+		"none is ready now and then":   {[]podView{{alone: true}, {alone: true}, needed, {alone: true}, {alone: true}, needed}, never},
 		"DNS fails now and then":       {[]podView{{}, {}, needed, {}, {}, needed}, never},
 		"this node is the broken one":  {[]podView{{others: 1, unready: true}}, uselessChecks},
 		"this node is the slow one":    {[]podView{{others: 2, members: 3, faulty: true}}, 1},
@@ -55,9 +58,9 @@ func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
 }
 
 func TestOnlyOneDeletedPodIsFirst(t *testing.T) {
-	for self, want := range map[string]podView{"a": {listed: true}, "b": {others: 1, first: true}, "c": {others: 1}} {
+	for self, want := range map[string]podView{"a": {listed: true, alone: true}, "d": {others: 1, replaced: true}, "b": {others: 1, first: true}, "c": {others: 1}} {
 		var got podView
-		if got.place(self, []string{"a"}, []string{"c", "a", "b"}); got != want {
+		if got.place([]string{"127.0.0.1", self}, []string{"a"}, []string{"c", "a", "b"}); got != want {
 			t.Errorf("%s: got %+v, want %+v", self, got, want)
 		}
 	}

@@ -1,0 +1,113 @@
+package server
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// podView is what a deleted pod knows about its cluster. It needs two sources: only Kubernetes knows which
+// other pods are being deleted, and only the node knows the members and the links between them.
+// A source that fails leaves its fields zero, which ends no hold.
+type podView struct {
+	others      int  // the other pods that are ready and are not being deleted
+	alone       bool // whether there are none
+	listed      bool // whether DNS still lists this pod, and so perhaps others that were deleted with it
+	first       bool // whether this pod has the lowest address among those that are deleted or unready
+	replaced    bool // whether Kubernetes has forgotten this pod, so that another may have its name
+	lookupError error
+
+	unready bool
+	members int  // 0 if unknown
+	mayFail bool // whether any one voter may fail
+	faulty  bool // whether this node has a slow, full or damaged disk or a bad link, and the others are a quorum without it
+}
+
+// askKubernetes looks up the service of the ready pods, and its sibling that also has the unready and deleted ones.
+func (v *podView) askKubernetes(ctx context.Context, readyService string) {
+	ready, readyErr := podsOf(ctx, readyService)
+	all, allErr := podsOf(ctx, readySuffix.ReplaceAllString(readyService, "-nodes$1"))
+	interfaces, ownErr := net.InterfaceAddrs()
+	if v.lookupError = cmp.Or(readyErr, allErr, ownErr); v.lookupError != nil {
+		return
+	}
+	var own []string
+	for _, address := range interfaces {
+		ip, _, _ := strings.Cut(address.String(), "/")
+		own = append(own, ip)
+	}
+	v.place(own, ready, all)
+}
+
+var (
+	readySuffix       = regexp.MustCompile(`-ready($|\.)`)
+	firstSearchDomain = regexp.MustCompile(`(?m)^search\s+(\S*[^\s.])`)
+)
+
+// podsOf returns the addresses of a headless service, whose name does not exist while it has none. It asks only in the
+// pod's own namespace, because a search of further domains would mix their responses and failures with this one's.
+func podsOf(ctx context.Context, service string) ([]string, error) {
+	config, _ := os.ReadFile("/etc/resolv.conf") // Without the file, there are no further domains.
+	if domain := firstSearchDomain.FindSubmatch(config); domain != nil && !strings.Contains(service, ".") {
+		service += "." + string(domain[1]) + "."
+	}
+	addresses, err := (&net.Resolver{PreferGo: true, StrictErrors: true}).LookupHost(ctx, service)
+	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
+		return nil, nil
+	}
+	return addresses, err
+}
+
+// place records where the pod with the addresses own stands among the ready pods and all pods.
+func (v *podView) place(own, ready, all []string) {
+	isOwn := func(address string) bool { return slices.Contains(own, address) }
+	if v.others, v.listed = len(ready), slices.ContainsFunc(ready, isOwn); v.listed {
+		v.others--
+	}
+	v.alone, v.replaced = v.others == 0, !slices.ContainsFunc(all, isOwn)
+	rest := slices.DeleteFunc(all, func(address string) bool { return slices.Contains(ready, address) })
+	v.first = len(rest) > 0 && isOwn(slices.Min(rest))
+}
+
+// viewOf asks the node at url. It uses the endpoints that need no API key.
+func viewOf(url, node string) podView {
+	if askReady(url+"/readyz") != nil {
+		return podView{unready: true}
+	}
+	metrics, err := localClient.Get(url + "/metrics")
+	if err != nil {
+		return podView{}
+	}
+	defer metrics.Body.Close()
+	v, lines := podView{}, bufio.NewScanner(metrics.Body)
+	reachable, othersCut := 0, false
+	for lines.Scan() {
+		switch line := lines.Text(); {
+		case strings.HasPrefix(line, "spoolraft_member_reachable{"):
+			v.members++
+			if strings.HasSuffix(line, " 1") {
+				reachable++
+			}
+		case strings.HasPrefix(line, "spoolraft_voters_may_fail "):
+			v.mayFail = !strings.HasSuffix(line, " 0")
+		case line == "spoolraft_disk_full 1", strings.HasPrefix(line, "spoolraft_file_damaged{"),
+			strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
+			v.faulty = true
+		case strings.HasPrefix(line, `spoolraft_cluster_fault{kind="link_down"`):
+			othersCut = true
+		}
+	}
+	if lines.Err() != nil {
+		return podView{}
+	}
+	// Kubernetes lists the pod of a dead machine as ready for most of a minute, and knows nothing of links.
+	v.faulty = v.faulty && reachable-1 > v.members/2 && !othersCut
+	return v
+}

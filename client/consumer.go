@@ -272,10 +272,9 @@ func (r *consumerRun) poll(ctx context.Context, c *Client, key string, count int
 		}
 		return expired
 	})
-	// A response may have waited in a buffer, so a lease may end this much earlier than it seems.
 	age := ageOf(requested)
 	for _, d := range deliveries {
-		d.inDoubt = !d.end.IsZero() && age > time.Until(d.end)/2
+		d.age = age
 	}
 	return deliveries, a.attempts > 1, nil
 }

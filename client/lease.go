@@ -28,14 +28,14 @@ type keptLease struct {
 	mu       sync.Mutex
 	settling int  // the handler's own settlements that are in flight
 	settled  bool // whether one of them has succeeded
-	ended    bool // whether the lease has expired, or a node has said that it is gone
+	ended    bool // whether a node has said that the lease is gone
 }
 
 // leaseKey is the context key of a handler's *keptLease.
 type leaseKey struct{}
 
-// beginSettlement records an operation of the application on a lease. If that is a handler's own settlement, the end
-// of the lease does not cancel the handler before end is called, nor afterwards if the operation has succeeded.
+// beginSettlement records an operation of the application on a lease. If that is a handler's own settlement, a renewal
+// that finds the lease gone does not cancel the handler before end is called, nor afterwards if the operation has succeeded.
 func (c *Client) beginSettlement(ctx context.Context, lease string, op Op) (end func(succeeded bool)) {
 	l := c.settledLease(ctx, lease, op)
 	if l == nil {
@@ -95,7 +95,7 @@ func (r *consumerRun) keep(d *Delivery) *keptLease {
 	}
 	l := &keptLease{run: r, delivery: d, client: r.fastFailoverClient(attemptTimeout)}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithValue(r.working, leaseKey{}, l))
-	if d.inDoubt {
+	if inDoubt := !d.end.IsZero() && d.age >= time.Until(d.end); inDoubt {
 		l.confirmed = make(chan struct{}, 1)
 	}
 	l.client.kept.Store(d.Lease, l)

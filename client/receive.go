@@ -31,10 +31,10 @@ type Delivery struct {
 	stableID string
 
 	// Only a [Consumer] sets the following fields.
-	end          time.Time // when the lease expires, by this process's clock; zero if it never does
-	inDoubt      bool      // whether the response may be so old that the lease must be renewed before the handler starts
-	legacy       bool      // whether the message came from a cluster that is too old to support [ReceiveOptions.Key]
-	queueBackoff bool      // whether the queue has its own retry backoff
+	end          time.Time     // when the lease expires, by this process's clock; zero if it never does
+	age          time.Duration // how long the response may have waited in a buffer, and so how much earlier the lease may end
+	legacy       bool          // whether the message came from a cluster that is too old to support [ReceiveOptions.Key]
+	queueBackoff bool          // whether the queue has its own retry backoff
 }
 
 // ErrNoStableID is the error of [Delivery.StableID].

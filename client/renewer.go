@@ -121,11 +121,7 @@ func newRenewer() *renewer {
 func (n *renewer) add(l *keptLease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	pause := time.Until(l.delivery.end) / 3
-	if l.delivery.inDoubt {
-		pause = 0
-	}
-	n.schedule(l, l.delivery.end, pause)
+	n.schedule(l, l.delivery.end, (time.Until(l.delivery.end)-l.delivery.age)/3)
 }
 
 func (n *renewer) remove(l *keptLease) {
@@ -146,7 +142,7 @@ func (n *renewer) schedule(l *keptLease, end time.Time, pause time.Duration) {
 	}
 	n.leases[l] = &renewalTimes{
 		earliest: time.Now().Add(pause / 2), end: end,
-		expiry: time.AfterFunc(time.Until(end), l.lose),
+		expiry: time.AfterFunc(time.Until(end), func() { l.cancel(ErrLeaseLost) }),
 		due: time.AfterFunc(pause, func() {
 			select {
 			case n.due <- struct{}{}:

@@ -48,7 +48,7 @@ type batchFile struct {
 // behindDefaultNginx checks a batch of several MiB without keys, behind a limit of 1 MiB. Each message must be stored
 // once and in order, except for one that exceeds the limit by itself, and the rest of its group.
 func behindDefaultNginx(t *testing.T, k kind, on target) {
-	const messages, oversized = 1000, 990
+	const messages, oversizedInBase64, oversized = 1000, 980, 990
 	s := newSite(t, k, on.nodes, client.Settings{MaxRetries: new(0)})
 	create(t, func() (any, error) { return s.CreateQueue(t.Context(), "next", client.Settings{}) })
 	log := s.startNginx()
@@ -57,7 +57,10 @@ func behindDefaultNginx(t *testing.T, k kind, on target) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range messages {
 		group, number, padding := strconv.Itoa(i%3), fmt.Sprintf("%04d", i), random.IntN(6000)
-		if i == oversized {
+		switch i {
+		case oversizedInBase64:
+			padding = 850_000
+		case oversized:
 			padding = 1 << 20
 		}
 		if i < oversized || i%3 != oversized%3 {
@@ -80,7 +83,7 @@ func behindDefaultNginx(t *testing.T, k kind, on target) {
 	if !maps.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("the groups have %v", got)
 	}
-	if refusals := strings.Count(strings.Join(log.lines(""), "\n"), "too large body"); refusals > 5 {
+	if refusals := strings.Count(strings.Join(log.lines(""), "\n"), "too large body"); refusals > 7 {
 		t.Errorf("nginx refused %d requests", refusals)
 	}
 }

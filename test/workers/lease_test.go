@@ -16,13 +16,16 @@ import (
 )
 
 // startAndFreeze starts a worker, and freezes it while the response with its first message is on its way.
-func (s *site) startAndFreeze(see func(*http.Request)) *process {
+func (s *site) startAndFreeze(see func(*http.Request), edit func(http.Header)) *process {
 	granted, frozen := make(chan struct{}), make(chan struct{})
 	defer close(frozen)
 	var first sync.Once
 	s.proxy(see, func(r *http.Response) {
 		if strings.Contains(r.Request.URL.Path, "/recv") && r.StatusCode == http.StatusOK {
-			first.Do(func() { close(granted) })
+			first.Do(func() {
+				edit(r.Header)
+				close(granted)
+			})
 			<-frozen
 		}
 	})
@@ -44,7 +47,7 @@ func (s *site) startAndFreeze(see func(*http.Request)) *process {
 func frozenDuringPoll(t *testing.T, k kind, on target) {
 	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(2)})
 	s.send("old")
-	worker := s.startAndFreeze(func(*http.Request) {})
+	worker := s.startAndFreeze(func(*http.Request) {}, func(http.Header) {})
 	_, err := s.UpdateQueue(t.Context(), "q", client.Settings{LeaseTimeoutSeconds: new(300)})
 	must(t, err)
 	d, err := s.Receive(t.Context(), "q", time.Minute)
@@ -59,16 +62,16 @@ func frozenDuringPoll(t *testing.T, k kind, on target) {
 	s.wantOnce("start ", "new")
 }
 
-// shortFreeze checks that a worker which has slept through half of a lease asks the cluster again, and then runs the message.
+// shortFreeze checks that a worker whose lease may have run out, but has not, asks the cluster again, and then runs the message.
 func shortFreeze(t *testing.T, k kind, on target) {
-	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(16), MaxRetries: new(0)})
+	s := newSite(t, k, on.nodes, client.Settings{LeaseTimeoutSeconds: new(60), MaxRetries: new(0)})
 	s.send("order")
 	var thawed, confirmed atomic.Bool
 	worker := s.startAndFreeze(func(r *http.Request) {
 		if thawed.Load() && !strings.HasSuffix(r.URL.Path, "/ack") && len(s.out.lines("start ")) == 0 {
 			confirmed.Store(true)
 		}
-	})
+	}, func(h http.Header) { h.Set("Spooler-Lease-Remaining-Ms", "8000") })
 	time.Sleep(8 * time.Second) // This is the duration of the freeze.
 	thawed.Store(true)
 	worker.signal(syscall.SIGCONT)

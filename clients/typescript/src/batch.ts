@@ -66,6 +66,8 @@ export class Batch<T> {
     private readonly transport: Transport,
     private readonly build: Build<T>,
     private readonly limits: Limits,
+    /** Returns a smaller form of the request for one value, if there is one. */
+    private readonly single?: (value: T) => Request<Outcomes> | undefined,
   ) {}
 
   async run(values: T[], traits?: (value: T) => Traits): Promise<(Success | SpoolraftError)[]> {
@@ -134,6 +136,9 @@ export class Batch<T> {
       items.map((item) => item.value),
       pace,
     );
+    const refusedAlone = outcomes instanceof Failure && outcomes.tooLargeForProxy && items.length === 1;
+    const single = refusedAlone && this.single?.(items[0].value);
+    if (single) return this.transport.attempt(single, pace);
     if (size === 0) return outcomes;
     if (!(outcomes instanceof Failure)) this.transport.batchBytes.fit(size, now() - began);
     else if (outcomes.timedOut || outcomes.error.status === 408) this.transport.batchBytes.shrink(size);

@@ -59,7 +59,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
 
   async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
     const message = encode({ ...options, payload });
-    if ((message.attributesHeader?.length ?? 0) <= MAX_ATTRIBUTES_HEADER) {
+    if (fitsHeaders(message)) {
       return this.call(this.requests.send(to, message), { signal });
     }
     const [result] = await this.#sendBatch(to, [message], { signal });
@@ -90,7 +90,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     options: CallOptions = {},
   ): Promise<(Sent | SpoolraftError)[]> {
     checkOptions(options, "signal");
-    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options);
+    const single = (message: Encoded) => (fitsHeaders(message) ? this.requests.sendItem(to, message) : undefined);
+    const batch = new Batch<Encoded>(this.transport, (part) => this.requests.sendBatch(to, part), options, single);
     const results = await batch.run(messages, ({ body, attributesHeader = "", keyed, fields }) => ({
       size: body.length + attributesHeader.length,
       idempotent: keyed,
@@ -244,4 +245,8 @@ function orThrow<T>(result: T | SpoolraftError): T {
 function allOrThrow<T>(results: (T | SpoolraftError)[]): T[] {
   if (results.some((result) => result instanceof SpoolraftError)) throw new BatchError(results);
   return results as T[];
+}
+
+function fitsHeaders(message: Encoded): boolean {
+  return (message.attributesHeader?.length ?? 0) <= MAX_ATTRIBUTES_HEADER;
 }

@@ -11,8 +11,8 @@ export class Lease {
   due = 0;
   /** It is left to expire unless this is reset in time. */
   suspended = false;
-  /** It must be renewed before its handler starts. */
-  inDoubt = false;
+  /** How long the last response may have waited in a buffer, and so how much earlier the lease may end. */
+  age = 0;
 
   constructor(
     readonly token: string,
@@ -21,6 +21,10 @@ export class Lease {
 
   get lost(): boolean {
     return now() >= this.deadline;
+  }
+
+  get surelyLeft(): number {
+    return this.deadline - this.age - now();
   }
 
   renewAfter(pause = (this.deadline - now()) / 3): void {
@@ -55,7 +59,7 @@ export class Renewer {
         const lease = ready[i];
         if (typeof result === "number") {
           lease.deadline = result;
-          if (elapsed() < result - now()) lease.inDoubt = false;
+          lease.age = elapsed();
           lease.renewAfter();
         } else if (leaseIsGone(result)) {
           lease.deadline = Math.min(lease.deadline, now());

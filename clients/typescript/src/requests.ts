@@ -171,6 +171,11 @@ export class Requests {
     };
   }
 
+  /** Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64. */
+  sendItem(to: Destination, message: Encoded): Request<Outcomes> {
+    return { ...this.send(to, message), read: (response) => [{ id: readSent(response).id, status: response.status }] };
+  }
+
   /** Always receives a batch, because headers cannot carry large attributes. */
   receive({ queue, key, count, waitMs, leaseMs, leaseIsOptional, perGroup }: Poll): Request<Grant> {
     const plain = { max: count, waitSeconds: wholeSeconds(waitMs), perGroup: perGroup === 1 ? undefined : perGroup };

@@ -75,7 +75,10 @@ class Batch:
         transport: Transport,
         request: Callable[[Sequence[Item]], Request[Outcomes]],
         new_pace: Callable[[], Pace],
+        single: Callable[[Item], Request[Outcomes] | None] = lambda _: None,
     ) -> None:
+        """`single` returns a smaller form of the request for one item, if there is one."""
+        self._single = single
         self._new_pace = new_pace
         self._transport = transport
         self._request = request
@@ -115,6 +118,11 @@ class Batch:
             if whole and whole.too_large_for_proxy and len(sent) > 1:
                 transport.proxy_limit = min(transport.proxy_limit, sum(item.size + ITEM_WEIGHT for item in sent) / 2)
                 continue
+            if whole and whole.too_large_for_proxy and (single := self._single(sent[0])):
+                try:
+                    outcomes, whole = transport.attempt(single, pace), None
+                except Failure as failure:
+                    outcomes, whole = [failure], failure
             repeat, last = self._record(sent, outcomes, pace)
             rest = self._without_failed_groups(pending[len(sent) :])
             late = pace.over and any(item.history.unknown for item in rest)  # it could miss the deduplication window

@@ -28,12 +28,11 @@ from ._messages import (
     check_seconds,
     without_none,
 )
-from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header, flag
+from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header, fits_headers, flag
 from ._transport import TICK, History, Pace, Request, Transport
 
 T = TypeVar("T")
 
-MAX_ATTRIBUTES_HEADER = 2048
 ABANDON_FOR = 1.0  # limits the cleanup after an interrupted receive
 
 
@@ -386,7 +385,7 @@ class Client:
         return self._send(self._requests.to_topic(topic), message, timeout)
 
     def _send(self, to: Destination, message: Message, timeout: float | None) -> Sent:
-        if len(attributes_header(message) or "") <= MAX_ATTRIBUTES_HEADER:
+        if fits_headers(message):
             return self._call(self._requests.send(to, message), _end(timeout))
         [result] = self._send_batch(to, [message], _end(timeout))
         if isinstance(result, Error):
@@ -405,11 +404,14 @@ class Client:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
             return self._requests.send_batch(to, [messages[item.index] for item in part])
 
+        def single(item: Item) -> Request[Outcomes] | None:
+            return self._requests.send_item(to, messages[item.index])
+
         items = [
             Item(i, len(m.body) + len(attributes_header(m) or ""), bool(m.dedup_key), m.group)
             for i, m in enumerate(messages)
         ]
-        Batch(self._transport, request, lambda: Pace(self._transport, end=end)).run(items)
+        Batch(self._transport, request, lambda: Pace(self._transport, end=end), single).run(items)
         results = [item.result for item in items]
         return [r if isinstance(r, Error) else Sent(r["id"], duplicate=r["status"] == 200) for r in results]
 

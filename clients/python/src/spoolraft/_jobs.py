@@ -73,7 +73,7 @@ class Jobs:
     def start(self, deliveries: Sequence[Delivery]) -> None:
         """Starts the handlers. That can take long on a busy machine, so all leases are kept first."""
         for delivery in deliveries:
-            self._renewer.add(delivery, due=delivery._state.in_doubt)
+            self._renewer.add(delivery)
         self._newest = set(deliveries)
         for delivery in deliveries:
             handling = None
@@ -90,7 +90,7 @@ class Jobs:
         """Returns once the lease is known to hold or to be lost, or when the shutdown begins."""
         state = delivery._state
         state.check()
-        while state.in_doubt and not state.lost and not self._shutdown.begun:
+        while state.surely_left <= 0 and not state.lost and not self._shutdown.begun:
             time.sleep(QUICK)
             state.check()
 
@@ -157,7 +157,8 @@ class Jobs:
             if error is not None:  # afterwards, so that a log that blocks cannot hold the message
                 yield from self._warn(delivery, f"processing failed: {reason}", error)
         elif delivery._state.lost:
-            yield from self._warn(delivery, "its lease ended before it could be started; use a longer lease")
+            advice = "unless the process was frozen, use a longer lease"
+            yield from self._warn(delivery, f"its lease ended before it could be started; {advice}")
         else:
             yield from self._settle(Settlement(delivery, "release"))
         self._renewer.remove(delivery)

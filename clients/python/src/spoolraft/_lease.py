@@ -72,7 +72,7 @@ class Renewer:
     def add(self, delivery: Delivery, *, due: bool = False) -> None:
         times = _Times()
         if not due:
-            times.wait((delivery._state.deadline - time.monotonic()) / 3)
+            times.wait(delivery._state.surely_left / 3)
         self._leases[delivery] = times
 
     def remove(self, delivery: Delivery) -> None:
@@ -93,9 +93,7 @@ class Renewer:
             for (delivery, times), result in zip(ready.items(), self._renew(list(ready)), strict=True):
                 state = delivery._state
                 if not isinstance(result, Error):
-                    state.deadline = result
-                    if stopwatch.elapsed < result - time.monotonic():
-                        state.in_doubt = False
+                    state.deadline, state.age = result, stopwatch.elapsed
                     times.wait((result - time.monotonic()) / 3)
                 elif delivery in self._leases:
                     state.note(result)

@@ -37,12 +37,17 @@ T = TypeVar("T")
 Page = tuple[list[Json], str | None]  # the items, and the cursor of the next page if there is one
 
 LONGEST_LEASE = 365 * 24 * 3600
+MAX_ATTRIBUTES_HEADER = 2048
 MAX_PAGE = 1000
 JSON_HEADERS = {"Content-Type": "application/json"}
 
 
 def attributes_header(m: Message) -> str | None:
     return json.dumps(dict(m.attributes), separators=(",", ":")) if m.attributes else None
+
+
+def fits_headers(m: Message) -> bool:
+    return len(attributes_header(m) or "") <= MAX_ATTRIBUTES_HEADER
 
 
 def flag(value: bool) -> str | None:
@@ -182,6 +187,17 @@ class Requests:
             body=_encode({"items": [encode_message(m) for m in messages]}),
             idempotent=all(m.dedup_key for m in messages),
         )
+
+    def send_item(self, to: Destination, m: Message) -> Request[Outcomes] | None:
+        """Returns a plain send that reads like a batch of one. It is smaller, because it needs no base64."""
+
+        def read(response: Response) -> Outcomes:
+            return [{"id": _read_sent(response).id, "status": response.status}]
+
+        if not fits_headers(m):
+            return None
+        send = self.send(to, m)
+        return Request("POST", send.path, read, headers=send.headers, body=send.body, idempotent=send.idempotent)
 
     def receive(
         self, queue: str, key: str, count: int, wait: float, lease: float | None = None, per_group: int = 1

@@ -24,7 +24,7 @@ class LeaseState:
     legacy: bool = False  # the cluster did not support the receive key
     queue_backoff: bool = False  # the queue has its own retry backoff
     settled: bool = False
-    in_doubt: bool = False  # the lease must be renewed before the handler starts
+    age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
     lost_at: float = math.inf
     cancelled: threading.Event = field(default_factory=threading.Event)
@@ -38,6 +38,10 @@ class LeaseState:
     @property
     def lost(self) -> bool:
         return self.lost_at < math.inf
+
+    @property
+    def surely_left(self) -> float:
+        return self.deadline - self.age - time.monotonic()
 
     def lose(self) -> None:
         """Cancels the handler, unless its own settlement may be what ended the lease."""

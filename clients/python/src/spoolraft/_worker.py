@@ -176,10 +176,9 @@ class Worker:
             try:
                 stopwatch = Stopwatch()
                 deliveries = receive.call(pace, history)
-                # The response may have waited in a buffer, so a lease may end that much earlier than it seems.
-                doubtful_before = time.monotonic() + 2 * stopwatch.elapsed
+                age = stopwatch.elapsed
                 for delivery in deliveries:
-                    delivery._state.in_doubt = delivery._state.deadline < doubtful_before
+                    delivery._state.age = age
                 self._has_received = True
                 self._out_of_work = holds_nothing and not deliveries
                 if deliveries:

@@ -216,12 +216,11 @@ export class Engine {
   async #keep({ items, deadlines }: Grant, age: number): Promise<Lease[]> {
     const leases = items.map((item, index) => new Lease(item.lease, deadlines[index]));
     for (const lease of leases) {
-      // The response may have waited in a buffer, so the lease may end that much earlier than it seems.
-      lease.inDoubt = age > (lease.deadline - now()) / 2;
-      if (!lease.inDoubt) lease.renewAfter();
+      lease.age = age;
+      lease.renewAfter(lease.surelyLeft / 3);
       this.#renewer.leases.add(lease);
     }
-    while (!this.#stopping && leases.some((lease) => lease.inDoubt && !lease.lost)) await sleep(TICK / 10);
+    while (!this.#stopping && leases.some((lease) => lease.surelyLeft <= 0 && !lease.lost)) await sleep(TICK / 10);
     return leases;
   }
 
@@ -288,7 +287,10 @@ export class Engine {
     const { lost } = lease;
     const late = now() >= offer.at + START_WITHIN;
     if (!(lost || late || this.#stopping) || !claim(offer.stages, index, Stage.withdrawn)) return;
-    if (lost) this.#warn(`The lease of message ${id} ended before its handler could start. Use a longer lease.`);
+    if (lost)
+      this.#warn(
+        `The lease of message ${id} ended before its handler could start. Unless the process was frozen, use a longer lease.`,
+      );
     if (late) this.#stall();
     void this.#conclude(number, { op: lost ? "none" : "release" });
   }

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from django.core.exceptions import ImproperlyConfigured
+
 from .._errors import Permanent
 from .._log import describe
 from .._messages import Delivery
@@ -26,8 +28,12 @@ FINISH_WITHIN = 2.0  # for the background threads, whose work the next worker ca
 
 
 def _shares_spool(a: Backend, b: Backend) -> bool:
-    first, second = (backend.options.get("CLIENT", {}) for backend in (a, b))
-    return all(first.get(name) == second.get(name) for name in ("nodes", "spool"))
+    try:
+        first, second = a.client, b.client
+    except ImproperlyConfigured:  # this machine may lack the other backend's API key
+        return False
+    same_cluster = not set(first._transport.nodes).isdisjoint(second._transport.nodes)
+    return same_cluster and first._requests.quoted_spool == second._requests.quoted_spool
 
 
 class Work:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextvars
 import functools
-import itertools
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import Any, TypeVar
@@ -62,7 +61,14 @@ def _migrated_among(aliases: tuple[str, ...], router_ids: tuple[int, ...]) -> li
     if not router_ids:
         return list(aliases)
     model = apps.get_model("spoolraft", "UnsentTask")
-    return _outside_request(lambda: [alias for alias in aliases if router.allow_migrate_model(alias, model)])
+
+    def ask() -> list[str]:
+        return [alias for alias in aliases if router.allow_migrate_model(alias, model)]
+
+    try:
+        return _outside_request(ask)
+    except Exception:  # the router may need state that only the application's own threads have
+        return ask()
 
 
 def table_in(database: str) -> str:
@@ -72,7 +78,7 @@ def table_in(database: str) -> str:
         return TABLE
     if (key := (database, connection.settings_dict["NAME"])) not in _tables:
         schemas, schema = _find_tables(connection)
-        if schemas and schemas != [schema]:
+        if schemas:
             visible_here, schema = schema, _outside_request(lambda: _default_schema(database))
             if visible_here and not schema:
                 raise ImproperlyConfigured(
@@ -131,7 +137,7 @@ def gather_tenants_rows(database: str) -> None:
 def how_to_create_table(database: str) -> str:
     """Django records a migration as applied even where a router has skipped it, so a plain migrate would do nothing."""
     if _has_tenants(database):
-        change, migrate = "Add 'spoolraft.django' to SHARED_APPS", "migrate_schemas --shared"
+        change, migrate = "List 'spoolraft.django' in SHARED_APPS", "migrate_schemas --shared"
     else:
         change, migrate = (
             "Let your routers' allow_migrate accept the app 'spoolraft' there",
@@ -140,17 +146,19 @@ def how_to_create_table(database: str) -> str:
     return f'{change}. Then run "{migrate} --fake spoolraft zero" and "{migrate} --fake-initial spoolraft".'
 
 
-def conflict_among(aliases: Iterable[str]) -> str | None:
-    """Explains why one task cannot have a row in each of these databases, if so. One insert would await the other."""
-    for pair in itertools.combinations(aliases, 2):
-        first, second = (connections.settings[alias] for alias in pair)
-        same = all(first[name] == second[name] for name in ("ENGINE", "HOST", "PORT", "NAME", "USER", "OPTIONS"))
-        if same and first["NAME"] != ":memory:":
-            return (
-                f"The aliases {pair[0]} and {pair[1]} name one database, and both have a transaction. "
-                "Let a router's allow_migrate refuse the app 'spoolraft' for one of them."
-            )
-    return None
+def one_per_table(aliases: Iterable[str]) -> list[str]:
+    """Keeps one of the aliases that name one table, because a second insert of a row would wait for the first for ever.
+
+    It keeps the last, whose transaction is the outermost under ATOMIC_REQUESTS.
+    """
+
+    def place(alias: str) -> object:
+        db = connections.settings[alias]
+        if db["NAME"] in ("", ":memory:"):
+            return alias
+        return db["HOST"], str(db["PORT"]), str(db["NAME"]), db["USER"], table_in(alias)
+
+    return list({place(alias): alias for alias in aliases}.values())
 
 
 def mistakes() -> list[str]:
@@ -158,5 +166,4 @@ def mistakes() -> list[str]:
     real, with_table = real_databases(), outbox_databases()
     if real and not with_table:
         return [f"Workers would find no outbox, not even in the database {real[0]}. {how_to_create_table(real[0])}"]
-    conflict = conflict_among(alias for alias in with_table if connections.settings[alias]["ATOMIC_REQUESTS"])
-    return [conflict] if conflict else []
+    return []

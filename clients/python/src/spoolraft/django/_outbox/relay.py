@@ -18,7 +18,7 @@ from ..._log import describe, warn
 from ..._messages import Message, Sent
 from .._record import Record
 from .models import Row, rows
-from .places import gather_tenants_rows, outbox_databases
+from .places import gather_tenants_rows, how_to_create_table, outbox_databases
 from .store import Outbox, is_outage, uncommitted_databases
 
 POLL_EVERY = 1.0
@@ -88,7 +88,9 @@ class Relay:
         neglected = rows(self._database).filter(due_at__lt=time.time() - STUCK_AFTER)
         if row := neglected.exclude(self._outbox.owns).defer("payload").first():
             text = (
-                "outbox of database %s: no worker sends the tasks of %s; run spoolraft_outbox --send with its settings"
+                "outbox of database %s: no worker sends the tasks of %s; run spoolraft_outbox --send "
+                "with its settings, "
+                "or take each out with --discard and pass it to enqueue_again"
             )
             warn(text, self._database, row.owner, level=logging.ERROR)
 
@@ -202,8 +204,9 @@ class Relay:
 
     def _report_failure(self, error: BaseException) -> None:
         if time.monotonic() >= self._reported_at + REPORT_EVERY:
-            advice = "if the table is missing, run migrate there, or exclude the database with a router"
-            self._report(f"its tasks wait until it works again; {advice}: {describe(error)}", logging.ERROR)
+            advice = "if the table is missing, exclude the database with a router, or create it"
+            steps = how_to_create_table(self._database)
+            self._report(f"its tasks wait until it works again: {describe(error)}; {advice}: {steps}", logging.ERROR)
 
     def _report(self, text: str, level: int) -> None:
         self._reported_at = time.monotonic()

@@ -29,11 +29,12 @@ class Command(BaseCommand):
         if not apps.get_app_config("spoolraft").models_module:
             raise CommandError("There is no outbox, because no backend in TASKS has the option OUTBOX.")
         from ..._outbox.models import rows
-        from ..._outbox.places import outbox_databases
+        from ..._outbox.places import gather_tenants_rows, outbox_databases
 
         failures, discarded = [], False
         for database in outbox_databases():
             try:
+                gather_tenants_rows(database)
                 if options["discard"] is not None:
                     for row in rows(database).filter(id=options["discard"]):
                         if not discarded:

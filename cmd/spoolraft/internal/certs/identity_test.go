@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -117,6 +118,28 @@ func TestConcatenatedCAFiles(t *testing.T) {
 		issueFor(t, next, dir, func(*x509.Certificate) {})
 		if _, err := New(dir, "n1").Reload(false); (err == nil) != test.ok {
 			t.Errorf("%s, by the second: %v", name, err)
+		}
+	}
+}
+
+// A pod sees new certificates long before its new key.
+func TestNewCAsAreTrustedWithoutTheNewKey(t *testing.T) {
+	old, next, dir, keyDir := newAuthority(t), newAuthority(t), t.TempDir(), t.TempDir()
+	issueFor(t, old, dir, func(*x509.Certificate) {})
+	write(t, dir, AuthorityFile, old.Trusted)
+	if err := os.Rename(filepath.Join(dir, KeyFile), filepath.Join(keyDir, KeyFile)); err != nil {
+		t.Fatal(err)
+	}
+	identity := NewApart(dir, keyDir, "n1")
+	if _, err := identity.Reload(false); err != nil {
+		t.Fatal(err)
+	}
+	issueFor(t, next, dir, func(*x509.Certificate) {})
+	// The second file would make the node reject the peers that have not restarted either.
+	for _, trusted := range [][]byte{slices.Concat(next.Trusted, old.Trusted), next.Trusted} {
+		write(t, dir, AuthorityFile, trusted)
+		if _, err := identity.Reload(false); err == nil || !identity.Authorities().Equal(poolOf(old.certificate, next.certificate)) {
+			t.Errorf("the node does not trust both CAs, or does not report its key: %v", err)
 		}
 	}
 }

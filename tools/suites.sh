@@ -46,12 +46,14 @@ packages_of() {
     channel/kafka* | channel/redis) owner=connectors ;;
     cluster/internal/sim) owner=simulator ;;
     cluster/internal/*) owner=parts ;; # They are slow to compile, and the tests of cluster run them together.
+    cmd/spoolraft/internal/cli | cmd/spoolraft/internal/server) owner=packages ;;
     fsm/internal/effort | fsm/internal/planted) owner=model ;;
     jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
     test/disks) owner=disks ;;
     test/workers) owner=workers ;;
     test/monitoring) owner=alerts ;;
     test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
+    cmd/spoolraft/internal/*) owner=parts ;; # The tests of cli and server run them together.
     test/applications | test/limits | test/proxies | docs/examples) owner=scenarios ;;
     test/* | internal/test* | internal/filler | internal/goldenfile | internal/mutant | internal/releases) owner=rules ;;
     *) owner=packages ;;
@@ -98,7 +100,7 @@ processes) ## The binary, with Kafka, Redis, TLS, backups and upgrades
   packages_of processes | test_packages "$@" ;;
 connectors) ## The channels' use of Kafka and Redis
   packages_of connectors | test_packages "$@" ;;
-parts) ## Each part of a node by itself
+parts) ## Each part of a node or of the command line by itself
   packages_of parts | test_packages "$@" ;;
 simulator) ## The simulator's saved schedules, and a generated one for each size of cluster
   packages_of simulator | test_packages "$@" ;;
@@ -129,9 +131,11 @@ lint) ## The same as make lint
   need python3 node npm shellcheck -- make --no-print-directory lint ;;
 
 ## The samples that only .ci/run takes
-race-short) ## The quick tests of a node, its API, its channels and the Go client, with the race detector
-  TEST_TIER=quick go_test . -race -p 3 ./cluster ./httpapi ./client ./backlog ./channel ./channel/host \
-    ./cluster/{storage,waits} ./cluster/internal/{peer,propose,replica} ./internal/schedule "$@" ;;
+race-short) ## The Go client, the channels and a sample of a node's and its API's quick tests, with the race detector
+  export TEST_TIER=quick
+  go_test . -race -p 3 ./client ./backlog ./channel ./channel/host ./cluster/waits "$@"
+  go_test . -race ./cluster ./httpapi -run 'Leader|Forward|Concurren|Dedup|Poll|Transfer' "$@"
+  ;;
 browser-short) ## One tour of the console in Chromium
   go_test . -tags browser ./test/console -run '^TestConsole$' "$@" ;;
 compose-short) ## The Compose cluster, through the loss of its leader
@@ -140,8 +144,9 @@ compose-short) ## The Compose cluster, through the loss of its leader
 ## The suites that make test-all adds
 packages) ## All tests of the product's packages, including the slow ones
   packages_of packages | test_packages "$@" ;;
-race) ## The quick tests of all concurrent code, with the race detector
-  concurrent_packages | TEST_TIER=quick test_packages -race -p 3 "$@"
+race) ## The quick tests of the server and the Go client, with the race detector; race-slow adds the rest
+  concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference|releases|mutant|test.*))(/|$)' |
+    TEST_TIER=quick test_packages -race -p 3 "$@"
   go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
   ;;
 model) ## The state machine's planted bugs, and the bounds on its work

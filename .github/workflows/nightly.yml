@@ -8,7 +8,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # tools/test.sh defines the parts.
+        # tools/test.sh defines the parts. nightly-pods needs cgroup v1, which the hosted runners lack.
         part: [all, nightly-builds, nightly-simulator, nightly-planted, nightly-faults, nightly-releases, nightly-operations, nightly-clients, nightly-loads, nightly-soak]
     uses: ./.github/workflows/run.yml
     with:

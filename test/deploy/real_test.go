@@ -50,6 +50,9 @@ func (o *operator) cut(pod string) string {
 func (o *operator) release(machine, pod string) {
 	o.sh("MACHINE=" + machine + "\n" + o.runbook("recovery.md", "Release the pod of a dead machine"))
 	o.until("kubectl get pod " + pod)
+}
+
+func (o *operator) replace(pod string) {
 	o.sh(strings.ReplaceAll(o.runbook("recovery.md", "Replace a node"), "spoolraft-1", pod))
 }
 
@@ -70,6 +73,8 @@ func (o *operator) replaceDeadMachine() {
 	}
 	o.sh(strings.ReplaceAll(o.runbook("kubernetes.md", "Operate"), "spoolraft-1", "spoolraft-2"))
 	o.until(`! kubectl get pods -o jsonpath={..uid} | grep ` + needed)
+	o.until(`kubectl wait --for condition=Ready pod/spoolraft-2 --timeout 0`)
+	o.replace("spoolraft-1")
 	o.connect(machine)
 }
 
@@ -90,6 +95,7 @@ func (o *operator) rebuildWithoutTwoMachines() {
 	o.refuses(rebuild, "Nothing was done")
 	for _, pod := range pods {
 		o.release(machines[pod], pod)
+		o.replace(pod)
 	}
 	o.sh("echo 'affinity: {podAntiAffinity: {}}' >> values.yaml # One machine is left.\n" + rebuild)
 	o.checkOrders("the rebuild")

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/internal/testtool"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -119,7 +120,7 @@ func TestFaultsTestPassesACorrectProducer(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 	}
-	if got := strings.Join(names, " "); got != "none drop reset refuse cut 409 500 502 504 503 delay delay-after all leader items 429 full suspended unavailable quorum unknown" {
+	if got := strings.Join(names, " "); got != "none drop reset refuse cut 409 500 502 504 503 delay delay-after all leader items 429 full suspended unavailable quorum unknown unreachable" {
 		t.Errorf("the cases are %s", got)
 	}
 }
@@ -201,12 +202,15 @@ func TestFaultsTestKillsTheProducersNode(t *testing.T) {
 }
 
 func TestFaultsTestRemovesTheQuorum(t *testing.T) {
-	testtier.Need(t, testtier.Nightly, "starts two more clusters")
+	testtier.Need(t, testtier.Nightly, "starts three more clusters")
 	tr := newTrial(t)
 	if got := tr.run("--case quorum", "-timeout 500ms gives-up-silently", false)[0]; got.Outcome != "lost" {
 		t.Errorf("got %+v", got)
 	}
 	tr.run("--case quorum", "-timeout 500ms gives-up", true)
+	if got := tr.run("--case unreachable", "lost-connection-is-success", false)[0]; got.Outcome != "lost" {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestFaultsTestCountsFaultsAcrossNodes(t *testing.T) {
@@ -278,6 +282,19 @@ func TestFaultsTestPassesAProducerThatCompletesItsBatch(t *testing.T) {
 	tr := newTrial(t)
 	tr.writeOrders(10)
 	tr.run("--strict --case items", "-together", true)
+}
+
+func TestFaultsTestFailsAnSQSBatchInPart(t *testing.T) {
+	tr := newTrial(t)
+	tr.writeOrders(2)
+	// A FIFO batch gets an injected 500 as a whole, so only the quota fills the list Failed, which this producer ignores.
+	const producer = `"$0" -fsS -o /dev/null --retry 5 --retry-delay 1 "$AWS_ENDPOINT_URL_SQS" --aws-sigv4 aws:amz:us-east-1:sqs --user test:test \
+		-d Action=SendMessageBatch --data-urlencode "QueueUrl=$SQS_QUEUE_URL" $(for n in 0 1; do
+		for field in Id MessageBody MessageGroupId MessageDeduplicationId; do echo -d SendMessageBatchRequestEntry.$((n+1)).$field=order-$n; done; done)`
+	args := []string{"faults", "test", "--strict", "--json", "--fifo", "--sent", tr.sent, "--case", "items", "--", "sh", "-c", producer, testtool.Need(t, testtool.Curl)}
+	if got := tr.report(args, false)[0]; got.Outcome != "lost" || got.Stored != 1 {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestNoNodeOutlivesAKilledFaultsTest(t *testing.T) {

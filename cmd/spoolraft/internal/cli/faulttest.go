@@ -138,13 +138,14 @@ func (t *trialFlags) parseReports(f *pflag.FlagSet) (err error) {
 
 // setPatience decides how long a lasting fault waits for the producer to give up.
 func (t *trialFlags) setPatience(f *pflag.FlagSet) {
-	switch test := &t.test; {
-	case f.Changed("outage"):
-	case f.Changed("hang-after"):
-		test.Patience, test.FullPatience = test.HangAfter, test.HangAfter
-	default:
-		test.Patience, test.FullPatience = max(test.HangAfter, leastPatience), faulttest.FullOutages*test.Outage
+	if f.Changed("outage") {
+		return
 	}
+	least := leastPatience
+	if f.Changed("hang-after") {
+		least = t.test.Outage
+	}
+	t.test.Patience, t.test.FullPatience = max(t.test.HangAfter, least), max(t.test.HangAfter, faulttest.FullOutages*t.test.Outage)
 }
 
 // connect finds the nodes of the running cluster.

@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"cmp"
 	"net/url"
 	"os"
 	"slices"
@@ -27,15 +28,16 @@ func (e Endpoints) environment(first, queue, topic string) []string {
 	if topic != "" {
 		env = append(env, "SPOOLER_TOPIC="+topic, "SPOOLER_PUBLISH_URL="+spoolURL+"/topics/"+topic+"/publish")
 	}
+	endpoint := strings.TrimRight(cmp.Or(e.SQS, first), "/") // Without an SQS API, an SDK gets an error from this cluster.
+	env = append(env, "AWS_ENDPOINT_URL_SQS="+endpoint, "AWS_ENDPOINT_URL_SNS="+endpoint, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false")
 	if e.SQS == "" {
 		return env
 	}
-	endpoint, account := strings.TrimRight(e.SQS, "/"), sqsAccountOf(e.Spool)
+	account := sqsAccountOf(e.Spool)
 	if topic != "" {
 		env = append(env, "SNS_TOPIC_ARN=arn:aws:sns:us-east-1:"+account+":"+sqsName(topic))
 	}
 	return append(env, "SQS_QUEUE_URL="+endpoint+"/"+account+"/"+sqsName(queue),
-		"AWS_ENDPOINT_URL_SQS="+endpoint, "AWS_ENDPOINT_URL_SNS="+endpoint, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=false",
 		"AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
 		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_SESSION_TOKEN="+e.Key)
 }

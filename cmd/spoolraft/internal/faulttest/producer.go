@@ -81,7 +81,8 @@ func (t *Producer) runAll(ctx context.Context) error {
 	for _, c := range producerCases(t.AttemptTimeout, t.Seed) {
 		selected := t.Only == "" || t.Only == c.name
 		checksPattern := c.name == caseNone && t.Reports != nil
-		if !selected && !checksPattern {
+		checksSetup := c.name == caseNone && t.Only == caseUnreachable // There, any error looks like a report.
+		if !selected && !checksPattern && !checksSetup {
 			continue
 		}
 		if lacksKey { // Such a producer repeats messages under most faults, which is not their own mistake.

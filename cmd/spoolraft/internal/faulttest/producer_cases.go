@@ -34,15 +34,17 @@ const (
 	lasting              // The fault strikes every send, until the producer ends or the time is up.
 	killsLeader          // The node that holds the first send is killed.
 	killsQuorum          // The other nodes are killed, for the length of an outage.
+	killsAll             // All nodes are down when the producer starts, so its first send certainly has no effect.
 	partial              // A quota refuses a part of each batch.
 )
 
 const (
-	caseDrop     = "drop"
-	caseNoLeader = "503"
-	caseItems    = "items"
-	caseFull     = "full"
-	caseUnknown  = "unknown"
+	caseDrop        = "drop"
+	caseNoLeader    = "503"
+	caseItems       = "items"
+	caseFull        = "full"
+	caseUnreachable = "unreachable"
+	caseUnknown     = "unknown"
 
 	before, after = "before", "after"
 
@@ -129,6 +131,7 @@ func producerCases(attemptTimeout time.Duration, seed uint32) []producerCase {
 		{name: "quorum", kind: killsQuorum, steps: []step{{}}, mayGiveUp: true, loses: mistakeSurrender, repeats: mistakeNotStored},
 		{name: caseUnknown, kind: lasting, steps: []step{{fault: client.FaultRule{Fault: "drop"}}}, mayGiveUp: true, loses: mistakeSurrender,
 			repeats: "After the client has given up, the call is repeated with a new key. Choose the key once, outside every loop."},
+		{name: caseUnreachable, kind: killsAll, mayGiveUp: true, loses: "A failure to connect is skipped silently. Exit with an error if a line is not stored."},
 	}
 }
 
@@ -169,9 +172,10 @@ func mixture(seed uint32) (steps []step) {
 
 // ending says how a run of the producer ended.
 type ending struct {
-	exit      error  // nil if it exited with 0
-	report    string // the line of its output that reports a failure, if there is one
-	outlasted bool   // whether it was still running when a lasting fault ran out of patience
+	exit        error  // nil if it exited with 0
+	report      string // the line of its output that reports a failure, if there is one
+	outlasted   bool   // whether it was still running when a lasting fault ran out of patience
+	sawRecovery bool   // the same for a fault whose length was given
 }
 
 // judge decides a case's outcome, and which mistake it shows.
@@ -205,8 +209,8 @@ func (c producerCase) judge(v Verdict, end ending, attemptTimeout time.Duration)
 	case missed:
 		r.Outcome = outcomeUntested
 	case end.outlasted:
-		r.Outcome, r.outlasted, r.Reason = outcomeLeftOut, true, "The producer stored every line, but had not given up when the fault ended. To see how it does, raise --hang-after."
-	case c.kind == lasting && c.name != caseUnknown:
+		r.Outcome, r.Outlasted, r.Reason = outcomeLeftOut, true, "The producer stored every line, but had not given up when the fault ended. To see how it does, raise --hang-after."
+	case end.sawRecovery:
 		r.Outcome, r.Passed, r.Reason = outcomePassed, true, "The producer retried until the fault ended. To see how it gives up, omit --outage."
 	default:
 		r.Outcome, r.Passed = outcomePassed, true

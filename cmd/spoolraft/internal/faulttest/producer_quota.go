@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -16,11 +17,11 @@ import (
 // storeWait is how long a held send gets to fill the quota. One that has only duplicates never does.
 const storeWait = 2 * time.Second
 
-// partialBatches is the second run of the case "items". A real quota lets each of the first six requests store one
+// partialBatches is the second run of the case "items". A real quota lets each of the first nine requests store one
 // message, so its other items fail. A lasting quota would fail the next SQS batch as a whole, and the producer's exit
 // would then hide the items that it had ignored.
 var partialBatches = producerCase{
-	name: caseItems, kind: partial, mayGiveUp: true, steps: slices.Repeat([]step{{holdsResponse: true}}, 6),
+	name: caseItems, kind: partial, mayGiveUp: true, steps: slices.Repeat([]step{{holdsResponse: true}}, 9),
 	loses:   "A batch that is stored in part counts as a success. Check each item, or the list Failed of SQS and SNS, also after a retry.",
 	repeats: "A batch that is stored in part is sent again as a whole. Retry only the failed items, or keep their keys.",
 }
@@ -42,6 +43,8 @@ func (t *Producer) addPartialBatches(ctx context.Context, first Result) (second 
 		}
 	case !second.Passed || second.Unproven:
 		return second, nil
+	case second.Differs():
+		first.Reason = strings.TrimSpace(fmt.Sprintf("%s At a real quota, it stored %d lines and reported the failure.", first.Reason, second.Stored))
 	}
 	return first, nil
 }

@@ -25,13 +25,13 @@ type producerRun struct {
 	script       script
 	done         chan struct{} // closed when the producer has ended
 	killed       bool          // whether nodes were killed while it ran
-	outlasted    bool          // whether it was still running when a lasting fault ran out of patience
+	outlasted    bool          // whether it was still running when a lasting fault ended
 	metQuota     bool          // whether a send has arrived at the quota
 	quota        int64         // the spool's limit on messages, or 0 if the case has set none
 }
 
 func (t *Producer) runCase(ctx context.Context, c producerCase) (result Result, err error) {
-	if kills := c.kind == killsLeader || c.kind == killsQuorum; kills && t.cluster == nil {
+	if kills := c.kind == killsLeader || c.kind == killsQuorum || c.kind == killsAll; kills && t.cluster == nil {
 		return leftOut(c.name, "It kills a node, so it runs only without --api."), nil
 	}
 	r := &producerRun{Producer: t, producerCase: c, queue: t.queueName(c.name), done: make(chan struct{})}
@@ -88,6 +88,10 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	if !r.Strict {
 		written = watchFiles(".")
 	}
+	if r.kind == killsAll {
+		r.cluster.killAllBut("")
+		r.killed = true
+	}
 	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: pipe, stderr: stderr}.start()
 	if err != nil {
 		closePipe()
@@ -108,7 +112,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	}
 	v, err := r.compare(ctx)
 	output := printed{stdout.String(), stderr.String(), written()}
-	result := r.judge(v, ending{exit: failure, report: r.reportIn(output), outlasted: r.outlasted}, r.AttemptTimeout)
+	result := r.judge(v, ending{exit: failure, report: r.reportIn(output), outlasted: r.outlasted && r.Patience > 0, sawRecovery: r.outlasted && r.Patience == 0}, r.AttemptTimeout)
 	result.printed = output
 	if r.Output != nil {
 		result.printed.dropRedirected()
@@ -131,6 +135,12 @@ func (r *producerRun) endsWithin(d time.Duration) bool {
 
 // watch acts on each held send until the producer has ended. It returns errHung if the queue stops growing.
 func (r *producerRun) watch(ctx context.Context) error {
+	if r.kind == killsAll {
+		r.awaitSurrender(ctx)
+		if err := r.cluster.revive(ctx); err != nil {
+			return err
+		}
+	}
 	stored, progressed, counted := int64(0), time.Now(), time.Now()
 	for !r.endsWithin(watchPause) {
 		if len(r.script.steps) > 0 {
@@ -191,7 +201,7 @@ func (r *producerRun) awaitSurrender(ctx context.Context) {
 			return
 		}
 	}
-	r.outlasted = r.Patience > 0
+	r.outlasted = true
 }
 
 // storedTooMany reports whether the queue has more messages than there are lines, which more time cannot change.

@@ -29,19 +29,19 @@ type Result struct {
 	Case    string `json:"case"`
 	Outcome string `json:"outcome"`
 	Verdict
-	Unproven bool   `json:"unproven,omitempty"` // whether it passed only by a guess, which --strict does not make
-	Attempts int    `json:"attempts,omitempty"` // how many timings the case sampled; Injected of them hit the handler
-	Exit     string `json:"exit,omitempty"`     // how the program ended, unless it exited with 0
-	Stderr   string `json:"stderr,omitempty"`   // the error that it printed
-	Mistake  string `json:"mistake,omitempty"`  // why the case failed
-	Remedy   string `json:"remedy,omitempty"`
-	Reason   string `json:"reason,omitempty"` // why the case was left out, or how it passed
-	Repeat   string `json:"repeat"`           // the command that runs this case again
+	Unproven  bool   `json:"unproven,omitempty"`  // whether it passed only by a guess, which --strict does not make
+	Outlasted bool   `json:"outlasted,omitempty"` // whether it was left out only because the producer never gave up
+	Attempts  int    `json:"attempts,omitempty"`  // how many timings the case sampled; Injected of them hit the handler
+	Exit      string `json:"exit,omitempty"`      // how the program ended, unless it exited with 0
+	Stderr    string `json:"stderr,omitempty"`    // the error that it printed
+	Mistake   string `json:"mistake,omitempty"`   // why the case failed
+	Remedy    string `json:"remedy,omitempty"`
+	Reason    string `json:"reason,omitempty"` // why the case was left out, or how it passed
+	Repeat    string `json:"repeat"`           // the command that runs this case again
 
-	facts     string  // the counts, in words
-	printed   printed // by a producer
-	report    string  // see [ending]
-	outlasted bool    // whether it was left out only because the producer never gave up
+	facts   string  // the counts, in words
+	printed printed // by a producer
+	report  string  // see [ending]
 }
 
 func (r Result) failed() bool { return !r.Passed && r.Outcome != outcomeLeftOut }
@@ -99,8 +99,11 @@ func (t *Report) Add(r Result) string {
 // Conclude sets t.Passed and prints the summary. It returns an error unless the program passed.
 func (t *Report) Conclude(w io.Writer) error {
 	var passed, failed []Result
-	var unproven []string
+	var unproven, outlasted []string
 	for _, r := range t.Cases {
+		if r.Outlasted {
+			outlasted = append(outlasted, r.Case)
+		}
 		if r.Unproven {
 			unproven = append(unproven, r.Case)
 		}
@@ -114,11 +117,14 @@ func (t *Report) Conclude(w io.Writer) error {
 	if slices.ContainsFunc(passed, func(r Result) bool { return r.Attempts > 0 }) {
 		fmt.Fprintln(w, "Cases with attempts sample timings, so they can miss a short gap. Other seeds, or more lines with a longer --kill-for, try more timings.")
 	}
+	if len(outlasted) > 0 {
+		fmt.Fprintf(w, "How the producer gives up is not tested, because it was still retrying in these cases: %s. Raise --hang-after.\n", strings.Join(outlasted, ", "))
+	}
 	if len(unproven) > 0 {
 		fmt.Fprintf(w, "These passes are unproven, because lines were lost and the producer exited with 0: %s.\n", strings.Join(unproven, ", "))
 		fmt.Fprintln(w, "Add --strict, and either exit with an error or give the wording of a failure to --reports.")
 	}
-	keepsReleasedExitCode := !t.strict && slices.ContainsFunc(t.Cases, func(r Result) bool { return r.outlasted })
+	keepsReleasedExitCode := !t.strict && len(outlasted) > 0
 	switch {
 	case len(failed) > 0:
 		fmt.Fprintf(w, "To repeat a case and see the %s's output:\n  %s\n", t.role, failed[0].Repeat)

@@ -76,6 +76,7 @@ func (o *operator) replaceDeadMachine() {
 	o.until(`kubectl wait --for condition=Ready pod/spoolraft-2 --timeout 0`)
 	o.replace("spoolraft-1")
 	o.connect(machine)
+	o.until(`kubectl wait --for condition=Ready pod/spoolraft-1 --timeout 0`) // Until then, the old pod may be the third voter.
 }
 
 func (o *operator) rebuildWithoutTwoMachines() {

@@ -252,12 +252,15 @@ class OutboxTest(SpoolTest):
         echo.enqueue("alone")
         assert (unsent(), self.waiting()) == (0, ["alone"])
 
-    def test_two_aliases_of_one_table_get_one_row(self) -> None:
-        with transaction.atomic("other"), transaction.atomic():
-            with mock.patch.dict(connections.settings["other"], NAME=connections.settings["default"]["NAME"]):
-                echo.enqueue("once")
-            assert unsent() == rows("other").count() == 1
-        assert (unsent(), self.waiting()) == (0, ["once"])
+    def test_two_transactions_in_one_database_are_refused(self) -> None:
+        same = {"NAME": connections.settings["default"]["NAME"], "ATOMIC_REQUESTS": True}
+        with contextlib.ExitStack() as stack:
+            for database in DATABASES:
+                stack.enter_context(transaction.atomic(database))
+                stack.enter_context(mock.patch.dict(connections.settings[database], same))
+            assert "name one database" in backend.check()[0].msg
+            with self.assertRaisesRegex(ImproperlyConfigured, "name one database"):
+                echo.enqueue()
 
     def test_a_table_outside_the_default_search_path_is_refused(self) -> None:
         if connection.vendor != "postgresql":

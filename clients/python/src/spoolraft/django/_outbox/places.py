@@ -6,8 +6,10 @@ new thread, as a relay would.
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import functools
+import itertools
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import Any, TypeVar
@@ -15,7 +17,7 @@ from typing import Any, TypeVar
 from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections, router
+from django.db import DatabaseError, connections, router
 
 from ..._threads import start_thread
 
@@ -78,7 +80,8 @@ def table_in(database: str) -> str:
         return TABLE
     if (key := (database, connection.settings_dict["NAME"])) not in _tables:
         schemas, schema = _find_tables(connection)
-        if schemas:
+        is_usual = schemas == [schema] == ["public"]  # this needs no second connection, which a pooler may lack
+        if schemas and not is_usual:
             visible_here, schema = schema, _outside_request(lambda: _default_schema(database))
             if visible_here and not schema:
                 raise ImproperlyConfigured(
@@ -146,19 +149,17 @@ def how_to_create_table(database: str) -> str:
     return f'{change}. Then run "{migrate} --fake spoolraft zero" and "{migrate} --fake-initial spoolraft".'
 
 
-def one_per_table(aliases: Iterable[str]) -> list[str]:
-    """Keeps one of the aliases that name one table, because a second insert of a row would wait for the first for ever.
-
-    It keeps the last, whose transaction is the outermost under ATOMIC_REQUESTS.
-    """
-
-    def place(alias: str) -> object:
-        db = connections.settings[alias]
-        if db["NAME"] in ("", ":memory:"):
-            return alias
-        return db["HOST"], str(db["PORT"]), str(db["NAME"]), db["USER"], table_in(alias)
-
-    return list({place(alias): alias for alias in aliases}.values())
+def conflict_among(aliases: Iterable[str]) -> str | None:
+    """Explains why one task cannot have a row in each of these databases, if so. One insert would await the other."""
+    for a, b in itertools.combinations(aliases, 2):
+        first, second = connections.settings[a], connections.settings[b]
+        same_database = all(str(first[name]) == str(second[name]) for name in ("HOST", "PORT", "NAME", "USER"))
+        if same_database and first["NAME"] not in ("", ":memory:") and table_in(a) == table_in(b):
+            return (
+                f"The aliases {a} and {b} name one database, and both have a transaction. "
+                "Enqueue in a transaction of only one of them, and set ATOMIC_REQUESTS for at most one."
+            )
+    return None
 
 
 def mistakes() -> list[str]:
@@ -166,4 +167,7 @@ def mistakes() -> list[str]:
     real, with_table = real_databases(), outbox_databases()
     if real and not with_table:
         return [f"Workers would find no outbox, not even in the database {real[0]}. {how_to_create_table(real[0])}"]
+    with contextlib.suppress(DatabaseError):  # a check may run without its database
+        if conflict := conflict_among(alias for alias in with_table if connections.settings[alias]["ATOMIC_REQUESTS"]):
+            return [conflict]
     return []

@@ -23,7 +23,7 @@ from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
 from .models import FOR_SPOOL, Row, UnsentTask, rows
-from .places import how_to_create_table, one_per_table, outbox_databases
+from .places import conflict_among, how_to_create_table, outbox_databases
 
 ATTEMPT_FOR = 0.5
 HEAD_START = 2.0  # how long relays leave a new row to the process that added it
@@ -162,4 +162,6 @@ def _databases_for_a_new_task() -> list[str]:
             "The task was not enqueued, because the database of its transaction has no outbox. "
             + how_to_create_table(min(in_transaction, default="default"))
         )
-    return one_per_table(chosen)
+    if conflict := conflict_among(chosen):
+        raise ImproperlyConfigured(f"The task was not enqueued. {conflict}")
+    return chosen

@@ -146,7 +146,7 @@ packages) ## All tests of the product's packages, including the slow ones
   packages_of packages | test_packages "$@" ;;
 race) ## The quick tests of the server and the Go client, with the race detector; race-slow adds the rest
   concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference|releases|mutant|test.*))(/|$)' |
-    TEST_TIER=quick test_packages -race -p 3 "$@"
+    TEST_TIER=quick test_packages ./cluster/internal/{peer,propose,replica} -race -p 3 "$@"
   go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
   ;;
 model) ## The state machine's planted bugs, and the bounds on its work

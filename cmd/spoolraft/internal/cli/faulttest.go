@@ -77,7 +77,7 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send; implies --strict")
 	f.BoolVar(&t.test.Topic, "topic", false, "test publishes to a topic instead of sends to a queue")
 	f.DurationVar(&t.test.AttemptTimeout, "attempt-timeout", 30*time.Second, "longest time that the producer may wait for one response, up to 80s")
-	f.DurationVar(&t.test.HangAfter, "hang-after", 0, "stop a producer that stores nothing new for this long, and end an outage (default: 30s more than --attempt-timeout, but at least 75s for an outage)")
+	f.DurationVar(&t.test.HangAfter, "hang-after", 0, "stop a producer that stores nothing new for this long; raise it to lengthen the outages (default: 30s more than --attempt-timeout)")
 	f.StringVar(&t.api, "api", "", "addresses of a running cluster, separated by commas (default: a temporary cluster)")
 	f.StringVar(&t.context, "context", "", "saved context of a running cluster (see spoolraft context)")
 	f.StringVar(&t.key, "key", "", "API key of the running cluster, with all scopes; prefer SPOOLER_KEY, which does not show in the process list")

@@ -1,12 +1,19 @@
-# The cluster of docker-compose.yml, with one service for an application to depend on.
-# See docs/guides/compose.md.
+# The cluster of docker-compose.yml, for an application to include. See docs/guides/compose.md.
 #
-# This service is not in that file, because it makes "docker compose up -d" wait for healthy nodes.
-
-include:
-  - docker-compose.yml
+# It adds the application's default network, and one service to depend on. That file has neither, so that
+# the network "cluster" stays its nodes' only link, and "docker compose up -d" waits for no healthy node.
 
 services:
+  n1:
+    extends: {file: docker-compose.yml, service: n1}
+    networks: [cluster, default]
+  n2:
+    extends: {file: docker-compose.yml, service: n2}
+    networks: [cluster, default]
+  n3:
+    extends: {file: docker-compose.yml, service: n3}
+    networks: [cluster, default]
+
   # It does nothing, but starts only once every node accepts sends.
   spoolraft:
     image: "${SPOOLRAFT_IMAGE:-spoolraft:latest}"
@@ -21,3 +28,11 @@ services:
     healthcheck:
       test: ["CMD", "/spoolraft", "version"]
       interval: 5s
+
+networks:
+  cluster:
+
+volumes:
+  n1:
+  n2:
+  n3:

@@ -22,7 +22,6 @@ x-node: &node
   image: "${SPOOLRAFT_IMAGE:-spoolraft:latest}"
   networks:
     - cluster
-    - default # An application that includes this file has its services there.
   restart: unless-stopped
   # A node writes only to its volume.
   read_only: true

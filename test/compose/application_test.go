@@ -25,7 +25,7 @@ func TestApplicationGuide(t *testing.T) {
 	parts.RunPage(t, shell, "../../docs/guides/compose.md", 10, strings.NewReplacer("docker compose", compose))
 }
 
-// TestUpgradeOfTheFile starts the file of the latest release, and applies today's with the manual's command.
+// TestUpgradeOfTheFile starts the file of the latest release, and applies the one for applications with the manual's command.
 func TestUpgradeOfTheFile(t *testing.T) {
 	compose := testtool.Need(t, testtool.CurrentCompose)
 	p := newProject(t)
@@ -35,7 +35,7 @@ func TestUpgradeOfTheFile(t *testing.T) {
 	if err := os.WriteFile(released, []byte(releases.Latest().File(t, "docker-compose.yml")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.env = append(p.env, "COMPOSE_FILE="+filepath.Join(p.root, "docker-compose.yml"))
+	p.dir, p.env = p.root, append(p.env, "COMPOSE_FILE=docker-compose.app.yml")
 	cli := func(line string) string {
 		return p.run(strings.Fields("exec -T n1 /spoolraft " + line + " --key dev")...)
 	}

@@ -106,8 +106,6 @@ func (p *project) cut(service string, meanwhile func()) {
 	address := func() string {
 		return p.mustRun("docker", "inspect", "--format", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", container)
 	}
-	p.mustRun("docker", "network", "disconnect", p.name+"_default", container)
-	defer p.mustRun("docker", "network", "connect", "--alias", service, p.name+"_default", container)
 	before := address()
 	p.mustRun("docker", "network", "disconnect", network, container)
 	meanwhile()

@@ -209,15 +209,11 @@ func (c *Compose) Pause(node string, paused bool) error {
 	})
 }
 
-// Isolate implements Isolator. It disconnects the container from its networks, so clients cannot
+// Isolate implements Isolator. It disconnects the container from its network, so clients cannot
 // reach it either.
 func (c *Compose) Isolate(node string, isolated bool) error {
-	return errors.Join(c.isolateFrom(c.opts.Network, node, isolated), c.isolateFrom("default", node, isolated))
-}
-
-func (c *Compose) isolateFrom(name, node string, isolated bool) error {
 	n := c.node(node)
-	network := c.opts.Project + "_" + name
+	network := c.opts.Project + "_" + c.opts.Network
 	attached, err := c.docker("inspect", "-f", "{{range $name, $_ := .NetworkSettings.Networks}}{{$name}} {{end}}", n.id)
 	if err != nil {
 		return err

@@ -120,10 +120,12 @@ func hold(ctx context.Context, logger *slog.Logger, look func() podView) {
 				return
 			}
 		}
-		if noEndInSight := slices.Max(streaks[:]) == 0; noEndInSight && !warned {
+		if v.lookupError != nil {
+			logger.Warn("this pod was deleted, but keeps running because DNS does not say whether the quorum can spare it; spoolraft hold --end stops it anyway", "error", v.lookupError)
+		} else if noEndInSight := slices.Max(streaks[:]) == 0; noEndInSight && !warned {
 			warned = true
 			logger.Warn("this pod was deleted, but keeps running because the quorum needs it: repair or remove the nodes that spoolraft cluster status names, or raise the number of replicas again; spoolraft hold --end stops it anyway",
-				"members", v.members, "otherReadyPods", v.others, "lookupError", v.lookupError)
+				"members", v.members, "otherReadyPods", v.others)
 		}
 	}
 	if warned && errors.Is(ctx.Err(), context.DeadlineExceeded) {

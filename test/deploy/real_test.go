@@ -81,6 +81,8 @@ func (o *operator) replaceDeadMachine() {
 
 func (o *operator) rebuildWithoutTwoMachines() {
 	const away = 3 * time.Minute // After a short outage, the kubelet kills its old pods without asking the hold.
+	o.sh(`echo 'affinity: {podAntiAffinity: {}}' >> values.yaml # The new pods must share the machine that is left.
+		helm upgrade spoolraft $REPO/deploy/helm -f values.yaml; kubectl rollout status statefulset spoolraft`)
 	pods, machines, serves := []string{"spoolraft-1", "spoolraft-2"}, map[string]string{}, "false"
 	o.pausingSends(func() { // A rebuild loses what has not reached the survivor.
 		o.until(`cli cluster transfer spoolraft-0`)
@@ -98,7 +100,7 @@ func (o *operator) rebuildWithoutTwoMachines() {
 		o.release(machines[pod], pod)
 		o.replace(pod)
 	}
-	o.sh("echo 'affinity: {podAntiAffinity: {}}' >> values.yaml # One machine is left.\n" + rebuild)
+	o.sh(rebuild)
 	o.checkOrders("the rebuild")
 	<-returns
 	began := time.Now()

@@ -109,7 +109,7 @@ func (v podView) canBeSpared() bool { return (v.mayFail || v.faulty) && v.others
 // hold returns once the node may stop, or ctx is done.
 func hold(ctx context.Context, logger *slog.Logger, look func() podView) {
 	var streaks [len(holdEndings)]int
-	warned := false
+	var warnedOfDNS, warnedOfQuorum bool
 	for sleep.For(ctx, holdInterval) {
 		v := look()
 		for i, ending := range holdEndings {
@@ -120,15 +120,19 @@ func hold(ctx context.Context, logger *slog.Logger, look func() podView) {
 				return
 			}
 		}
-		if v.lookupError != nil {
+		if endInSight := slices.Max(streaks[:]) > 0; endInSight {
+			continue
+		}
+		if v.lookupError != nil && !warnedOfDNS {
+			warnedOfDNS = true
 			logger.Warn("this pod was deleted, but keeps running because DNS does not say whether the quorum can spare it; spoolraft hold --end stops it anyway", "error", v.lookupError)
-		} else if noEndInSight := slices.Max(streaks[:]) == 0; noEndInSight && !warned {
-			warned = true
+		} else if v.lookupError == nil && !warnedOfQuorum {
+			warnedOfQuorum = true
 			logger.Warn("this pod was deleted, but keeps running because the quorum needs it: repair or remove the nodes that spoolraft cluster status names, or raise the number of replicas again; spoolraft hold --end stops it anyway",
 				"members", v.members, "otherReadyPods", v.others)
 		}
 	}
-	if warned && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if (warnedOfDNS || warnedOfQuorum) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		logger.Error("the hold has reached its time limit, so the node stops although the quorum needs it")
 	}
 }

@@ -57,6 +57,22 @@ func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
 	}
 }
 
+func TestHoldReportsFailedLookupsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		var log strings.Builder
+		hold(ctx, slog.New(slog.NewTextHandler(&log, nil)), func() podView {
+			return podView{members: 3, lookupError: context.DeadlineExceeded}
+		})
+		for _, text := range []string{"DNS does not say", "its time limit"} {
+			if n := strings.Count(log.String(), text); n != 1 {
+				t.Errorf("the log says %q %d times, want once", text, n)
+			}
+		}
+	})
+}
+
 func TestOnlyOneDeletedPodIsFirst(t *testing.T) {
 	for self, want := range map[string]podView{"a": {listed: true, alone: true}, "d": {others: 1, replaced: true}, "b": {others: 1, first: true}, "c": {others: 1}} {
 		var got podView

@@ -43,3 +43,21 @@ def test_every_tenants_task_runs(
         assert work(tmp_path) == ["beside an old table", "of a new tenant"]
         enqueue("shared", ("public", "left by 0.8.0"), checkout=tmp_path)
         assert work(ROOT) == ["left by 0.8.0", "stranded by 0.8.0"]
+
+
+def test_aliases_with_their_own_schemas_can_migrate(db: psycopg.Connection, tmp_path: Path) -> None:
+    db.execute("CREATE SCHEMA first; CREATE SCHEMA second")
+    shared = {"ENGINE": "django.db.backends.postgresql", "NAME": db.info.dbname, "ATOMIC_REQUESTS": True}
+    databases = {
+        alias: {**shared, "OPTIONS": {"options": f"-c search_path={schema}"}}
+        for alias, schema in (("default", "first"), ("other", "second"))
+    }
+    tasks = {"default": {"BACKEND": "spoolraft.django.Backend", "OPTIONS": {"OUTBOX": True}}}
+    (tmp_path / "settings.py").write_text(
+        f"DATABASES = {databases}\nTASKS = {tasks}\nINSTALLED_APPS = ['django_tasks', 'spoolraft.django']"
+    )
+    for arguments in (["migrate"], ["migrate", "--database=other"], ["check"]):
+        command = [sys.executable, "-B", "-m", "django", *arguments, "--settings", "settings"]
+        env = {**os.environ, "PYTHONPATH": str(ROOT / "clients/python/src")}
+        subprocess.run(command, cwd=tmp_path, env=env, check=True)
+    db.execute("DROP SCHEMA first, second CASCADE")

@@ -149,12 +149,18 @@ def how_to_create_table(database: str) -> str:
     return f'{change}. Then run "{migrate} --fake spoolraft zero" and "{migrate} --fake-initial spoolraft".'
 
 
+def _see_one_table(a: str, b: str) -> bool:
+    table = table_in(a)
+    schema_is_unknown = connections[a].vendor == "postgresql" and table == TABLE  # until migrate creates the table
+    return not schema_is_unknown and table == table_in(b)
+
+
 def conflict_among(aliases: Iterable[str]) -> str | None:
     """Explains why one task cannot have a row in each of these databases, if so. One insert would await the other."""
     for a, b in itertools.combinations(aliases, 2):
         first, second = connections.settings[a], connections.settings[b]
         same_database = all(str(first[name]) == str(second[name]) for name in ("HOST", "PORT", "NAME", "USER"))
-        if same_database and first["NAME"] not in ("", ":memory:") and table_in(a) == table_in(b):
+        if same_database and first["NAME"] not in ("", ":memory:") and _see_one_table(a, b):
             return (
                 f"The aliases {a} and {b} name one database, and both have a transaction. "
                 "Enqueue in a transaction of only one of them, and set ATOMIC_REQUESTS for at most one."

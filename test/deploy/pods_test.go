@@ -154,6 +154,13 @@ func TestPods(t *testing.T) {
 	stream := checkTimerScript(t, in, store)
 
 	in.run("send orders after-the-backup")
+	in.run("cluster status --wait 2m")
+	await.Until(t, "the survivor has the last message", func() bool {
+		return strings.Contains(in.metrics(1), `spoolraft_queue_messages{queue="orders",spool="default",state="visible"} 2`)
+	})
+	in.startOver(1, "", "cluster recover --accept-data-loss")
+	in.holds(2)
+
 	in.startOver(0, stream, "restore - --force")
 	in.run("send orders again --dedup-key before")
 	in.holds(1)

@@ -108,7 +108,10 @@ func (o *operator) rebuildWithoutTwoMachines() {
 		o.connect(machine)
 	}
 	o.until("! { " + serves + "; }")
-	o.Logf("the old pods stopped %.0f seconds after their machines had returned", time.Since(began).Seconds())
+	took := time.Since(began)
+	if o.Logf("the old pods stopped %.0f seconds after their machines had returned", took.Seconds()); took > time.Minute {
+		o.Error("the manual promises at most a minute")
+	}
 }
 
 func TestRealPodsOfACorrectedInstallation(t *testing.T) {

@@ -72,7 +72,7 @@ func holdCommand() *cobra.Command {
 		}
 		hold(ctx, slog.New(slog.NewJSONHandler(log, nil)).With("node", node.NodeID), func() podView {
 			v := viewOf(url, node.NodeID)
-			v.askKubernetes(ctx, args[0])
+			v.askKubernetes(ctx, args[0], node.Join)
 			return v
 		})
 		return nil
@@ -133,6 +133,6 @@ func hold(ctx context.Context, logger *slog.Logger, look func() podView) {
 		}
 	}
 	if (warnedOfDNS || warnedOfQuorum) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		logger.Error("the hold has reached its time limit, so the node stops although the quorum needs it")
+		logger.Error("the hold has reached its time limit, so the node stops although the quorum may need it")
 	}
 }

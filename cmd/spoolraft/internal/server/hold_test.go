@@ -82,6 +82,17 @@ func TestOnlyOneDeletedPodIsFirst(t *testing.T) {
 	}
 }
 
+func TestOnlyTheChartsServiceProvesAReplacement(t *testing.T) {
+	for names, want := range map[string]bool{
+		"q-ready q-nodes:7946": true, "q-ready.prod seed:7946 q-nodes.prod.svc:7946": true,
+		"q-ready": false, "q-ready q-0.q-nodes:7946": false, "q-ready other-nodes:7946": false, "q q-nodes:7946": false,
+	} {
+		if all := strings.Fields(names); listsEveryPod(all[1:], all[0]) != want {
+			t.Errorf("%s: want %v", names, want)
+		}
+	}
+}
+
 func TestHoldAsksTheNode(t *testing.T) {
 	const (
 		members = "spoolraft_member_reachable{member=\"n1\"} 1\nspoolraft_member_reachable{member=\"n2\"} 1\n"

@@ -30,12 +30,18 @@ type podView struct {
 	faulty  bool // whether this node has a slow, full or damaged disk or a bad link, and the others are a quorum without it
 }
 
-// askKubernetes looks up the service of the ready pods, and its sibling that also has the unready and deleted ones.
-func (v *podView) askKubernetes(ctx context.Context, readyService string) {
+// askKubernetes looks up the service of the ready pods, and the hosts of --join, which also have the unready and deleted ones.
+func (v *podView) askKubernetes(ctx context.Context, readyService string, join []string) {
 	ready, readyErr := podsOf(ctx, readyService)
-	all, allErr := podsOf(ctx, readySuffix.ReplaceAllString(readyService, "-nodes$1"))
 	interfaces, ownErr := net.InterfaceAddrs()
-	if v.lookupError = cmp.Or(readyErr, allErr, ownErr); v.lookupError != nil {
+	v.lookupError = cmp.Or(readyErr, ownErr)
+	var all []string
+	for _, address := range join {
+		host, _, _ := net.SplitHostPort(address)
+		found, err := podsOf(ctx, host)
+		all, v.lookupError = append(all, found...), cmp.Or(v.lookupError, err)
+	}
+	if v.lookupError != nil {
 		return
 	}
 	var own []string
@@ -44,18 +50,24 @@ func (v *podView) askKubernetes(ctx context.Context, readyService string) {
 		own = append(own, ip)
 	}
 	v.place(own, ready, all)
+	v.replaced = v.replaced && listsEveryPod(join, readyService)
 }
 
-var (
-	readySuffix       = regexp.MustCompile(`-ready($|\.)`)
-	firstSearchDomain = regexp.MustCompile(`(?m)^search\s+(\S*[^\s.])`)
-)
+// listsEveryPod reports whether --join has the chart's service of all pods. Other hosts may omit a pod that exists.
+func listsEveryPod(join []string, readyService string) bool {
+	service := func(address string) string { return address[:strings.IndexAny(address+":", ".:")] }
+	release, isOurs := strings.CutSuffix(service(readyService), "-ready")
+	return isOurs && slices.ContainsFunc(join, func(address string) bool { return service(address) == release+"-nodes" })
+}
+
+// namespaceDomain finds the search domain of the pod's namespace, such as default.svc.cluster.local.
+var namespaceDomain = regexp.MustCompile(`(?m)^search\b.*?[ \t]([^\s.]+\.svc\.\S*[^\s.])`)
 
 // podsOf returns the addresses of a headless service, whose name does not exist while it has none. It asks only in the
 // pod's own namespace, because a search of further domains would mix their responses and failures with this one's.
 func podsOf(ctx context.Context, service string) ([]string, error) {
 	config, _ := os.ReadFile("/etc/resolv.conf") // Without the file, there are no further domains.
-	if domain := firstSearchDomain.FindSubmatch(config); domain != nil && !strings.Contains(service, ".") {
+	if domain := namespaceDomain.FindSubmatch(config); domain != nil && !strings.ContainsAny(service, ".:") {
 		service += "." + string(domain[1]) + "."
 	}
 	addresses, err := (&net.Resolver{PreferGo: true, StrictErrors: true}).LookupHost(ctx, service)

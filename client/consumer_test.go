@@ -150,14 +150,18 @@ func TestConsumerStopsIfQueueIsMissing(t *testing.T) {
 }
 
 // delivering returns a client of a fake server that delivers one message with the given lease
-// length. The function settle handles every request that uses the lease.
+// length. The function settle handles every request that uses the lease. A lease below a second
+// is offered again, because on a busy machine it can be in doubt before its handler starts.
 func delivering(t *testing.T, lease time.Duration, settle http.HandlerFunc) *client.Client {
+	var given atomic.Bool
 	node, _ := scriptedServer(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // The server notices a disconnect only after it has read the body.
 		switch {
 		case !strings.Contains(r.URL.Path, "/recv"):
 			settle(w, r)
-		default: // A slow machine may need several deliveries before one arrives in time for the handler.
+		case given.Swap(true) && lease >= time.Second:
+			<-r.Context().Done()
+		default:
 			response(200, "Spooler-Message-Id", "1-1", "Spooler-Lease", "l", "Spooler-Lease-Expires-At", "2026-01-02T03:04:35.678Z",
 				"Spooler-Lease-Remaining-Ms", strconv.FormatInt(lease.Milliseconds(), 10))(w, r)
 		}
@@ -242,7 +246,7 @@ func TestConsumerSurvivesProxyPages(t *testing.T) {
 func TestLeaseIsGone(t *testing.T) {
 	t.Parallel()
 	for kind, status := range map[string]int{"stale_token": 410, "invalid_token": 400, "spool_not_found": 404} {
-		for name, lease := range map[string]time.Duration{"renewal": 1500 * time.Millisecond, "handler": time.Hour} {
+		for name, lease := range map[string]time.Duration{"renewal": 3 * time.Second, "handler": time.Hour} {
 			t.Run(kind+"/"+name, func(t *testing.T) {
 				t.Parallel()
 				var rejections atomic.Int32
@@ -255,7 +259,6 @@ func TestLeaseIsGone(t *testing.T) {
 				ended := make(chan error, 1)
 				go func() {
 					_ = (&client.Consumer{Client: c, Queue: "q", Handle: func(work context.Context, d *client.Delivery) error {
-						rejections.Store(0)
 						if stop(); name == "handler" {
 							_, _ = c.Renew(work, d.Lease)
 						}

@@ -15,7 +15,7 @@ const minFailoverAfter = 500 * time.Millisecond
 // keptLease is a lease that a consumer renews in the background. The renewals stop when the consumer ends
 // the lease with [keptLease.settle], for example by an ack, or calls [keptLease.close].
 type keptLease struct {
-	run      *consumerRun
+	run      *consumerRun // nil in a [TestSpool], which renews nothing
 	delivery *Delivery
 	client   *Client
 
@@ -47,7 +47,7 @@ func (c *Client) beginSettlement(ctx context.Context, lease string, op Op) (end 
 			l.settling--
 			l.settled = l.settled || settled
 		})
-		if settled {
+		if settled && l.run != nil {
 			l.run.renewer.remove(l)
 		}
 	}
@@ -149,7 +149,7 @@ func (l *keptLease) settle(s Settle) {
 	defer cancel()
 	s.Lease = l.delivery.Lease
 	err := l.run.settler.settle(ctx, l.client, s)
-	for tries := 1; (temporary(err) || mayBeFromGateway(err) && tries <= gatewayErrors) && sleep(ctx, errorPause); tries++ {
+	for tries := 1; mayYetSucceed(err, tries) && sleep(ctx, errorPause); tries++ {
 		err = l.run.settler.settle(ctx, l.client, s)
 	}
 	switch {
@@ -162,6 +162,11 @@ func (l *keptLease) settle(s Settle) {
 	case !errors.Is(err, Unknown) || !errors.Is(err, StaleToken):
 		l.run.report(l.delivery, fmt.Errorf("%w: %w", ErrLeaseLost, err))
 	}
+}
+
+// mayYetSucceed reports whether a settlement that has failed so many times deserves another try.
+func mayYetSucceed(err error, tries int) bool {
+	return temporary(err) || mayBeFromGateway(err) && tries <= gatewayErrors
 }
 
 func (l *keptLease) close() {

@@ -129,16 +129,18 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 		if deliveries[d.ID]++; deliveries[d.ID] == maxTestDeliveries {
 			s.t.Fatalf("spoolraft: message %s was delivered %d times, so the queue would never be empty; last error: %v", d.ID, maxTestDeliveries, latest[d.ID])
 		}
-		settled := false
+		lease, settled := &keptLease{delivery: d, cancel: func(error) {}}, false
+		s.Client.kept.Store(d.Lease, lease)
 		call := func() error {
 			own := *d
 			own.Payload, own.Attributes = bytes.Clone(d.Payload), maps.Clone(d.Attributes)
-			err := handle(s.t.Context(), &own)
+			err := handle(context.WithValue(s.t.Context(), leaseKey{}, lease), &own)
 			if errors.Is(err, ErrSettled) || settled && errors.Is(err, StaleToken) {
 				settled, err = true, nil
 			} else if isDuplicate(d, err) {
 				err = nil
 			}
+			settled = settled || lease.settledByHandler()
 			attempts = append(attempts, Attempt{d, err})
 			return err
 		}
@@ -146,6 +148,7 @@ func (s *TestSpool) DrainWith(queue string, handle func(context.Context, *Delive
 		if err == nil && o.Twice {
 			err = call()
 		}
+		s.Client.kept.Delete(d.Lease)
 		if latest[d.ID] = err; !settled {
 			s.settle(d, err)
 		}
@@ -221,7 +224,5 @@ func (s *TestSpool) settle(d *Delivery, result error) {
 	} else if result != nil {
 		settle.Op, settle.Reason, settle.Backoff = OpNack, failureReason(result), new(time.Duration)
 	}
-	if err := s.Client.Settle(s.t.Context(), settle); !errors.Is(err, StaleToken) { // The handler may have settled it.
-		s.must(err)
-	}
+	s.must(s.Client.Settle(s.t.Context(), settle))
 }

@@ -59,6 +59,9 @@ test("the thread has the application's defaults for TLS", async (t) => {
   await roundTrip(env, { flags });
   await roundTrip(env, { setup: 'tls.DEFAULT_MAX_VERSION = "TLSv1.2";' });
   await roundTrip({ ...untrusting, SSL_CERT_FILE: ca, NODE_OPTIONS: "--tls-max-v1.2 --use-openssl-ca" });
+  const wrap = `const create = tls.createSecureContext;
+    tls.createSecureContext = (options) => create({ ...options, ca: ${JSON.stringify(readFileSync(ca, "utf8"))} });`;
+  await roundTrip(untrusting, { flags, setup: wrap });
   if (tls.setDefaultCACertificates) {
     const setup = `tls.setDefaultCACertificates([${JSON.stringify(readFileSync(ca, "utf8"))}]);`;
     await roundTrip(untrusting, { flags, setup });

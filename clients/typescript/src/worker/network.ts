@@ -16,6 +16,7 @@ export interface NetworkDefaults {
   familyTimeout: number;
   tls: Record<string, string>;
   cas?: string[];
+  addedCAs: string[];
   rejectUnauthorized: string;
 }
 
@@ -26,15 +27,45 @@ export function threadFlags(): string[] {
   return [`--max-http-header-size=${http.maxHeaderSize}`, ...given.filter((flag) => inherited.test(flag))];
 }
 
+/** Returns the CAs that a module adds by wrapping createSecureContext, as those for a system's or a company's CAs do. */
+function addedCAs(): string[] {
+  const native = Object.getPrototypeOf(tls.createSecureContext({}).context ?? {});
+  const add = native?.addCACert;
+  if (!add) return []; // Bun lacks it.
+  const added: string[] = [];
+  native.addCACert = function (ca: unknown) {
+    added.push(String(ca));
+    return add.call(this, ca);
+  };
+  try {
+    tls.createSecureContext({});
+  } finally {
+    native.addCACert = add;
+  }
+  return added;
+}
+
+const { createSecureContext } = tls;
+
+function addCAs(cas: string[]): void {
+  tls.createSecureContext = (options) => {
+    const created = createSecureContext(options);
+    if (!options?.ca) for (const ca of cas) created.context.addCACert(ca);
+    return created;
+  };
+}
+
 /** It leaves out the CAs unless a node needs them, because they are slow to load. */
 export function networkDefaults(nodes: readonly string[]): NetworkDefaults {
   const { DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE, DEFAULT_MAX_VERSION, DEFAULT_MIN_VERSION } = tls;
+  const usesTLS = nodes.some((node) => node.startsWith("https:"));
   return {
     resultOrder: dns.getDefaultResultOrder?.(), // Node 20.0 lacks it.
     selectsFamily: net.getDefaultAutoSelectFamily(),
     familyTimeout: net.getDefaultAutoSelectFamilyAttemptTimeout(),
     tls: { DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE, DEFAULT_MAX_VERSION, DEFAULT_MIN_VERSION },
-    cas: nodes.some((node) => node.startsWith("https:")) ? trust.getCACertificates?.() : undefined,
+    cas: usesTLS ? trust.getCACertificates?.() : undefined,
+    addedCAs: usesTLS ? addedCAs() : [],
     rejectUnauthorized: process.env.NODE_TLS_REJECT_UNAUTHORIZED ?? "1",
   };
 }
@@ -50,5 +81,6 @@ export function adopt(defaults: NetworkDefaults): void {
   if (defaults.cas && !isDeepStrictEqual(defaults.cas, trust.getCACertificates?.())) {
     trust.setDefaultCACertificates?.(defaults.cas);
   }
+  if (defaults.addedCAs.length > 0) addCAs(defaults.addedCAs);
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = defaults.rejectUnauthorized;
 }

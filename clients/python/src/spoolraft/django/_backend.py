@@ -70,7 +70,13 @@ class Backend(BaseTaskBackend):
         self.supports_get_result = bool(self._keep_results)
 
     def check(self, **kwargs: Any) -> list[Any]:
-        return [checks.Error(f"TASKS[{self.alias!r}]: {text}", id="spoolraft.E001") for text in self._mistakes()]
+        errors = [checks.Error(f"TASKS[{self.alias!r}]: {text}", id="spoolraft.E001") for text in self._mistakes()]
+        if errors or not self._uses_outbox:
+            return errors
+        from ._outbox.places import conflict_in_requests
+
+        conflict = conflict_in_requests()
+        return [checks.Warning(f"TASKS[{self.alias!r}]: {conflict}", id="spoolraft.W001")] if conflict else []
 
     def _mistakes(self) -> Iterator[str]:
         if not self.queues:

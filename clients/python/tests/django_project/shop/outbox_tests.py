@@ -258,8 +258,9 @@ class OutboxTest(SpoolTest):
             for database in DATABASES:
                 stack.enter_context(transaction.atomic(database))
                 stack.enter_context(mock.patch.dict(connections.settings[database], same))
-            assert "name one database" in backend.check()[0].msg
-            with self.assertRaisesRegex(ImproperlyConfigured, "name one database"):
+            assert "one outbox table" in backend.check()[0].msg
+            assert not backend.check()[0].is_serious()
+            with self.assertRaisesRegex(ImproperlyConfigured, "one outbox table"):
                 echo.enqueue()
 
     def test_a_table_outside_the_default_search_path_is_refused(self) -> None:

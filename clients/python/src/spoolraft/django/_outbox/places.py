@@ -162,7 +162,7 @@ def conflict_among(aliases: Iterable[str]) -> str | None:
         same_database = all(str(first[name]) == str(second[name]) for name in ("HOST", "PORT", "NAME", "USER"))
         if same_database and first["NAME"] not in ("", ":memory:") and _see_one_table(a, b):
             return (
-                f"The aliases {a} and {b} name one database, and both have a transaction. "
+                f"The aliases {a} and {b} reach one outbox table, and both have a transaction. "
                 "Enqueue in a transaction of only one of them, and set ATOMIC_REQUESTS for at most one."
             )
     return None
@@ -173,7 +173,11 @@ def mistakes() -> list[str]:
     real, with_table = real_databases(), outbox_databases()
     if real and not with_table:
         return [f"Workers would find no outbox, not even in the database {real[0]}. {how_to_create_table(real[0])}"]
-    with contextlib.suppress(DatabaseError):  # a check may run without its database
-        if conflict := conflict_among(alias for alias in with_table if connections.settings[alias]["ATOMIC_REQUESTS"]):
-            return [conflict]
     return []
+
+
+def conflict_in_requests() -> str | None:
+    """Explains why a web request could not enqueue, if so. Other code still can, so the system check only warns."""
+    with contextlib.suppress(DatabaseError, ImproperlyConfigured):  # a check may run before the table is usable
+        return conflict_among(alias for alias in outbox_databases() if connections.settings[alias]["ATOMIC_REQUESTS"])
+    return None

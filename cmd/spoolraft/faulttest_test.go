@@ -321,10 +321,17 @@ func TestConsumerTestGivesEveryCommandItsCluster(t *testing.T) {
 	for _, name := range strings.Fields("SPOOLER_API SPOOLER_SPOOL SPOOLER_PUBLISH_URL SQS_QUEUE_URL SNS_TOPIC_ARN AWS_ENDPOINT_URL_SQS AWS_ENDPOINT_URL_SNS") {
 		shell = append(shell, name+"=of-the-team")
 	}
+	identity := strings.Fields("AWS_PROFILE=mine AWS_REGION=eu-west-1 AWS_ACCESS_KEY_ID=mine AWS_SESSION_TOKEN=mine")
+	shell = append(shell, identity...)
 	const show = `env >&2; echo "for $SPOOLER_QUEUE" >&2`
 	// An effect that exists already ends the test early.
 	r := runCLI(t, shell, "faults", "test-consumer", "--sent", tr.sent, "--case", "none", "--reset", show, "--effects", show+"; echo order-1", "--", "true")
 	if strings.Contains(r.stderr, "of-the-team") || strings.Count(r.stderr, "for faults-test-consumer") != 2 {
 		t.Errorf("got %+v", r)
+	}
+	for _, variable := range identity {
+		if strings.Count(r.stderr, variable) != 2 {
+			t.Errorf("a command lost %s", variable)
+		}
 	}
 }

@@ -35,6 +35,7 @@ CONSUMER must keep running. Its environment says where to receive:
   SPOOLER_TEST_PROCESS  0, or 1 for the second of two processes
 
 The commands of --effects, --reset and --producer get the test's cluster in the same way.
+The first two keep your AWS credentials, profile and region.
 
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 		Example: `  spoolraft faults test-consumer --sent orders.txt --effects 'cat charges.txt' -- ./worker

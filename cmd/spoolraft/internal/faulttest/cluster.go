@@ -134,7 +134,7 @@ func (t *tempCluster) launch(ctx context.Context, n *tempNode) error {
 	defer log.Close()
 	cmd := exec.Command(self, "serve", "--node-id", n.name, "--data", filepath.Join(t.dir, n.name), "--expect", "3", "--faults", "--insecure-any-key",
 		"--http", n.api, "--sqs", n.sqs, "--peer", n.peer, "--gossip", n.gossip, "--join", t.nodes[0].gossip)
-	cmd.Env, cmd.Stderr = environWithout("SPOOLRAFT_", "OTEL_"), log
+	cmd.Env, cmd.Stderr = without(os.Environ(), "SPOOLRAFT_", "OTEL_"), log
 	tree, err := proctree.Start(cmd, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err

@@ -92,7 +92,7 @@ func (t *Consumer) prepare(ctx context.Context) error {
 		return err
 	}
 	if t.Reset != "" {
-		if _, err := t.shell(ctx, "--reset", t.Reset, nil); err != nil {
+		if _, err := t.shell(ctx, "--reset", t.Reset, t.asUser()); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,8 @@ func (t *Consumer) makeMessages(ctx context.Context) error {
 		}
 		return nil
 	}
-	if _, err := t.shell(ctx, "--producer", t.Producer, t.Lines); err != nil {
+	env := t.endpoints.environment(t.endpoints.API[0], t.queue, "")
+	if _, err := t.shell(ctx, "--producer", t.Producer, command{env: env, input: t.Lines}); err != nil {
 		return err
 	}
 	stored, err := inspectQueue(ctx, t.cluster.admin, t.queue)
@@ -145,17 +146,22 @@ func (t *Consumer) makeMessages(ctx context.Context) error {
 
 // effectsOf runs the effects command, and returns what it says about the lines.
 func (t *Consumer) effectsOf(ctx context.Context, lines []string) (effectList, error) {
-	output, err := t.shell(ctx, "--effects", t.Effects, nil)
+	output, err := t.shell(ctx, "--effects", t.Effects, t.asUser())
 	return t.lineSet.readEffects(output, lines), err
 }
 
-// shell runs the script of a flag in the environment of the test's cluster, and returns its output.
-func (t *Consumer) shell(ctx context.Context, flag, script string, input []string) (string, error) {
+// asUser returns a command that gets the test's cluster but keeps the user's AWS identity, because effects may be in DynamoDB or S3.
+func (t *Consumer) asUser() command {
+	return command{env: t.endpoints.addresses(t.endpoints.API[0], t.queue, "")}
+}
+
+// shell runs the script of a flag with the environment and input of c, and returns its output.
+func (t *Consumer) shell(ctx context.Context, flag, script string, c command) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, max(t.HangAfter, time.Minute), errors.New("it did not finish in time; see --hang-after"))
 	defer cancel()
 	var output bytes.Buffer
-	env := t.endpoints.environment(t.endpoints.API[0], t.queue, "")
-	p, err := command{argv: []string{"sh", "-c", script}, env: env, input: input, stdout: &output, stderr: t.Output}.start()
+	c.argv, c.stdout, c.stderr = []string{"sh", "-c", script}, &output, t.Output
+	p, err := c.start()
 	if err != nil {
 		return "", fmt.Errorf("the command of %s could not be started: %w", flag, err)
 	}

@@ -17,12 +17,21 @@ type Endpoints struct {
 	Key, Spool string
 }
 
-// environment tells a program where its queue is, and its topic if it has one. The node at first serves a
-// program that knows one address. The user's AWS settings are replaced, so that an SDK reaches this cluster
-// instead of Amazon.
+// environment is that of a producer or a consumer. It has the addresses, and the test's AWS identity instead of the user's.
 func (e Endpoints) environment(first, queue, topic string) []string {
+	env := without(e.addresses(first, queue, topic), "AWS_PROFILE=", "AWS_DEFAULT_PROFILE=")
+	if e.SQS == "" {
+		return env
+	}
+	return append(env, "AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
+		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_SESSION_TOKEN="+e.Key)
+}
+
+// addresses returns this process's environment, changed to tell a program where its queue is, and its topic if it has one.
+// The node at first serves a program that knows one address. An SDK for SQS or SNS reaches this cluster instead of Amazon.
+func (e Endpoints) addresses(first, queue, topic string) []string {
 	spoolURL := strings.TrimSuffix(strings.TrimRight(first, "/"), "/v1") + "/v1/spools/" + url.PathEscape(e.Spool)
-	env := append(environWithout("AWS_PROFILE=", "AWS_DEFAULT_PROFILE=", "SQS_QUEUE_URL=", "SNS_TOPIC_ARN=", "SPOOLER_PUBLISH_URL="),
+	env := append(without(os.Environ(), "SQS_QUEUE_URL=", "SNS_TOPIC_ARN=", "SPOOLER_PUBLISH_URL="),
 		"SPOOLER_API="+strings.Join(e.API, ","), "SPOOLER_KEY="+e.Key, "SPOOLER_SPOOL="+e.Spool, "SPOOLER_QUEUE="+queue,
 		"SPOOLER_SEND_URL="+spoolURL+"/queues/"+queue+"/send")
 	if topic != "" {
@@ -37,9 +46,7 @@ func (e Endpoints) environment(first, queue, topic string) []string {
 	if topic != "" {
 		env = append(env, "SNS_TOPIC_ARN=arn:aws:sns:us-east-1:"+account+":"+sqsName(topic))
 	}
-	return append(env, "SQS_QUEUE_URL="+endpoint+"/"+account+"/"+sqsName(queue),
-		"AWS_REGION=us-east-1", "AWS_DEFAULT_REGION=us-east-1",
-		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_SESSION_TOKEN="+e.Key)
+	return append(env, "SQS_QUEUE_URL="+endpoint+"/"+account+"/"+sqsName(queue))
 }
 
 func sqsName(native string) string { return strings.Replace(native, ":fifo", ".fifo", 1) }
@@ -52,9 +59,9 @@ func sqsAccountOf(spool string) string {
 	return url.PathEscape(spool)
 }
 
-// environWithout returns this process's environment without the variables that have one of the prefixes.
-func environWithout(prefixes ...string) []string {
-	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
+// without removes the variables that have one of the prefixes from an environment.
+func without(env []string, prefixes ...string) []string {
+	return slices.DeleteFunc(env, func(variable string) bool {
 		return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
 	})
 }

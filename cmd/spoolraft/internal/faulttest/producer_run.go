@@ -31,7 +31,8 @@ type producerRun struct {
 }
 
 func (t *Producer) runCase(ctx context.Context, c producerCase) (result Result, err error) {
-	if kills := c.kind == killsLeader || c.kind == killsQuorum || c.kind == killsAll; kills && t.cluster == nil {
+	killsNodes := c.kind == killsLeader || c.kind == killsQuorum || c.kind == killsAll
+	if killsNodes && t.cluster == nil {
 		return leftOut(c.name, "It kills a node, so it runs only without --api."), nil
 	}
 	r := &producerRun{Producer: t, producerCase: c, queue: t.queueName(c.name), done: make(chan struct{})}

@@ -3,9 +3,10 @@ package server
 import (
 	"os"
 	"runtime"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/proctree"
 )
 
 const (
@@ -15,13 +16,6 @@ const (
 	// timersVariable is set in the environment once relaxTimers has re-executed the program.
 	timersVariable = "SPOOLRAFT_TIMERS"
 )
-
-// parentDeathSignal is the signal that the process gets when its parent ends, or 0. Only the main thread has that
-// setting, and variables are initialized there.
-var parentDeathSignal = func() (signal int32) {
-	_, _, _ = unix.RawSyscall(unix.SYS_PRCTL, unix.PR_GET_PDEATHSIG, uintptr(unsafe.Pointer(&signal)), 0) // It stays 0 after an error.
-	return signal
-}()
 
 // relaxTimers increases the process's timer slack, so that Go's monitor thread wakes less often. Under
 // load, that thread otherwise wakes every 20 µs and uses a seventh of a node's CPU time.
@@ -36,7 +30,7 @@ func relaxTimers() {
 	}
 	runtime.LockOSThread() // Timer slack is set per thread, so Prctl and Exec must run on the same thread.
 	defer runtime.UnlockOSThread()
-	err = unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(parentDeathSignal), 0, 0, 0) // Only this thread survives Exec.
+	err = proctree.KeepParentDeathSignal()
 	if err == nil && unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlackNs, 0, 0, 0) == nil {
 		_ = unix.Exec(self, os.Args, append(os.Environ(), timersVariable+"=relaxed"))
 	}

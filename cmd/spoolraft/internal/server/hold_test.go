@@ -50,7 +50,8 @@ func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
 			if ctx.Err() != nil {
 				checks = never
 			}
-			if checks != tt.checks || checks == never && strings.Count(log.String(), "the quorum needs it") != 2 {
+			explained := strings.Count(log.String(), "the quorum needs it") == 1 && strings.Count(log.String(), "the quorum may need it") == 1
+			if checks != tt.checks || checks == never && !explained {
 				t.Errorf("%s: the hold ended after %d checks, want %d\n%s", name, checks, tt.checks, &log)
 			}
 		})

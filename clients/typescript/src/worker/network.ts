@@ -10,13 +10,16 @@ import { isDeepStrictEqual } from "node:util";
 /** Node 20 lacks these functions, and has one set of CAs for all threads. */
 const trust: typeof tls & { getCACertificates?(): string[]; setDefaultCACertificates?(cas: string[]): void } = tls;
 
+/** A module may treat a connection that names its own CAs differently. */
+type AddedCAs = Record<"toDefault" | "toOwn", string[]>;
+
 export interface NetworkDefaults {
   resultOrder?: ReturnType<typeof dns.getDefaultResultOrder>;
   selectsFamily: boolean;
   familyTimeout: number;
   tls: Record<string, string>;
   cas?: string[];
-  addedCAs: string[];
+  addedCAs?: AddedCAs;
   rejectUnauthorized: string;
 }
 
@@ -28,17 +31,17 @@ export function threadFlags(): string[] {
 }
 
 /** Returns the CAs that a module adds by wrapping createSecureContext, as those for a system's or a company's CAs do. */
-function addedCAs(): string[] {
+function addedCAs(options: tls.SecureContextOptions): string[] {
   const native = Object.getPrototypeOf(tls.createSecureContext({}).context ?? {});
   const add = native?.addCACert;
-  if (!add) return []; // Bun lacks it.
+  if (!add) return []; // Another runtime may lack it.
   const added: string[] = [];
-  native.addCACert = function (ca: unknown) {
-    added.push(String(ca));
+  native.addCACert = function (ca: string | Uint8Array) {
+    added.push(Buffer.from(ca).toString());
     return add.call(this, ca);
   };
   try {
-    tls.createSecureContext({});
+    tls.createSecureContext(options);
   } finally {
     native.addCACert = add;
   }
@@ -47,10 +50,11 @@ function addedCAs(): string[] {
 
 const { createSecureContext } = tls;
 
-function addCAs(cas: string[]): void {
+function addCAs({ toDefault, toOwn }: AddedCAs): void {
+  if (toDefault.length + toOwn.length === 0) return;
   tls.createSecureContext = (options) => {
     const created = createSecureContext(options);
-    if (!options?.ca) for (const ca of cas) created.context.addCACert(ca);
+    for (const ca of options?.ca ? toOwn : toDefault) created.context.addCACert(ca);
     return created;
   };
 }
@@ -65,7 +69,7 @@ export function networkDefaults(nodes: readonly string[]): NetworkDefaults {
     familyTimeout: net.getDefaultAutoSelectFamilyAttemptTimeout(),
     tls: { DEFAULT_CIPHERS, DEFAULT_ECDH_CURVE, DEFAULT_MAX_VERSION, DEFAULT_MIN_VERSION },
     cas: usesTLS ? trust.getCACertificates?.() : undefined,
-    addedCAs: usesTLS ? addedCAs() : [],
+    addedCAs: usesTLS ? { toDefault: addedCAs({}), toOwn: addedCAs({ ca: [] }) } : undefined,
     rejectUnauthorized: process.env.NODE_TLS_REJECT_UNAUTHORIZED ?? "1",
   };
 }
@@ -81,6 +85,6 @@ export function adopt(defaults: NetworkDefaults): void {
   if (defaults.cas && !isDeepStrictEqual(defaults.cas, trust.getCACertificates?.())) {
     trust.setDefaultCACertificates?.(defaults.cas);
   }
-  if (defaults.addedCAs.length > 0) addCAs(defaults.addedCAs);
+  if (defaults.addedCAs) addCAs(defaults.addedCAs);
   process.env.NODE_TLS_REJECT_UNAUTHORIZED = defaults.rejectUnauthorized;
 }

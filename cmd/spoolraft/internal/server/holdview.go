@@ -34,15 +34,14 @@ type podView struct {
 func (v *podView) askKubernetes(ctx context.Context, readyService string, join []string) {
 	ready, readyErr := podsOf(ctx, readyService)
 	interfaces, ownErr := net.InterfaceAddrs()
-	v.lookupError = cmp.Or(readyErr, ownErr)
+	if v.lookupError = cmp.Or(readyErr, ownErr); v.lookupError != nil {
+		return
+	}
 	var all []string
 	for _, address := range join {
 		host, _, _ := net.SplitHostPort(address)
 		found, err := podsOf(ctx, host)
 		all, v.lookupError = append(all, found...), cmp.Or(v.lookupError, err)
-	}
-	if v.lookupError != nil {
-		return
 	}
 	var own []string
 	for _, address := range interfaces {
@@ -50,7 +49,7 @@ func (v *podView) askKubernetes(ctx context.Context, readyService string, join [
 		own = append(own, ip)
 	}
 	v.place(own, ready, all)
-	v.replaced = v.replaced && listsEveryPod(join, readyService)
+	v.replaced = v.replaced && v.lookupError == nil && listsEveryPod(join, readyService)
 }
 
 // listsEveryPod reports whether --join has the chart's service of all pods. Other hosts may omit a pod that exists.

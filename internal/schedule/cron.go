@@ -81,7 +81,15 @@ func dialectHint(fields []string) string {
 	if extra := len(fields) - len(cronFields); extra != 1 && extra != 2 {
 		return ""
 	}
-	return "; to convert it from Quartz, remove the seconds at the start and any year at the end, write * for ?, and write days of the week as names, because Sunday is 0 here"
+	// With six fields, only the place of the ? for one of the days tells the dialects apart.
+	steps := "to convert it from Quartz or Spring, remove the seconds at the start and any year at the end"
+	switch hasSix := len(fields) == 6; {
+	case hasSix && (fields[2] == "?" || fields[4] == "?"):
+		steps = "to convert it from EventBridge, remove the year at the end"
+	case hasSix && fields[3] != "?" && fields[5] != "?":
+		steps = "remove the seconds at the start if it is from Quartz or Spring, or the year at the end if it is from EventBridge"
+	}
+	return "; " + steps + ", write * for ?, and write days of the week as names, because Sunday is 0 here"
 }
 
 // itemHint explains what to write instead of an invalid item that other dialects accept.

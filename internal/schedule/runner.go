@@ -11,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/sleep"
+	"github.com/spoolraft/spoolraft/internal/zones"
 )
 
 const (
@@ -69,11 +70,18 @@ func NewRunner(node Node, logger *slog.Logger) *Runner {
 
 // Collectors returns the runner's metrics.
 func (r *Runner) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{r.ticks, r.blocked, r.lastTick}
+	rules := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "spoolraft_time_zone_rules_info", Help: "Always 1. The label names the release of the time zone database that this node uses.",
+		ConstLabels: prometheus.Labels{"version": zones.Current().Version},
+	}, func() float64 { return 1 })
+	return []prometheus.Collector{r.ticks, r.blocked, r.lastTick, rules}
 }
 
 // Run runs a round at each whole second, until ctx ends.
 func (r *Runner) Run(ctx context.Context) {
+	if rules := zones.Current(); rules.Ignored != "" {
+		r.logger.Warn("ZONEINFO names no readable directory or zip archive of time zones, so other rules apply", "path", rules.Ignored, "rules", rules.Origin, "version", rules.Version)
+	}
 	for ctx.Err() == nil {
 		if begunMs, _ := r.node.LeaderTimeMs(); !r.round(ctx) {
 			nowMs, _ := r.node.LeaderTimeMs()
@@ -88,17 +96,23 @@ func (r *Runner) round(ctx context.Context) (stored bool) {
 	now := nowMs / 1000
 	r.reload()
 	var due []*entry
+	var drops []fsm.Command
 	for _, e := range r.entries {
 		if setBack := e.wake > now+checkSeconds; setBack {
-			e.wake, e.dropped = now, min(e.dropped, now)
+			e.wake = now
 		}
 		switch {
 		case !leads || e.Paused:
-			e.wake = 0
+			e.wake, e.dropped = 0, e.Dropped
 			r.setCause(e, "")
 		case now >= e.wake && r.check(ctx, e, now):
 			due = append(due, e)
+		case e.hasUnrecordedDrop():
+			drops = append(drops, e.recordDrop(e.dropped))
 		}
+	}
+	if len(drops) > 0 {
+		defer r.node.DoAll(ctx, drops) // The ticks go first. A later round repeats any of these that fails.
 	}
 	if len(due) == 0 {
 		return false
@@ -138,11 +152,13 @@ func (r *Runner) reload() {
 		e := old[d.Name]
 		if e == nil {
 			e = &entry{Schedule: load(d, 0)}
+			e.dropped = e.Dropped
 			r.ticks.WithLabelValues(e.Spool, e.Name, "sent")
 			r.ticks.WithLabelValues(e.Spool, e.Name, "dropped")
 			r.blocked.WithLabelValues(e.Spool, e.Name)
 		} else if e.version != d.Version {
 			e.Schedule, e.wake = load(d, 0), 0
+			e.dropped = max(e.dropped, e.Dropped)
 		}
 		e.LastTick, r.entries[d.Name] = d.LastTick, e
 		r.lastTick.WithLabelValues(e.Spool, e.Name).Set(float64(e.LastTick))
@@ -164,7 +180,8 @@ func (r *Runner) check(ctx context.Context, e *entry, now int64) bool {
 		e.wake = now + 1
 		return false
 	}
-	if count, last := e.clock.drop(max(e.position(), e.dropped), now-graceSeconds-1, keptTicks[e.Missed]); count > 0 {
+	e.dropped = e.droppedAsOf(e.dropped, now)
+	if count, last := e.clock.drop(max(e.position(), e.doneThrough(e.dropped)), now-graceSeconds-1, keptTicks[e.Missed]); count > 0 {
 		r.logger.Warn("a schedule dropped missed ticks", "spool", e.Spool, "schedule", e.Name, "missed", e.Missed,
 			"count", count, "first", formatTick(e.firstUnsent(now)), "last", formatTick(last))
 		r.ticks.WithLabelValues(e.Spool, e.Name, "dropped").Add(float64(count))
@@ -190,7 +207,12 @@ func (r *Runner) setCause(e *entry, cause string) {
 	r.logger.Warn("a schedule is blocked", "spool", e.Spool, "schedule", e.Name, "cause", cause)
 }
 
-func (e *entry) firstUnsent(now int64) int64 { return e.next(max(e.LastTick, e.dropped), now) }
+func (e *entry) firstUnsent(now int64) int64 { return e.next(e.doneThrough(e.dropped), now) }
+
+// hasUnrecordedDrop reports whether another leader would continue from a different tick.
+func (e *entry) hasUnrecordedDrop() bool {
+	return e.broken == nil && max(e.position(), e.dropped) != max(e.position(), e.Dropped)
+}
 
 // commands returns the commands for the oldest due ticks, in a round that so many schedules share.
 func (e *entry) commands(now int64, shares int) (cs []fsm.Command) {

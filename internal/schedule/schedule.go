@@ -81,6 +81,11 @@ type document struct {
 	SinceMs int64 `json:"sinceMs,omitempty"`
 	// Former is the timing that ended at SinceMs, if the schedule was retimed then.
 	Former formerTiming `json:"former,omitzero"`
+
+	// A runner writes these two fields. An older node ignores or removes them, and then behaves as it always did.
+
+	Dropped    int64 `json:"dropped,omitempty"`    // the last dropped tick that no stored one followed at once
+	EditedAtMs int64 `json:"editedAtMs,omitempty"` // the time of the user's last change, if a runner has written since
 }
 
 type formerTiming struct {
@@ -115,11 +120,36 @@ func load(d *fsm.DocumentInfo, index uint64) *Schedule {
 		s.former, _ = s.Former.compile()
 	}
 	s.Name, s.SinceMs = strings.TrimPrefix(d.Name, fsm.ScheduleID(s.Spool, "")), cmp.Or(s.SinceMs, d.ChangedAtMs)
+	s.ChangedAtMs = cmp.Or(s.EditedAtMs, s.ChangedAtMs)
 	return s
 }
 
 // position returns the time after which the unsent ticks of the current timing begin.
 func (s *Schedule) position() int64 { return max(s.SinceMs/1000, s.LastTick) }
+
+// doneThrough returns the time up to which no tick may be sent, given the last dropped one.
+func (s *Schedule) doneThrough(dropped int64) int64 {
+	last := max(s.LastTick, dropped)
+	if ofThisTiming := last > s.SinceMs/1000; ofThisTiming {
+		return max(last, s.clock.counterpart(last))
+	}
+	return last
+}
+
+// droppedAsOf corrects the last dropped tick after the clocks were set back, so that the coming ticks are sent.
+func (s *Schedule) droppedAsOf(dropped, now int64) int64 {
+	if dropped > now {
+		_, dropped = s.clock.drop(s.position(), now-graceSeconds-1, 0)
+	}
+	return dropped
+}
+
+// recordDrop returns the command that tells later leaders about the last dropped tick.
+func (s *Schedule) recordDrop(tick int64) fsm.Command {
+	doc := s.document
+	doc.Dropped, doc.EditedAtMs = tick, s.ChangedAtMs
+	return fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.ScheduleDocument, Name: s.id, Version: s.version, Payload: doc.text(), Since: doc.needs()}
+}
 
 // next returns the first tick to send after the given one. That includes a recent tick from before a change of
 // the timing, if both timings have it.
@@ -137,7 +167,10 @@ func (s *Schedule) next(after, now int64) int64 {
 
 // NextTicks returns the first ticks after now. A paused schedule has none.
 func (s *Schedule) NextTicks(now int64, count int) (ticks []int64) {
-	for tick := max(now, s.position()); len(ticks) < count && !s.Paused && s.broken == nil; {
+	if s.Paused || s.broken != nil {
+		return nil
+	}
+	for tick := max(now, s.position(), s.doneThrough(s.droppedAsOf(s.Dropped, now))); len(ticks) < count; {
 		tick = s.clock.next(tick)
 		ticks = append(ticks, tick)
 	}

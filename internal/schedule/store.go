@@ -106,6 +106,7 @@ func (st Store) change(ctx context.Context, name string, create bool, edit func(
 		if edit(&doc); doc.text() == was.text() {
 			return was, false, nil
 		}
+		doc.EditedAtMs = 0
 		if nowMs, setBack := timeOfDayMs(st.Node); setBack && doc.SinceMs == 0 {
 			doc.SinceMs = nowMs // The default is the log time of the change, which is in the future.
 		}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"regexp"
 	"time"
-	_ "time/tzdata" // The container image has no zone files.
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/zones"
 )
 
 // Timing says when a schedule ticks. It has either Cron and TimeZone, or EverySeconds.
@@ -43,7 +43,7 @@ func (t Timing) compile() (clock, error) {
 		return clock{}, fmt.Errorf("cron is invalid: %w", err)
 	}
 	if t.TimeZone != "Local" && zoneName.MatchString(t.TimeZone) {
-		if zone, err := time.LoadLocation(t.TimeZone); err == nil {
+		if zone, err := zones.Current().Load(t.TimeZone); err == nil {
 			return clock{cron: c, zone: zone}, nil
 		}
 	}
@@ -86,6 +86,24 @@ func (c clock) next(after int64) int64 {
 		}
 		at = until
 	}
+}
+
+// counterpart returns the tick that stands for the same local time as a past one. The two differ if other zone rules
+// computed the past one. Rules nearly always move by an hour, so the candidate whose distance is closest to that wins.
+func (c clock) counterpart(past int64) int64 {
+	const hour = 3600
+	followsLocalTime := c.cron != nil && c.cron.hours != allHours
+	if !followsLocalTime || c.next(past-1) == past {
+		return past
+	}
+	best, bestMismatch := past, int64(day)
+	for tick := c.next(past - day); tick < past+day; tick = c.next(tick) {
+		distance := max(tick-past, past-tick)
+		if mismatch := max(distance-hour, hour-distance); mismatch <= bestMismatch { // In doubt, the later one repeats nothing.
+			best, bestMismatch = tick, mismatch
+		}
+	}
+	return best
 }
 
 func (c clock) offset(at int64) int64 {

@@ -90,6 +90,7 @@ func TestMistakesNameTheField(t *testing.T) {
 		"": "has 0", "0 0 0 * * *": "has 6", "@reboot": "known names", "0 0 30 2 *": "never ticks",
 		"60 * * * *": "the minute must", "*/90 * * * *": "the minute must have a step", "*/0 * * * *": "step", "1,,2 * * * *": "the minute",
 		"* 22-2 * * *": "the hour", "* 1- * * *": "the hour", "* * 0 * *": "the day of the month", "* * L-2 * *": "only a plain L",
+		"0 12 * * ? *": "EventBridge, remove the year", "cron(0 12 ? * MON *)": "EventBridge, remove the year", "0 12 * * * *": "or the year",
 		"0 0 12 * * ?": "from Quartz", "0 12 ? * mon": "write *", "0 0 * * fri#2": "only a plain L", "CRON_TZ=Asia/Tokyo 0 6 * * *": "time zone",
 		"* * * 13 *": "the month", "* * * * 8": "the day of the week", "* * * * 8-0": "the day of the week",
 	} {

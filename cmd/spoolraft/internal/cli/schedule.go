@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/httpapi"
+	"github.com/spoolraft/spoolraft/internal/zones"
 )
 
 func scheduleCommand() *cobra.Command {
@@ -202,7 +203,7 @@ func tickText(tick time.Time, zone string) string {
 		return "-"
 	}
 	text := tick.UTC().Format(time.RFC3339)
-	if in, err := time.LoadLocation(zone); err == nil && in != time.UTC {
+	if in, err := zones.Current().Load(zone); err == nil && in != time.UTC {
 		text += tick.In(in).Format(" (Mon 2006-01-02 15:04 MST)")
 	}
 	return text

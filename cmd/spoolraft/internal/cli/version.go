@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/internal/zones"
 )
 
 // buildInfo describes how this binary was built.
@@ -15,13 +16,14 @@ type buildInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit,omitempty"`
 	Go      string `json:"go"`
+	Zones   string `json:"timeZones"` // the version of the time zone rules that a node would use here
 }
 
 // Version is the release that this source is, or that it leads to. The clients and the chart state it too.
 const Version = "0.9.0"
 
 func readBuildInfo() buildInfo {
-	b := buildInfo{Version: Version, Go: runtime.Version()}
+	b := buildInfo{Version: Version, Go: runtime.Version(), Zones: zones.Current().Version}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
@@ -42,7 +44,7 @@ func readBuildInfo() buildInfo {
 }
 
 func (b buildInfo) print(w io.Writer) error {
-	return table(w, [][]string{{"spoolraft", b.Version}, {"commit", term.OrDash(b.Commit)}, {"go", b.Go}})
+	return table(w, [][]string{{"spoolraft", b.Version}, {"commit", term.OrDash(b.Commit)}, {"go", b.Go}, {"zones", b.Zones}})
 }
 
 func versionCommand() *cobra.Command {

@@ -36,7 +36,7 @@
 //	command   what a log entry can ask for, its options, its bounds, and its result
 //	wire      how commands and results are encoded
 //	machine   applying a batch, log time, the sweep of expired state, and the hash
-//	send      which messages are accepted: quotas, deduplication, coalescing and delivery times
+//	send      which messages are accepted: quotas, their overdraft, deduplication, coalescing and delivery times
 //	receive   which message is leased next: priorities, rate limits, receive keys, suspects, and waking long polls
 //	settle    how a lease is renewed or ends: tokens, acks, retries, backoff, and ending a delay early
 //	tenant    which tenant is served next, and the limit on its leases

@@ -22,7 +22,7 @@ func (m *Machine) send(sp *spool, c *Command) Result {
 //   - If the send has a key, deduplication is enabled and the key is new.
 //   - The queue is not draining.
 //   - The topic's limits allow the copies.
-//   - The spool's quotas are not exceeded.
+//   - The spool's quotas are not exceeded, except as [Machine.mayOverdraw] allows.
 //
 // A retry of a stored send is therefore reported as a duplicate, even if the queue has since filled up or
 // started to drain.
@@ -55,6 +55,9 @@ func (m *Machine) accept(sp *spool, c *Command, less freed) (*queue, Result) {
 	if r.Code != CodeOK {
 		m.sweepSpool(sp, func() bool { return sp.checkQuotas(c, copies, less).Code == CodeOK })
 		r = sp.checkQuotas(c, copies, less)
+	}
+	if r.Code != CodeOK && m.mayOverdraw(sp, q, c, copies, less) {
+		r = sp.checkQuotas(c, 0, less) // The quota of keys still applies.
 	}
 	return q, r
 }

@@ -15,7 +15,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 31
+	LastVersion Version = 32
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -203,6 +203,9 @@ const (
 
 	// UngroupedTimes adds [Stats.UngroupedLongAgo].
 	UngroupedTimes Version = 31
+
+	// Overdrafts lets consumers pass their messages on through topics while the spool is at its quotas.
+	Overdrafts Version = 32
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

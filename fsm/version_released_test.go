@@ -285,6 +285,9 @@ func TestGoldenSession30(t *testing.T) { golden(t, "session30.golden", session(t
 // TestGoldenSession31 adds spared messages, probations, and tenants' turns for consumers that abandon leases.
 func TestGoldenSession31(t *testing.T) { golden(t, "session31.golden", session(t, 31)) }
 
+// TestGoldenSession32 has no topics, so TestTheLimitsOfAnOverdraft pins this version's rule.
+func TestGoldenSession32(t *testing.T) { golden(t, "session32.golden", session(t, 32)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)

@@ -490,10 +490,11 @@ func (m *Model) full(c *fsm.Command, without *message) fsm.Result {
 	refuse := func(kind fsm.CapKind, limit uint64) fsm.Result {
 		return fsm.Result{Code: fsm.CodeSpoolFull, Cap: kind, Max: limit}
 	}
+	limited := copies > 0 && !m.overdraws(c, without, messages, dataBytes)
 	switch {
-	case copies > 0 && m.caps.MaxMessages > 0 && messages > m.caps.MaxMessages:
+	case limited && m.caps.MaxMessages > 0 && messages > m.caps.MaxMessages:
 		return refuse(fsm.CapMessages, m.caps.MaxMessages)
-	case copies > 0 && m.caps.MaxDataBytes > 0 && dataBytes > m.caps.MaxDataBytes:
+	case limited && m.caps.MaxDataBytes > 0 && dataBytes > m.caps.MaxDataBytes:
 		return refuse(fsm.CapDataBytes, m.caps.MaxDataBytes)
 	case c.Keyed && m.caps.MaxDedupKeys > 0 && keys > m.caps.MaxDedupKeys:
 		return refuse(fsm.CapDedupKeys, m.caps.MaxDedupKeys)

@@ -98,6 +98,7 @@ func (c *Client) do(ctx context.Context, k call) (*response, error) {
 				err.lease = k.header.Get(headerLease)
 			}
 			noteLeaseError(ctx, k.header.Get(headerLease), err)
+			c.noteNoRoom(ctx, k.header.Get(headerLease), err)
 			return nil, gaveUp(err, p.attempts, attempts.unknown)
 		}
 	}

@@ -67,6 +67,8 @@ type Consumer struct {
 	//   - If it returns the [DedupClaimed] error of its own [Client.AckAndSend] or [Client.AckAndPublish], the
 	//     consumer acks the message, because its successor is stored already.
 	//   - If it returns a [Permanent] error, the message fails without further retries.
+	//   - If it fails after its AckAndSend or AckAndPublish got [SpoolFull] or [NodeFull], the consumer postpones
+	//     the message, which uses no retry.
 	//   - If it returns any other error or panics, the consumer nacks the message, which is retried after a
 	//     backoff while it has retries left.
 	//
@@ -356,6 +358,8 @@ func (r *consumerRun) process(d *Delivery) {
 		l.settle(Settle{Op: OpFail, Reason: failureReason(err)})
 	case r.working.Err() != nil:
 		l.settle(Settle{Op: OpRelease})
+	case l.foundNoRoom.Load():
+		r.postpone(l, failureReason(err))
 	default:
 		r.retry(l, d, err)
 	}

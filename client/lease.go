@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,8 @@ type keptLease struct {
 
 	// confirmed is nil unless the lease is in doubt. It then gets a value after each timely renewal.
 	confirmed chan struct{}
+
+	foundNoRoom atomic.Bool // whether the handler's ack-and-send was refused because the spool or a node is full
 
 	mu       sync.Mutex
 	settling int  // the handler's own settlements that are in flight

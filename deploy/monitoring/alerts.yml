@@ -331,7 +331,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Spool {{ $labels.spool }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its {{ $labels.cap }} quota"
-          description: "Requests that exceed the quota are rejected. Consume the backlog or raise the quota."
+          description: "Requests that exceed the quota are rejected, and workers postpone the messages whose results find no room. Consume the backlog or raise the quota."
 
       - alert: SpoolraftSubscriberFillsSpool
         expr: max by (job, spool, queue, cap) (spoolraft_subscriber_used_ratio) and on (job, spool, cap) spoolraft_spool_used_ratio > 0.8

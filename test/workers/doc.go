@@ -17,6 +17,7 @@
 // The handlers that have a client or the command line know further words:
 //
 //   - "settle" acks its own message, and then behaves like "wait". The command line cannot do that.
+//   - "publish" acks its message and publishes it to the topic "events". The command line cannot do that either.
 //   - "forward" sends one message without a key to the queue "next", with a timeout of two minutes.
 //   - "import" sends the messages of the file "batch.json" to that queue.
 //

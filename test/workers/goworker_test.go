@@ -79,6 +79,10 @@ func handle(ctx context.Context, c *client.Client, d *client.Delivery) error {
 		if _, err := c.Send(ctx, "next", client.Message{}); err != nil {
 			return err
 		}
+	case "publish":
+		if _, err := c.AckAndPublish(ctx, d.Lease, "events", client.Message{Payload: d.Payload}); err != nil {
+			return err
+		}
 	case "import":
 		if err := importBatch(ctx, c); err != nil {
 			return err

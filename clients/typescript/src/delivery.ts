@@ -164,6 +164,8 @@ export class LeaseState {
   cancelReason: CancelReason | undefined;
   /** The error which says that an ack-and-send found its message stored already. */
   duplicate: unknown;
+  /** Whether an ack-and-send was refused because the spool or a node is full. */
+  foundNoRoom = false;
   /** It resolves when the application's own settlements have ended. */
   settling: Promise<unknown> | undefined;
   #controller: AbortController | undefined;
@@ -191,6 +193,7 @@ export class LeaseState {
   note(error: unknown): void {
     if (leaseIsGone(error)) void this.lose();
     else if (hasKind(error, "dedup_claimed")) this.duplicate = error;
+    else if (hasKind(error, "spool_full") || hasKind(error, "node_full")) this.foundNoRoom = true;
   }
 
   /** Follows a settlement that the application makes by itself. */

@@ -21,7 +21,7 @@ export interface Destination {
 
 export interface Settle {
   lease: string;
-  op: "ack" | "nack" | "release" | "fail" | "discard";
+  op: "ack" | "nack" | "release" | "postpone" | "fail" | "discard";
   delayMs?: number;
   reason?: string;
 }

@@ -25,6 +25,9 @@ async function handle(delivery) {
     case "forward":
       await patient.send("next", "");
       break;
+    case "publish":
+      await patient.ackAndPublish(delivery, "events", text);
+      break;
     case "import":
       await patient.sendBatch("next", JSON.parse(readFileSync("batch.json")).items);
       break;

@@ -24,6 +24,8 @@ def handle(delivery: spoolraft.Delivery) -> None:
             raise spoolraft.Permanent("no such customer")
         case "forward":
             patient.send("next", "")
+        case "publish":
+            patient.ack_and_publish(delivery, "events", spoolraft.Message(delivery.payload))
         case "import":
             with open("batch.json") as file:
                 patient.send_batch("next", [spoolraft.Message(**item) for item in json.load(file)["items"]])

@@ -30,6 +30,8 @@ BACKOFF_TIMEOUT = 5.0  # how long the backoff function gets to return
 MAX_HELD = 250  # failed messages that wait out their backoff without occupying a slot
 QUICK = 0.005  # after a slower handler, an idle slot would cost more than the request that waiting saves
 LINGER = 0.001  # how long a settlement waits for the next handler of its batch to return
+FULL_PAUSE = 0.2  # how long a message whose successor found no room keeps its slot, which slows futile calls
+FULL_DELAY = 2  # how long it then waits in its queue
 LONGEST_BACKOFF = 300
 LONGEST_DELAY = 7 * 24 * 3600  # that the server accepts
 
@@ -204,6 +206,8 @@ class Jobs:
             self._shutdown.begun and isinstance(error, asyncio.CancelledError)  # asyncio.run ends by cancelling tasks
         ):
             yield from self._settle(Settlement(delivery, "release"))
+        elif delivery._state.found_no_room:
+            yield from self._postpone(delivery, reason)
         else:
             yield from self._retry(Settlement(delivery, "nack", reason=reason), error)
 
@@ -216,6 +220,14 @@ class Jobs:
         self._renewer.remove(delivery)
         if failure:
             yield from self._warn(delivery, f"the {settlement.op} failed, so it may be delivered again: {failure}")
+
+    def _postpone(self, delivery: Delivery, reason: str) -> Steps:
+        """Returns a message without counting a retry. If that fails, as on an older cluster, it releases it."""
+        end = time.monotonic() + FULL_PAUSE
+        while time.monotonic() < min(end, self._shutdown.stopped_at):
+            yield
+        if not (yield from self._settler.postpone(delivery, FULL_DELAY, reason, self._waker(delivery))):
+            yield from self._settle(Settlement(delivery, "release", FULL_DELAY))
 
     def _retry(self, nack: Settlement, error: BaseException) -> Steps:
         """Nacks a message so that it is delivered again after a backoff."""

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from ._batch import MAX_ITEMS, Outcomes, attempt_batch
 from ._client import Client
 from ._errors import Error, OutcomeUnknown
 from ._lease import ERROR_PAUSE, as_error, failover_within
-from ._messages import Json, Settlement
+from ._messages import Delivery, Json, Settlement
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, is_retryable
 
@@ -86,6 +87,23 @@ class Settler:
             if resume > deadline():
                 raise error
             pace.attempts += 1
+
+    def postpone(
+        self, delivery: Delivery, delay: float, reason: str, wake: Callable[[], None]
+    ) -> Generator[None, None, bool]:
+        """Makes one attempt, which no batch can carry, and reports whether it has succeeded."""
+        transport, state = self._client._transport, delivery._state
+
+        def send() -> None:
+            pace = Pace(transport, None, failover_within(state.deadline))
+            with contextlib.suppress(Failure), state.settling():
+                transport.attempt(self._client._requests.postpone(delivery, delay, reason), pace)
+                state.settled = True
+
+        self._pool.submit_or_run(task := Task(send, wake))
+        while not task.done:
+            yield
+        return state.settled
 
     def can_wait(self) -> bool:
         """Reports whether there are settlements to send, and all of them are recent."""

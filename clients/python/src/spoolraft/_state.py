@@ -26,6 +26,7 @@ class LeaseState:
     settled: bool = False
     age: float = 0  # how long the last response may have waited in a buffer, and so how much earlier the lease may end
     duplicate: Error | None = None  # says that an ack-and-send found its message stored already
+    found_no_room: bool = False  # an ack-and-send was refused because the spool or a node is full
     lost_at: float = math.inf
     cancelled: threading.Event = field(default_factory=threading.Event)
     cancel_reason: CancelReason | None = None
@@ -65,6 +66,8 @@ class LeaseState:
             self.lose()
         elif error.kind == "dedup_claimed":
             self.duplicate = error
+        elif error.status == 507:
+            self.found_no_room = True
 
     @contextlib.contextmanager
     def settling(self) -> Iterator[None]:

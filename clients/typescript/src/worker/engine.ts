@@ -46,6 +46,8 @@ const SETTLE_GRACE = 5000; // A settlement is tried for this long after the drai
 const START_WITHIN = 5000; // A message that a blocked event loop has not started by then goes back to its queue.
 const MAX_HELD = 1000; // This many failed messages may wait out their backoff without occupying a slot.
 const BLOCKED_AFTER = 2 * TICK; // An event loop that takes longer to respond counts as blocked.
+const FULL_PAUSE = 200; // A message whose successor found no room keeps its slot this long, which slows futile calls.
+const FULL_DELAY = 2000; // It then waits this long in its queue.
 const LONGEST_BACKOFF = 300_000;
 
 interface Job {
@@ -329,11 +331,21 @@ export class Engine {
     if (!job) return;
     this.#jobs.delete(number);
     running.delete(job);
-    if (verdict.op !== "nack") await this.#settle(job, verdict);
+    if (verdict.op === "postpone") await this.#postpone(job, verdict);
+    else if (verdict.op !== "nack") await this.#settle(job, verdict);
     else if (now() >= this.#drainDeadline) await this.#settle(job, { op: "release" });
     else await this.#retry(job, verdict);
     this.#renewer.leases.delete(job.lease);
     this.#changed();
+  }
+
+  /** Returns a message without counting a retry. If that fails, as on an older cluster, it releases the message. */
+  async #postpone(job: Job, { reason }: Verdict): Promise<void> {
+    await this.#pause(FULL_PAUSE);
+    const settle = { lease: job.lease.token, op: "postpone" as const, reason, delayMs: FULL_DELAY };
+    if (!(await this.#settler.tryAlone(settle, { firstTimeout: failoverWithin(job.lease.deadline) }))) {
+      await this.#settle(job, { op: "release", delayMs: FULL_DELAY });
+    }
   }
 
   async #retry(job: Job, { reason, delayMs }: Verdict): Promise<void> {

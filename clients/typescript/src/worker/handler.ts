@@ -11,6 +11,7 @@ export type Handler<T = unknown> = (delivery: Delivery<T>) => unknown;
 
 /** The handler has failed if `reason` is set. Its `error` may be any value, even undefined. */
 export interface Result extends Verdict {
+  op: Exclude<Verdict["op"], "postpone">;
   error?: unknown;
 }
 

@@ -29,7 +29,7 @@ export interface Plan {
 
 /** What should become of a message. With "none", it needs no settlement. */
 export interface Verdict {
-  op: "ack" | "nack" | "fail" | "release" | "none";
+  op: "ack" | "nack" | "fail" | "release" | "postpone" | "none";
   reason?: string;
   delayMs?: number;
 }

@@ -45,6 +45,12 @@ export class Settler {
     }
   }
 
+  /** Makes one attempt at an operation that no batch can carry, and reports whether it has succeeded. */
+  async tryAlone(settle: Settle, limits: Limits): Promise<boolean> {
+    const request = { ...this.requests.settle(settle), fallback: undefined };
+    return !((await this.transport.attempt(request, this.transport.pace(limits))) instanceof Failure);
+  }
+
   #enqueue(attempt: Attempt): void {
     const kind = attempt.pace.attempts === 1 ? "" : attempt.settle.op;
     if (this.#waiting.size === 0) setImmediate(() => this.#flush(USUAL_REQUESTS));

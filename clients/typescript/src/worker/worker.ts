@@ -195,8 +195,12 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       reason = `The handler timed out after ${this.#plan.timeoutMs} ms: ${reason}`;
       error = Object.assign(new Error(reason, { cause: error }), { name: "TimeoutError" });
     }
-    const delayMs = op === "nack" ? this.#backoff(call.delivery, error) : undefined;
-    this.#post({ type: "verdict", job, verdict: { op, reason, delayMs } });
+    if (op === "nack" && call.delivery.leaseState.foundNoRoom) {
+      this.#post({ type: "verdict", job, verdict: { op: "postpone", reason } });
+    } else {
+      const delayMs = op === "nack" ? this.#backoff(call.delivery, error) : undefined;
+      this.#post({ type: "verdict", job, verdict: { op, reason, delayMs } });
+    }
     if (reason) this.#report(error, call.delivery); // This comes last, so that a slow log cannot hold the message.
   }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
 )
@@ -216,7 +217,7 @@ func storedNodes(data string) (count int) {
 
 // start starts one node for each set of listeners. If a node fails, the error is returned together with
 // the nodes that are already running.
-func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []declaration, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := c.sqs.api()

@@ -22,6 +22,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/console"
 	"github.com/spoolraft/spoolraft/httpapi"
 	"github.com/spoolraft/spoolraft/httpapi/faults"
@@ -65,7 +66,7 @@ type nodeConfig struct {
 	further  []prometheus.Collector // metrics in addition to the node's own
 	egress   host.Egress            // the servers that channels may connect to
 	dev      bool                   // whether this is a development node
-	queues   []declaration
+	queues   []queuefile.File
 	trial    bool // whether this is the only node of a development cluster
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/schedule"
 	"github.com/spoolraft/spoolraft/internal/sleep"
@@ -34,7 +35,7 @@ type declaring struct {
 
 // startDeclaring applies the files in the background. Until each has been tried, any of them may be refused, so
 // all declared topics are held.
-func startDeclaring(ctx context.Context, node *cluster.Node, files []declaration, logger *slog.Logger) *declaring {
+func startDeclaring(ctx context.Context, node *cluster.Node, files []queuefile.File, logger *slog.Logger) *declaring {
 	d := &declaring{Node: node, firstRound: make(chan struct{})}
 	d.held.Store(allTopics(files))
 	go d.declare(ctx, files, logger)
@@ -54,12 +55,12 @@ func (d *declaring) Ready() error {
 // declare creates the missing queues and topics, and leaves existing ones unchanged. If a file refers to a
 // queue that does not exist, declare retries that file after the remaining files, because one of those may
 // create the queue. It also retries a file that the cluster has refused, for example because of a quota.
-func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog.Logger) {
+func (d *declaring) declare(ctx context.Context, all []queuefile.File, logger *slog.Logger) {
 	logged := map[string]string{} // the last cause that was logged for each file
 	endRound := sync.OnceFunc(func() { close(d.firstRound) })
 	defer endRound()
 	for queues := all; len(queues) > 0; {
-		var waiting []declaration
+		var waiting []queuefile.File
 		var causes []error
 		for _, q := range queues {
 			err := d.declareOne(ctx, q, waiting, logger)
@@ -77,8 +78,8 @@ func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog
 		if len(waiting) == len(queues) && ctx.Err() == nil {
 			d.declared.Store(true)
 			for i, q := range waiting {
-				if cause := causes[i].Error(); logged[q.path] != cause {
-					logged[q.path] = cause
+				if cause := causes[i].Error(); logged[q.Path] != cause {
+					logged[q.Path] = cause
 					logWaiting(logger, q, causes[i], slices.ContainsFunc(causes, awaitsUpgrade))
 				}
 			}
@@ -92,19 +93,19 @@ func (d *declaring) declare(ctx context.Context, all []declaration, logger *slog
 }
 
 // logWaiting logs why a file cannot be applied yet.
-func logWaiting(logger *slog.Logger, q declaration, cause error, upgradePending bool) {
+func logWaiting(logger *slog.Logger, q queuefile.File, cause error, upgradePending bool) {
 	if refused, ok := errors.AsType[*refusal](cause); ok {
-		logger.Warn(refused.action, q.kind(), q.name, "file", q.path, "code", fmt.Sprint(refused.result.Code), "error", cause, "retryEvery", declareWait.String())
+		logger.Warn(refused.action, q.Kind(), q.Name, "file", q.Path, "code", fmt.Sprint(refused.result.Code), "error", cause, "retryEvery", declareWait.String())
 		return
 	}
 	message := "a queue declared in a file cannot be created until its dead-letter queue exists and all nodes support its settings"
-	if q.topic != nil {
+	if q.Topic != nil {
 		message = "a topic declared in a file is missing or incomplete until its declared queues exist and all nodes are upgraded"
 	}
-	if q.schedule != nil {
+	if q.Schedule != nil {
 		message = "a schedule declared in a file cannot be stored until all nodes support schedules and the cluster has room for it"
 	}
-	logger.Error(message, q.kind(), q.name, "file", q.path, "upgradePending", upgradePending, "error", cause)
+	logger.Error(message, q.Kind(), q.Name, "file", q.Path, "upgradePending", upgradePending, "error", cause)
 }
 
 var errNoTarget = errors.New("a queue that the file names is missing or draining")
@@ -124,30 +125,30 @@ func awaitsUpgrade(err error) bool {
 
 // declareOne creates a queue or a topic if it is missing, or declares a schedule. It returns an error if
 // the attempt must be repeated.
-func (d *declaring) declareOne(ctx context.Context, q declaration, waiting []declaration, logger *slog.Logger) error {
+func (d *declaring) declareOne(ctx context.Context, q queuefile.File, waiting []queuefile.File, logger *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(ctx, declareTimeout)
 	defer cancel()
-	if q.topic != nil {
+	if q.Topic != nil {
 		return d.declareTopic(ctx, q, waiting, logger)
 	}
-	if q.schedule != nil {
-		s, _, err := schedule.Store{Node: d.Node, Spool: fsm.DefaultSpool}.Put(ctx, q.name, *q.schedule)
+	if q.Schedule != nil {
+		s, _, err := schedule.Store{Node: d.Node, Spool: fsm.DefaultSpool}.Put(ctx, q.Name, *q.Schedule)
 		if err == nil {
-			logger.Info("declared a schedule from its file", "schedule", q.name, "file", q.path, "paused", s.Paused)
+			logger.Info("declared a schedule from its file", "schedule", q.Name, "file", q.Path, "paused", s.Paused)
 		}
 		return err
 	}
-	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: q.name})
+	found, err := d.Read(ctx, fsm.Query{Kind: fsm.QueryQueue, Spool: fsm.DefaultSpool, Queue: q.Name})
 	if err != nil {
 		return err
 	}
 	if found.Code == fsm.CodeOK {
-		if other := differences(q.settings, found.Queues[0].Settings); len(other) > 0 {
-			logger.Warn("an existing queue differs from its file and was left unchanged", "queue", q.name, "file", q.path, "settings", other)
+		if other := differences(q.Settings, found.Queues[0].Settings); len(other) > 0 {
+			logger.Warn("an existing queue differs from its file and was left unchanged", "queue", q.Name, "file", q.Path, "settings", other)
 		}
 		return nil
 	}
-	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: q.name, Patch: q.settings})
+	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: q.Name, Patch: q.Settings})
 	switch {
 	case err != nil:
 		return err
@@ -158,7 +159,7 @@ func (d *declaring) declareOne(ctx context.Context, q declaration, waiting []dec
 	case made.Code != fsm.CodeOK:
 		return &refusal{"cannot create a queue from its file", made}
 	}
-	logger.Info("created a queue from its file", "queue", q.name, "file", q.path)
+	logger.Info("created a queue from its file", "queue", q.Name, "file", q.Path)
 	return nil
 }
 

@@ -50,7 +50,7 @@ func TestQueueFiles(t *testing.T) {
 			}
 			if test.name == "orders.yaml" {
 				want := fsm.Patch{Set: fsm.FieldLeaseTimeout | fsm.FieldRecvRateLimit, To: fsm.Settings{LeaseTimeoutSeconds: 30, RecvRateLimit: fsm.RateLimit{IntervalMicros: 10, Burst: 2}}}
-				if queues[0].name != "orders" || queues[0].settings != want {
+				if queues[0].Name != "orders" || queues[0].Settings != want {
 					t.Errorf("%+v", queues[0])
 				}
 				if got := differences(want, fsm.Settings{LeaseTimeoutSeconds: 31, MaxRetries: 7, RecvRateLimit: want.To.RecvRateLimit}); !slices.Equal(got, []string{"leaseTimeoutSeconds"}) {
@@ -87,8 +87,8 @@ func TestQueueFilesAreReadAsWritten(t *testing.T) {
 		t.Fatalf("got %+v and %v", queues, err)
 	}
 	for _, q := range queues {
-		if q.settings.To != (fsm.Settings{MaxRetries: 9, LeaseTimeoutSeconds: 600}) {
-			t.Errorf("%s has %+v", q.name, q.settings.To)
+		if q.Settings.To != (fsm.Settings{MaxRetries: 9, LeaseTimeoutSeconds: 600}) {
+			t.Errorf("%s has %+v", q.Name, q.Settings.To)
 		}
 	}
 	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "notepad.yaml.txt") {
@@ -119,7 +119,7 @@ func TestQueueFilesWithRetrySettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := fsm.Settings{RetryBackoff: fsm.Backoff{InitialSeconds: 10, MaxSeconds: 300}, DeadLetterQueue: "007", UnlimitedRetries: true}
-	if got := queues[0].settings; got.To != want || len(differences(got, want)) != 0 || len(differences(got, fsm.Settings{})) != 3 {
+	if got := queues[0].Settings; got.To != want || len(differences(got, want)) != 0 || len(differences(got, fsm.Settings{})) != 3 {
 		t.Errorf("read %+v", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -41,11 +42,11 @@ func (r *refusal) Error() string {
 type heldTopics map[string]error
 
 // allTopics holds every declared topic, or returns nil if there are none.
-func allTopics(files []declaration) *heldTopics {
+func allTopics(files []queuefile.File) *heldTopics {
 	held := heldTopics{}
 	for _, file := range files {
-		if file.topic != nil {
-			held[file.name] = fsm.NotAppliedError(errDeclaring.Error())
+		if file.Topic != nil {
+			held[file.Name] = fsm.NotAppliedError(errDeclaring.Error())
 		}
 	}
 	return held.orNil()
@@ -60,27 +61,27 @@ func (h heldTopics) orNil() *heldTopics {
 
 // topicsToHold returns the declared topics whose queues are missing because of a refusal, or nil if there are
 // none. causes[i] is the reason why the file waiting[i] could not be applied.
-func topicsToHold(all, waiting []declaration, causes []error) *heldTopics {
+func topicsToHold(all, waiting []queuefile.File, causes []error) *heldTopics {
 	missing := map[string]*refusal{}
 	for range waiting { // Each pass follows the chains of dead-letter queues one step further.
 		for i, q := range waiting {
 			refused, ok := errors.AsType[*refusal](causes[i])
 			if !ok {
-				refused = missing[q.settings.To.DeadLetterQueue]
+				refused = missing[q.Settings.To.DeadLetterQueue]
 			}
-			if refused != nil && q.kind() == "queue" {
-				missing[q.name] = refused
+			if refused != nil && q.Kind() == "queue" {
+				missing[q.Name] = refused
 			}
 		}
 	}
 	held := heldTopics{}
 	for _, file := range all {
-		if file.topic == nil {
+		if file.Topic == nil {
 			continue
 		}
-		if i := slices.IndexFunc(file.topic.subscriptions, func(s fsm.Subscriber) bool { return missing[s.Queue] != nil }); i >= 0 {
-			queue := file.topic.subscriptions[i].Queue
-			held[file.name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v; "+
+		if i := slices.IndexFunc(file.Topic.Subscriptions, func(s fsm.Subscriber) bool { return missing[s.Queue] != nil }); i >= 0 {
+			queue := file.Topic.Subscriptions[i].Queue
+			held[file.Name] = fsm.NotAppliedError(fmt.Sprintf("the topic's queue %s could not be created from its file: %v; "+
 				"remove that cause, or remove the queue's file and its subscription, and restart this node", queue, missing[queue]))
 		}
 	}

@@ -11,10 +11,10 @@ func TestScheduleFilesAreReadAsWritten(t *testing.T) {
 		"a.Schedule.yml": "everySeconds: 0600\nqueue: 007\npayload: 1.50\npriority: 7\n---\nattributes: {full: True, day: 2026-01-02}\n",
 		"a.yaml":         "",
 	}), false, discardLog)
-	if err != nil || len(files) != 2 || files[1].name != "a" || files[1].schedule == nil {
+	if err != nil || len(files) != 2 || files[1].Name != "a" || files[1].Schedule == nil {
 		t.Fatalf("got %+v and %v, want the queue and then the schedule", files, err)
 	}
-	if d := files[1].schedule; d.EverySeconds != 600 || d.Priority != 7 || d.Queue != "007" || string(d.Payload) != "1.50" || d.Attributes["full"] != "True" || d.Attributes["day"] != "2026-01-02" {
+	if d := files[1].Schedule; d.EverySeconds != 600 || d.Priority != 7 || d.Queue != "007" || string(d.Payload) != "1.50" || d.Attributes["full"] != "True" || d.Attributes["day"] != "2026-01-02" {
 		t.Errorf("got %+v", d)
 	}
 }

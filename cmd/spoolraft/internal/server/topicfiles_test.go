@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -28,21 +29,21 @@ requireMatch: true
 `,
 		"orders.yaml": "",
 	}), false, discardLog)
-	if err != nil || len(files) != 2 || files[0].topic != nil || files[1].name != "orders" {
+	if err != nil || len(files) != 2 || files[0].Topic != nil || files[1].Name != "orders" {
 		t.Fatalf("got %+v and %v, want the queue and then the topic", files, err)
 	}
 	paid := fsm.Subscription{
 		Filter:          `{"day":["2026-01-02"],"404":["no","007",true,null],"order":{"amount":[{"numeric":[">=",1.125]},12345678901234567890]}}`,
 		FilterOnPayload: true,
 	}
-	want := &declaredTopic{
-		settings: fsm.TopicPatch{DedupWindowSeconds: new(uint32(600)), RequireMatch: new(true)},
-		subscriptions: fsm.Subscribers{
+	want := &queuefile.Topic{
+		Settings: fsm.TopicPatch{DedupWindowSeconds: new(uint32(600)), RequireMatch: new(true)},
+		Subscriptions: fsm.Subscribers{
 			{Queue: "007", Subscription: fsm.Subscription{DeadLetterQueue: "008"}}, {Queue: "null", Subscription: fsm.Subscription{SNSEnvelope: true}},
 			{Queue: "billing", Subscription: paid}, {Queue: "audit", Subscription: paid},
 		},
 	}
-	if got := files[1].topic; !reflect.DeepEqual(got, want) {
+	if got := files[1].Topic; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

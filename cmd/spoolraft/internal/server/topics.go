@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filter"
 )
@@ -17,17 +18,17 @@ import (
 // The files in waiting could not be applied yet. A new topic waits for their queues. An existing one already
 // takes publishes, so only the subscriptions of those queues wait, and only until the node is ready. From
 // then on, what they miss must be counted.
-func (d *declaring) declareTopic(ctx context.Context, file declaration, waiting []declaration, logger *slog.Logger) error {
+func (d *declaring) declareTopic(ctx context.Context, file queuefile.File, waiting []queuefile.File, logger *slog.Logger) error {
 	waits := func(s fsm.Subscriber) bool {
-		return slices.ContainsFunc(waiting, func(f declaration) bool {
-			return f.kind() == "queue" && (f.name == s.Queue || f.name == s.DeadLetterQueue)
+		return slices.ContainsFunc(waiting, func(f queuefile.File) bool {
+			return f.Kind() == "queue" && (f.Name == s.Queue || f.Name == s.DeadLetterQueue)
 		})
 	}
-	logger = logger.With("topic", file.name, "file", file.path)
-	query := fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.name}
+	logger = logger.With("topic", file.Name, "file", file.Path)
+	query := fsm.Query{Kind: fsm.QueryTopic, Spool: fsm.DefaultSpool, Topic: file.Name}
 	found, err := d.Read(ctx, query)
 	if err == nil && found.Code != fsm.CodeOK {
-		if slices.ContainsFunc(file.topic.subscriptions, waits) {
+		if slices.ContainsFunc(file.Topic.Subscriptions, waits) {
 			return errNoTarget
 		}
 		if err = d.createTopic(ctx, file, logger); err == nil {
@@ -38,11 +39,11 @@ func (d *declaring) declareTopic(ctx context.Context, file declaration, waiting 
 		return err
 	}
 	topic := &found.Topics[0]
-	if other := topicDifferences(file.topic.settings, topic.Settings); len(other) > 0 {
+	if other := topicDifferences(file.Topic.Settings, topic.Settings); len(other) > 0 {
 		logger.Warn("an existing topic differs from its file and was left unchanged", "settings", other)
 	}
 	var pending error // If one subscription must wait, still add the others.
-	for _, s := range file.topic.subscriptions {
+	for _, s := range file.Topic.Subscriptions {
 		if waits(s) && !d.declared.Load() {
 			pending = errNoTarget
 			continue
@@ -58,10 +59,10 @@ func (d *declaring) declareTopic(ctx context.Context, file declaration, waiting 
 }
 
 // createTopic creates a topic and its subscriptions in one command, so that no publish comes between them.
-func (d *declaring) createTopic(ctx context.Context, file declaration, logger *slog.Logger) error {
-	sorted := slices.Clone(file.topic.subscriptions)
+func (d *declaring) createTopic(ctx context.Context, file queuefile.File, logger *slog.Logger) error {
+	sorted := slices.Clone(file.Topic.Subscriptions)
 	slices.SortFunc(sorted, func(a, b fsm.Subscriber) int { return strings.Compare(a.Queue, b.Queue) })
-	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: file.name, TopicPatch: &file.topic.settings, Subscribers: &sorted})
+	made, err := d.Do(ctx, &fsm.Command{Op: fsm.OpCreateTopic, Spool: fsm.DefaultSpool, Topic: file.Name, TopicPatch: &file.Topic.Settings, Subscribers: &sorted})
 	switch {
 	case err != nil, made.Code == fsm.CodeDuplicate, made.Code == fsm.CodeTopicExists:
 	case made.Code == fsm.CodeOK:

@@ -1,4 +1,4 @@
-package server
+package queuefile
 
 import (
 	"encoding/json"
@@ -15,19 +15,19 @@ import (
 // topicSuffix ends the name of a topic's file, before the extension.
 const topicSuffix = ".topic"
 
-// declaredTopic holds the contents of a topic's file.
-type declaredTopic struct {
-	settings      fsm.TopicPatch
-	subscriptions fsm.Subscribers
+// Topic holds the contents of a topic's file.
+type Topic struct {
+	Settings      fsm.TopicPatch
+	Subscriptions fsm.Subscribers
 }
 
-// read parses a topic's file with the API's own parsers. If the file has several YAML documents, the
+// readTopic parses a topic's file with the API's own parsers. If the file has several YAML documents, the
 // contents of all of them apply.
-func (t *declaredTopic) read(name, path string) error {
-	if !fsm.ValidTopicName(name) {
-		return fmt.Errorf("%s: invalid topic name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", path, fsm.MaxTopicNameBytes)
+func (f *File) readTopic() error {
+	if !fsm.ValidTopicName(f.Name) {
+		return fmt.Errorf("%s: invalid topic name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", f.Path, fsm.MaxTopicNameBytes)
 	}
-	text, err := textfile.Read(path)
+	text, err := textfile.Read(f.Path)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (t *declaredTopic) read(name, path string) error {
 	for _, document := range documents {
 		for _, setting := range document {
 			if setting.Name == "subscriptions" {
-				if err := t.readSubscriptions(text, setting); err != nil {
+				if err := f.readSubscriptions(text, setting); err != nil {
 					return err
 				}
 				continue
@@ -47,17 +47,17 @@ func (t *declaredTopic) read(name, path string) error {
 			value, err := setting.JSON()
 			if err == nil {
 				fields = append(fields, jsonField(setting.Name, value))
-				t.settings, err = httpapi.ParseTopicSettings(jsonObject(fields))
+				f.Topic.Settings, err = httpapi.ParseTopicSettings(jsonObject(fields))
 			}
 			if err != nil {
-				return &textfile.Error{File: path, Line: setting.Line, Cause: err.Error()}
+				return &textfile.Error{File: f.Path, Line: setting.Line, Cause: err.Error()}
 			}
 		}
 	}
 	return nil
 }
 
-func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Setting) error {
+func (f *File) readSubscriptions(text textfile.Text, list textfile.Setting) error {
 	mistake := func(line int, format string, args ...any) error {
 		return &textfile.Error{File: text.File, Line: line, Cause: fmt.Sprintf(format, args...)}
 	}
@@ -72,20 +72,22 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 		if !fsm.ValidName(queue.Name) {
 			return mistake(queue.Line, "invalid queue name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", fsm.MaxNameBytes)
 		}
-		for _, earlier := range t.subscriptions {
+		for _, earlier := range f.Topic.Subscriptions {
 			if earlier.Queue == queue.Name {
 				return mistake(queue.Line, "the queue %s is subscribed more than once", queue.Name)
 			}
 		}
-		if len(t.subscriptions) == fsm.MaxSubscriptions {
+		if len(f.Topic.Subscriptions) == fsm.MaxSubscriptions {
 			return mistake(queue.Line, "a topic can have at most %d subscriptions", fsm.MaxSubscriptions)
 		}
 		settings, err := text.SettingsOf(queue.Value)
 		if err != nil {
 			return err
 		}
+		f.lines[queue.Name] = queue.Line
 		fields := make([]string, len(settings))
 		for i, setting := range settings {
+			f.lines[queue.Name+"."+setting.Name] = setting.Line
 			value, err := text.LiteralJSON(setting.Value)
 			if setting.Name == "deadLetterQueue" && setting.Value.Kind == yaml.ScalarNode && setting.Value.Tag != "!!null" {
 				value, err = json.Marshal(setting.Value.Value) // A name such as 007 is text.
@@ -104,7 +106,7 @@ func (t *declaredTopic) readSubscriptions(text textfile.Text, list textfile.Sett
 		if parsed.DeadLetterQueue == queue.Name {
 			return mistake(queue.Line, "subscription %s: deadLetterQueue must name another queue", queue.Name)
 		}
-		t.subscriptions = append(t.subscriptions, fsm.Subscriber{Queue: queue.Name, Subscription: parsed})
+		f.Topic.Subscriptions = append(f.Topic.Subscriptions, fsm.Subscriber{Queue: queue.Name, Subscription: parsed})
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package server
+package queuefile
 
 import (
 	"fmt"
@@ -17,11 +17,11 @@ import (
 const scheduleSuffix = ".schedule"
 
 // readSchedule parses a schedule's file with the API's own parser.
-func readSchedule(name, path string) (*schedule.Definition, error) {
-	if !fsm.ValidScheduleName(name) {
-		return nil, fmt.Errorf("%s: invalid schedule name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", path, fsm.MaxScheduleNameBytes)
+func (f *File) readSchedule() (*schedule.Definition, error) {
+	if !fsm.ValidScheduleName(f.Name) {
+		return nil, fmt.Errorf("%s: invalid schedule name: use 1 to %d of the characters A-Z a-z 0-9 _ : -", f.Path, fsm.MaxScheduleNameBytes)
 	}
-	text, err := textfile.Read(path)
+	text, err := textfile.Read(f.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -32,10 +32,11 @@ func readSchedule(name, path string) (*schedule.Definition, error) {
 	settings := slices.Concat(documents...)
 	fields := make([]string, len(settings))
 	for i, setting := range settings {
+		f.lines[setting.Name] = setting.Line
 		var value []byte
 		if isNumber := strings.HasSuffix(setting.Name, "Seconds") || setting.Name == "priority"; isNumber {
 			if value, err = setting.JSON(); err != nil {
-				return nil, &textfile.Error{File: path, Line: setting.Line, Cause: err.Error()}
+				return nil, &textfile.Error{File: f.Path, Line: setting.Line, Cause: err.Error()}
 			}
 		} else if value, err = text.LiteralJSON(asText(setting.Value)); err != nil {
 			return nil, err
@@ -49,10 +50,10 @@ func readSchedule(name, path string) (*schedule.Definition, error) {
 	// The fields depend on each other and are parsed together, so the line comes from the error's text.
 	for _, setting := range settings {
 		if strings.HasPrefix(err.Error(), "The field "+setting.Name+" ") || strings.HasSuffix(err.Error(), `"`+setting.Name+`"`) {
-			return nil, &textfile.Error{File: path, Line: setting.Line, Cause: err.Error()}
+			return nil, &textfile.Error{File: f.Path, Line: setting.Line, Cause: err.Error()}
 		}
 	}
-	return nil, fmt.Errorf("%s: %w", path, err)
+	return nil, fmt.Errorf("%s: %w", f.Path, err)
 }
 
 // asText turns numbers and booleans into strings as they were written, because 007 is a valid name, payload

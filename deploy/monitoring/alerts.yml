@@ -590,6 +590,14 @@ groups:
           summary: "{{ $labels.instance }} has rejected a change to --{{ $labels.flag }}"
           description: "The previous version stays in use, so a removed key still works, and the node cannot restart. `spoolraft cluster status` shows the error."
 
+      - alert: SpoolraftQueueFileRefused
+        expr: spoolraft_refused_files > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply {{ $value }} of its queue files"
+          description: "It accepts no publish to a topic that subscribes a refused queue. `spoolraft cluster status` names the files, the causes and the topics."
+
       - alert: SpoolraftFilesDiffer
         expr: max by (job, flag) (spoolraft_file_differs) == 1
         for: 10m # allows for a change that reaches the nodes one by one

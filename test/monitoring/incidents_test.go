@@ -99,6 +99,7 @@ func TestEveryAlertFires(t *testing.T) {
 		{"spoolraft-urgent", parts.StartClusterOf(t, binary, 1), loopOnAnUrgentMessage, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-unacked", parts.StartClusterOf(t, binary, 1), refuseMessages, []string{"SpoolraftNothingAcked"}},
 		{"spoolraft-files", parts.StartClusterOf(t, binary, 2), mixUpKeyFiles, []string{"SpoolraftFileRejected", "SpoolraftFilesDiffer"}},
+		{"spoolraft-queue-files", parts.StartClusterOf(t, binary, 1), refuseQueueFile, []string{"SpoolraftQueueFileRefused"}},
 		{"spoolraft-backups", parts.StartClusterOf(t, binary, 1), stopBackingUp, []string{"SpoolraftBackupOld"}},
 		{"spoolraft-topics", parts.StartClusterOf(t, binary, 1, "--queues", fullTopic(t)), neglectSubscribers,
 			[]string{"SpoolraftSubscriberFillsSpool", "SpoolraftSubscriptionSkipped", "SpoolraftSubscriptionDeadLettered", "SpoolraftPublishesUnrouted",

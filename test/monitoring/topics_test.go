@@ -60,6 +60,16 @@ func fullTopic(t *testing.T) string {
 	return dir
 }
 
+// refuseQueueFile restarts a node with a file that exceeds the spool's quota.
+func refuseQueueFile(t *testing.T, nodes []*parts.Node, _ server) {
+	_, err := clientOf(t, nodes...).UpdateSpool(t.Context(), "default", client.SpoolSettings{MaxRetentionSeconds: new(60)})
+	must(t, err)
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "archive.yaml"), []byte("retentionSeconds: 3600"), 0o600))
+	nodes[0].Flags = []string{"--queues", dir}
+	nodes[0].Restart(t)
+}
+
 // fillDiskWithCopies gives a node a small disk, and publishes to a subscribed queue without consumers
 // until the queue takes more than a tenth of the disk. The alert under test also requires the free space
 // to be less than twice the 64 MiB that the node keeps free. That is always true here, because the whole

@@ -112,6 +112,14 @@ func clocksSetBack(o client.Cluster) bool {
 	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "log time is ahead") })
 }
 
+// hasRefusedFiles reports whether a node cannot apply one of its queue files.
+func hasRefusedFiles(o client.Cluster) bool {
+	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.Contains(w, RefusedFilesWarning) })
+}
+
+// RefusedFilesWarning follows the node's name in a warning about its queue files.
+const RefusedFilesWarning = " cannot apply these queue files: "
+
 // problems lists what is wrong with the cluster, or returns "" if nothing is.
 func problems(o client.Cluster) string {
 	var faults []string
@@ -204,7 +212,7 @@ func describe(o client.Cluster) string {
 		how := "is well"
 		isImpaired := o.Well < o.Voters || weakened(o) || clocksSetBack(o) || certificateProblemOf(o) != ""
 		hasMetAnother := splitOf(o) != "" || otherDataWaits(o)
-		if isImpaired || hasMetAnother {
+		if isImpaired || hasMetAnother || hasRefusedFiles(o) {
 			how = "goes on, but not all is well"
 		}
 		return fmt.Sprintf("Cluster %s %s: %s leads, %d of %d voters are well, %d more may fail.", o.ClusterID, how, o.Leader, o.Well, o.Voters, o.MayFail)

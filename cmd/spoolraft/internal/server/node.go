@@ -80,6 +80,8 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		traces = startTraces(ctx, config.NodeID, config.Version, config.Logger)
 	}
 	config.Tracer, api.Tracer = tracerOf(traces), tracerOf(traces)
+	refused := newRefusedReport(config.NodeID)
+	config.Note = refused.addTo(config.Note)
 	member, err := cluster.Start(ctx, config)
 	if err != nil {
 		stopTraces(traces)
@@ -87,7 +89,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
-	n.broker = startDeclaring(ctx, member, all.queues, config.Logger)
+	n.broker = startDeclaring(ctx, member, all.queues, refused, config.Logger)
 	n.channels = host.Start(host.Config{
 		Node: n.broker, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Within(config.Memory), Name: config.NodeID,
 		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: config.Logger, Tracer: config.Tracer,
@@ -98,7 +100,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	go schedules.Run(scheduling)
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
 	api.Logger, api.Memory = config.Logger, config.Memory
-	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), all.further))
+	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), refused.collectors(), all.further))
 	if err == nil {
 		err = apiListeners(at).open()
 	}

@@ -30,13 +30,14 @@ type declaring struct {
 	*cluster.Node
 	declared   atomic.Bool
 	held       atomic.Pointer[heldTopics]
+	refused    *refusedReport
 	firstRound chan struct{} // closed once every file has been tried
 }
 
 // startDeclaring applies the files in the background. Until each has been tried, any of them may be refused, so
 // all declared topics are held.
-func startDeclaring(ctx context.Context, node *cluster.Node, files []queuefile.File, logger *slog.Logger) *declaring {
-	d := &declaring{Node: node, firstRound: make(chan struct{})}
+func startDeclaring(ctx context.Context, node *cluster.Node, files []queuefile.File, refused *refusedReport, logger *slog.Logger) *declaring {
+	d := &declaring{Node: node, refused: refused, firstRound: make(chan struct{})}
 	d.held.Store(allTopics(files))
 	go d.declare(ctx, files, logger)
 	return d
@@ -76,6 +77,7 @@ func (d *declaring) declare(ctx context.Context, all []queuefile.File, logger *s
 		// No file succeeded in this round, so an operator has to act. Report ready anyway. The files may be
 		// waiting for a rolling upgrade, which would stall if this node stayed unready.
 		if len(waiting) == len(queues) && ctx.Err() == nil {
+			d.refused.set(waiting, causes, d.held.Load())
 			d.declared.Store(true)
 			for i, q := range waiting {
 				if cause := causes[i].Error(); logged[q.Path] != cause {
@@ -89,6 +91,7 @@ func (d *declaring) declare(ctx context.Context, all []queuefile.File, logger *s
 		}
 		queues = waiting
 	}
+	d.refused.clear()
 	d.declared.Store(true)
 }
 

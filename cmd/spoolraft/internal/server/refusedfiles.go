@@ -113,6 +113,14 @@ func (d *declaring) refusalOf(ctx context.Context, c *fsm.Command) error {
 	return d.held.Load().errorOf(c)
 }
 
+// Held implements [schedule.Holder]. It ignores the brief hold of all topics at the start.
+func (d *declaring) Held(c *fsm.Command) error {
+	if !d.declared.Load() {
+		return nil
+	}
+	return d.held.Load().errorOf(c)
+}
+
 // Do is like [cluster.Node.Do], but refuses a publish to a held topic.
 func (d *declaring) Do(ctx context.Context, c *fsm.Command) (fsm.Result, error) {
 	if d.held.Load() == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/schedule"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -32,7 +33,8 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 	}
 	setQuota(1)
 	_, _ = do(fsm.Command{Op: fsm.OpCreateTopic, Topic: "old", TopicPatch: &fsm.TopicPatch{}})
-	d := startDeclaring(t.Context(), node, files, discardLog)
+	report := newRefusedReport("n1")
+	d := startDeclaring(t.Context(), node, files, report, discardLog)
 	broker = d.Do
 	if code, err := do(fsm.Command{Op: fsm.OpSend, Topic: "old"}); !errors.Is(err, fsm.ErrNotApplied) {
 		t.Errorf("a publish before the files were tried got code %d and %v", code, err)
@@ -51,7 +53,30 @@ func TestARefusedQueueFileHoldsItsTopicsAndIsRetried(t *testing.T) {
 		}
 	}
 
+	note := report.addTo(func() string { return `{"Warnings":["another"]}` })
+	warnings := func() string { return strings.Join(fileWarnings(map[string]string{"n1": note()}), "\n") }
+	for _, want := range []string{"another\nn1 cannot apply", "dead.yaml (the default spool has reached its quota of 1 queues)", "these topics: new, old"} {
+		if !strings.Contains(warnings(), want) {
+			t.Errorf("the warnings lack %q: %s", want, warnings())
+		}
+	}
+	blocked := func(topic string) string {
+		yearly := schedule.Definition{Timing: schedule.Timing{Cron: "@yearly", TimeZone: "UTC"}, Missed: schedule.DefaultMissed, Topic: topic}
+		s, _, err := schedule.Store{Node: node, Spool: fsm.DefaultSpool}.Put(t.Context(), topic, yearly)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Blocked(t.Context(), d, node.NowMs()/1000)
+	}
+	if held, other := blocked("old"), blocked("unaffected"); !strings.Contains(held, "quota of 1 queues") || other != "" {
+		t.Errorf("the schedule of a held topic is blocked by %q, and another by %q", held, other)
+	}
+
 	setQuota(0)
+	await.Until(t, "the warning ends", func() bool { return warnings() == "another" })
+	if cause := blocked("old"); cause != "" {
+		t.Errorf("the schedule is still blocked: %s", cause)
+	}
 	for _, publish := range publishes {
 		await.Until(t, publish.Topic+" accepts a publish", func() bool {
 			code, err := do(publish)

@@ -46,7 +46,8 @@ issuer:
   clusterDomain: cluster.local
 
 # These map names to the files of docs/guides/queue-files.md. A change restarts the pods. It
-# replaces a schedule, but never changes an existing queue, topic or subscription. For example:
+# replaces a schedule, but never changes an existing queue, topic or subscription. After the first
+# start, prefer spoolraft apply (docs/guides/apply.md). For example:
 #
 #   queues: {audit: {}}
 #   schedules:

@@ -94,7 +94,7 @@ with the same deduplication key, at any node, is stored once.
 		&cobra.Group{ID: groupMessages, Title: "Messages:"},
 		&cobra.Group{ID: groupChannels, Title: "Channels:"},
 	)
-	root.AddCommand(clusterCommand(), keyCommand(), faultsCommand(), benchCommand(), backupCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
+	root.AddCommand(clusterCommand(), keyCommand(), faultsCommand(), benchCommand(), backupCommand(), spoolCommand(), queueCommand(), topicCommand(), scheduleCommand(), applyCommand(), statsCommand(), sendCommand(), publishCommand(), recvCommand(), workCommand())
 	root.AddCommand(settleCommands()...)
 	for _, c := range offline.Commands() {
 		c.GroupID = groupServer

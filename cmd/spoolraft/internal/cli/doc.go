@@ -29,6 +29,7 @@
 // The packages beside this one do the rest:
 //
 //	offline     restore, backup verify, debug, cert, and the cluster commands that work on a data directory
+//	apply       the plan of apply; queuefile reads its files
 //	imports     send and publish with --lines or --batch
 //	worker      the jobs that work runs
 //	server      serve, dev and healthcheck

@@ -1,0 +1,134 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const queueActive = "active"
+
+func (p *planner) planQueues(files []*queuefile.File) {
+	p.createQueues(newFiles(files, p.spool.queues))
+	for _, f := range files {
+		p.checkReference(f, "deadLetterQueue", Object{kindQueue, f.Settings.To.DeadLetterQueue})
+		if q, exists := p.spool.queues[f.Name]; exists {
+			p.updateQueue(f, q)
+		}
+	}
+}
+
+// createQueues creates each queue after its dead-letter queue.
+func (p *planner) createQueues(files []*queuefile.File) {
+	quota, used := int(p.spool.MaxQueues), len(p.spool.queues)
+	if f := firstBeyond(quota, used, files); quota > 0 && f != nil {
+		p.reject(f, "", "the spool would have %d queues before any is pruned, and its quota is %d: raise the quota, or delete queues first", used+len(files), quota)
+	}
+	named := map[string][]*queuefile.File{}
+	for _, f := range files {
+		named[f.Name] = []*queuefile.File{f}
+	}
+	ordered, cyclic := inOrder(files, func(f *queuefile.File) []*queuefile.File { return named[f.Settings.To.DeadLetterQueue] })
+	for _, f := range cyclic {
+		p.reject(f, "deadLetterQueue", "new queues cannot be each other's dead-letter queues: apply the files without this line first")
+	}
+	for _, f := range ordered {
+		p.checkRetention(f)
+		want := withDefaults(f.Settings)
+		set := differing(withDefaults(fsm.Patch{}), want)
+		p.put(false, Step{
+			Object: Object{kindQueue, f.Name}, Changes: changes(nil, shownFields(want, set)),
+			run: func(ctx context.Context, api *client.Client) error {
+				_, err := api.CreateQueue(ctx, f.Name, convert[client.Settings](clientFields(want, set|laterDefaults.Set)))
+				return err
+			},
+		})
+	}
+}
+
+func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
+	have, err := settingsOf(q.Settings)
+	want := p.wantedSettings(f, have)
+	switch {
+	case err != nil:
+		p.reject(f, "", "the queue's present settings cannot be read (%v): use the same release as the server", err)
+	case q.State != queueActive:
+		p.reject(f, "", "the queue is being deleted: remove its file, or wait until the queue is gone")
+	case want.Coalesce != have.Coalesce:
+		p.reject(f, "coalesce", "coalesce cannot change after a queue is created: restore the setting, or use a queue with another name")
+	case want.RetentionSeconds != have.RetentionSeconds:
+		p.checkRetention(f)
+	}
+	if have.Paused && !f.Settings.To.Paused {
+		p.warn("the queue %s stays paused until you run spoolraft queue resume", f.Name)
+	}
+	set := differing(have, want)
+	p.put(true, Step{
+		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)), Losses: lossesOfUpdate(q, want),
+		run: func(ctx context.Context, api *client.Client) error {
+			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, set)))
+			return err
+		},
+	})
+}
+
+// wantedSettings returns the settings that an existing queue must get.
+func (p *planner) wantedSettings(f *queuefile.File, have fsm.Settings) fsm.Settings {
+	want := withDefaults(f.Settings)
+	want.Paused = want.Paused || have.Paused
+	// An update cannot ask for a default above the quota. Every value from the quota up has the default's effect.
+	if omitted := f.Settings.Set&fsm.FieldRetention == 0; omitted && p.exceedsRetentionQuota(want) {
+		want.RetentionSeconds = max(have.RetentionSeconds, uint32(p.spool.MaxRetentionSeconds))
+	}
+	return want
+}
+
+func (p *planner) exceedsRetentionQuota(s fsm.Settings) bool {
+	return p.spool.MaxRetentionSeconds > 0 && int(s.RetentionSeconds) > p.spool.MaxRetentionSeconds
+}
+
+func (p *planner) checkRetention(f *queuefile.File) {
+	if p.exceedsRetentionQuota(f.Settings.To) {
+		p.reject(f, "retentionSeconds", "the spool allows a retention of at most %d seconds: lower the setting, or raise the quota", p.spool.MaxRetentionSeconds)
+	}
+}
+
+// lossesOfUpdate depends on the settings and not on the counts, because a message can arrive after the plan is made.
+func lossesOfUpdate(q client.QueueCounts, want fsm.Settings) []string {
+	have := q.Settings
+	losses := lostKeys(have.DedupWindowSeconds, int(want.DedupWindowSeconds))
+	if retention := int(want.RetentionSeconds); retention < have.EffectiveRetentionSeconds {
+		losses = append(losses, fmt.Sprintf("expires the messages older than %s (the queue holds %d in all)", term.Span(retention), q.Stats.Total))
+	}
+	losesTarget := have.DeadLetterQueue != "" && want.DeadLetterQueue == ""
+	stopsSavingExpired := have.DeadLetterExpired && !want.DeadLetterExpired
+	if losesTarget || stopsSavingExpired {
+		losses = append(losses, "lets retention delete messages that would have moved to "+have.DeadLetterQueue)
+	}
+	return losses
+}
+
+// lostKeys describes what a queue or topic forgets when its deduplication window changes.
+func lostKeys(oldWindow, newWindow int) []string {
+	if oldWindow == 0 || oldWindow == newWindow {
+		return nil
+	}
+	return []string{fmt.Sprintf("forgets the deduplication keys of the last %s", term.Span(oldWindow))}
+}
+
+func (p *planner) pruneQueues() {
+	for _, q := range withoutFile(p, kindQueue, p.spool.queues) {
+		if q.State != queueActive { // It disappears once its consumers have finished.
+			continue
+		}
+		messages := fmt.Sprintf("deletes all of its messages (%d now)", q.Stats.Total)
+		p.remove(Step{
+			Object: Object{kindQueue, q.Name}, Losses: append([]string{messages}, lostKeys(q.Settings.DedupWindowSeconds, 0)...),
+			run: func(ctx context.Context, api *client.Client) error { return api.DeleteQueue(ctx, q.Name, q.UID) },
+		})
+	}
+}

@@ -1,0 +1,97 @@
+package apply
+
+import (
+	"context"
+	"unicode/utf8"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+const schedulePaused = "paused"
+
+func (p *planner) planSchedules(files []*queuefile.File) {
+	used, others := len(p.spool.schedules), withoutFile(p, kindSchedule, p.spool.schedules)
+	if p.prune {
+		used -= len(others)
+	}
+	if f := firstBeyond(fsm.MaxDocuments, used, newFiles(files, p.spool.schedules)); f != nil {
+		p.reject(f, "", "a cluster can have at most %d schedules: delete others first", fsm.MaxDocuments)
+	}
+	othersByDefinition := map[string][]client.Schedule{}
+	for _, s := range others {
+		d := definition(s.ScheduleSettings)
+		othersByDefinition[d] = append(othersByDefinition[d], s)
+	}
+	for _, f := range p.orderSchedules(files) {
+		p.checkReference(f, "queue", Object{kindQueue, f.Schedule.Queue})
+		p.checkReference(f, "topic", Object{kindTopic, f.Schedule.Topic})
+		p.putSchedule(f, othersByDefinition[definition(scheduleOf(f))])
+	}
+}
+
+// putSchedule plans one file. The twins have no file and the same definition, as after a renaming.
+func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
+	have, exists := p.spool.schedules[f.Name]
+	want := scheduleOf(f)
+	step := Step{
+		Object: Object{kindSchedule, f.Name}, Changes: changes(scheduleFields(have.ScheduleSettings), scheduleFields(want)),
+		run: func(ctx context.Context, api *client.Client) error {
+			_, err := api.PutSchedule(ctx, f.Name, want)
+			return err
+		},
+	}
+	for _, twin := range twins {
+		switch paused := twin.State == schedulePaused; {
+		case paused && !exists:
+			p.reject(f, "", "the same schedule is paused as %s, and would run under this name: resume or delete %[1]s first", twin.Name)
+		case !paused && !p.prune:
+			step.Duplicates = twin.Name
+		}
+	}
+	p.put(exists, step)
+}
+
+// orderSchedules lets a running schedule give up its definition before another one takes it.
+func (p *planner) orderSchedules(files []*queuefile.File) []*queuefile.File {
+	givenUpBy := map[string][]*queuefile.File{}
+	for _, f := range files {
+		have, exists := p.spool.schedules[f.Name]
+		runs, old := exists && have.State != schedulePaused, definition(have.ScheduleSettings)
+		if runs && old != definition(scheduleOf(f)) {
+			givenUpBy[old] = append(givenUpBy[old], f)
+		}
+	}
+	ordered, cyclic := inOrder(files, func(f *queuefile.File) []*queuefile.File { return givenUpBy[definition(scheduleOf(f))] })
+	for _, f := range cyclic {
+		p.reject(f, "", "schedules would trade their definitions, so one would run under two names: pause or delete the schedule %s first", f.Name)
+	}
+	return ordered
+}
+
+func scheduleOf(f *queuefile.File) client.ScheduleSettings {
+	return convert[client.ScheduleSettings](f.Schedule)
+}
+
+// definition returns a text that is equal for equal settings.
+func definition(s client.ScheduleSettings) string { return string(encode(s)) }
+
+// scheduleFields shows a payload as text if it is text.
+func scheduleFields(s client.ScheduleSettings) fields {
+	all := fieldsOf(s)
+	if len(s.Payload) > 0 && utf8.Valid(s.Payload) {
+		delete(all, "payloadBase64")
+		all["payload"] = string(s.Payload)
+	}
+	return all
+}
+
+func (p *planner) pruneSchedules() {
+	for _, s := range withoutFile(p, kindSchedule, p.spool.schedules) {
+		p.remove(Step{
+			Object: Object{kindSchedule, s.Name},
+			run:    func(ctx context.Context, api *client.Client) error { return api.DeleteSchedule(ctx, s.Name) },
+		})
+	}
+}

@@ -1,0 +1,142 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/internal/filter"
+)
+
+func (p *planner) planTopics(files []*queuefile.File) {
+	if f := firstBeyond(fsm.MaxTopics, len(p.spool.topics), newFiles(files, p.spool.topics)); f != nil {
+		p.reject(f, "", "a cluster can have at most %d topics: delete others first", fsm.MaxTopics)
+	}
+	for _, f := range files {
+		want := client.AppliedTopicSettings{DedupWindowSeconds: fsm.DefaultTopicWindowSeconds}
+		if window := f.Topic.Settings.DedupWindowSeconds; window != nil {
+			want.DedupWindowSeconds = int(*window)
+		}
+		if required := f.Topic.Settings.RequireMatch; required != nil {
+			want.RequireMatch = *required
+		}
+		if t, exists := p.spool.topics[f.Name]; exists {
+			p.planSubscriptions(f, t.Subscriptions) // A new requireMatch may rely on them.
+			p.updateTopic(t, want)
+		} else {
+			p.createTopic(f.Name, want)
+			p.planSubscriptions(f, nil)
+		}
+	}
+}
+
+func (p *planner) createTopic(name string, want client.AppliedTopicSettings) {
+	p.put(false, Step{
+		Object: Object{kindTopic, name}, Changes: changes(nil, fieldsOf(want)),
+		run: func(ctx context.Context, api *client.Client) error {
+			_, err := api.CreateTopic(ctx, name, convert[client.TopicSettings](want))
+			return err
+		},
+	})
+}
+
+func (p *planner) updateTopic(t client.Topic, want client.AppliedTopicSettings) {
+	changed, patch := changes(fieldsOf(t.Settings), fieldsOf(want)), fields{}
+	for _, c := range changed {
+		patch[c.Setting] = c.New
+	}
+	p.put(true, Step{
+		Object: Object{kindTopic, t.Name}, Changes: changed, Losses: lostKeys(t.Settings.DedupWindowSeconds, want.DedupWindowSeconds),
+		run: func(ctx context.Context, api *client.Client) error {
+			_, err := api.UpdateTopic(ctx, t.Name, t.UID, convert[client.TopicSettings](patch))
+			return err
+		},
+	})
+}
+
+// planSubscriptions adds the new subscriptions first, because one may take over what another's filter gives up.
+func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscription) {
+	existing := byName(present, func(s client.Subscription) string { return s.Queue })
+	var added, kept fsm.Subscribers
+	for _, s := range f.Topic.Subscriptions {
+		p.checkSubscription(f, s)
+		if _, exists := existing[s.Queue]; exists {
+			kept = append(kept, s)
+		} else {
+			added = append(added, s)
+		}
+	}
+	if room := max(0, fsm.MaxSubscriptions-len(present)); len(added) > room {
+		p.reject(f, added[room].Queue, "the topic would have more than %d subscriptions before any is pruned: remove others first", fsm.MaxSubscriptions)
+	}
+	for _, s := range slices.Concat(added, kept) {
+		have, exists := existing[s.Queue]
+		want := optionsOf(s.Subscription)
+		p.put(exists, Step{
+			Object: subscription(f.Name, s.Queue), Changes: subscriptionChanges(have.SubscribeOptions, want),
+			run: func(ctx context.Context, api *client.Client) error {
+				_, err := api.Subscribe(ctx, f.Name, s.Queue, want)
+				return err
+			},
+		})
+	}
+}
+
+func (p *planner) checkSubscription(f *queuefile.File, s fsm.Subscriber) {
+	p.checkReference(f, s.Queue, Object{kindQueue, s.Queue})
+	p.checkReference(f, s.Queue+".deadLetterQueue", Object{kindQueue, s.DeadLetterQueue})
+	if parsed, err := filter.Parse(s.Filter, filter.ScopeOf(s.FilterOnPayload)); err == nil {
+		for _, warning := range parsed.Warnings() {
+			p.warn("%v", f.ErrorAt(s.Queue+".filter", "%s", strings.TrimSuffix(warning, ".")))
+		}
+	}
+}
+
+func subscription(topic, queue string) Object { return Object{kindSubscription, topic + "/" + queue} }
+
+func optionsOf(s fsm.Subscription) client.SubscribeOptions {
+	o := client.SubscribeOptions{Filter: json.RawMessage(s.Filter), SNSEnvelope: s.SNSEnvelope, DeadLetterQueue: s.DeadLetterQueue, Unordered: s.Unordered}
+	if s.FilterOnPayload {
+		o.FilterOn = "payload"
+	}
+	return o
+}
+
+func subscriptionChanges(have, want client.SubscribeOptions) []Change {
+	if isDefault := have.FilterOn == "attributes"; isDefault {
+		have.FilterOn = ""
+	}
+	if filter.Equal(string(have.Filter), string(want.Filter)) {
+		have.Filter = want.Filter
+	}
+	return changes(fieldsOf(have), fieldsOf(want))
+}
+
+// pruneSubscriptions leaves out the topics without a file. They are deleted whole, so that none of them accepts a
+// publish with only some of its subscribers.
+func (p *planner) pruneSubscriptions(files []*queuefile.File) {
+	for _, f := range files {
+		for _, s := range p.spool.topics[f.Name].Subscriptions {
+			if slices.ContainsFunc(f.Topic.Subscriptions, func(declared fsm.Subscriber) bool { return declared.Queue == s.Queue }) {
+				continue
+			}
+			p.remove(Step{
+				Object: subscription(f.Name, s.Queue),
+				run:    func(ctx context.Context, api *client.Client) error { return api.Unsubscribe(ctx, f.Name, s.Queue) },
+			})
+		}
+	}
+}
+
+func (p *planner) pruneTopics() {
+	for _, t := range withoutFile(p, kindTopic, p.spool.topics) {
+		p.remove(Step{
+			Object: Object{kindTopic, t.Name}, Losses: lostKeys(t.Settings.DedupWindowSeconds, 0),
+			run: func(ctx context.Context, api *client.Client) error { return api.DeleteTopic(ctx, t.Name, t.UID) },
+		})
+	}
+}

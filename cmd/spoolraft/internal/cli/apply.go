@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/apply"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+)
+
+// applier holds the flags of apply.
+type applier struct {
+	remote
+	dryRun, check, prune, force bool
+}
+
+func applyCommand() *cobra.Command {
+	var a applier
+	c := &cobra.Command{
+		Use:     "apply DIRECTORY",
+		Short:   "Make a spool's queues, topics and schedules match their files",
+		GroupID: groupQueues,
+		Long: `Create and update the queues, topics, subscriptions and schedules of a spool from the files
+NAME.yaml, NAME.topic.yaml and NAME.schedule.yaml in a directory. A setting that a file
+omits gets its default, and a pause stays.
+
+The command checks all files and prints its plan before it changes anything. After an
+interruption, run it again. The API key needs the scopes read and admin, and send to
+store a schedule. See docs/guides/apply.md.`,
+		Example: `  spoolraft apply queues.d --dry-run
+  spoolraft apply queues.d --prune
+  spoolraft apply queues.d --check --spool staging`,
+		Args: cobra.ExactArgs(1),
+	}
+	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan and change nothing")
+	c.Flags().BoolVar(&a.check, "check", false, "like --dry-run, but exit with 1 if anything differs or has no file")
+	c.Flags().BoolVar(&a.prune, "prune", false, "delete the queues, topics, subscriptions and schedules that are in no file")
+	c.Flags().BoolVar(&a.force, "force", false, "allow steps that can delete messages or forget deduplication keys")
+	a.command(c, a.run)
+	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	return c
+}
+
+func (a *applier) run(c *cobra.Command, api *client.Client, args []string) error {
+	files, err := a.readFiles(args[0], c.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	spool, err := a.readSpool(c.Context(), api)
+	if err != nil {
+		return err
+	}
+	plan, mistakes := apply.NewPlan(files, spool, a.prune)
+	if err := reportMistakes(c.ErrOrStderr(), mistakes); err != nil {
+		return err
+	}
+	out := c.OutOrStdout()
+	if a.json {
+		err := a.carryOut(c.Context(), api, plan)
+		return cmp.Or(err, term.PrintJSON(out, plan))
+	}
+	if _, err := io.WriteString(out, plan.Text()); err != nil {
+		return exit.OutputError(err)
+	}
+	if err := a.carryOut(c.Context(), api, plan); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(out, planOutcome(plan))
+	return exit.OutputError(err)
+}
+
+func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.File, error) {
+	found, err := queuefile.ReadDirectory(directory)
+	if err != nil {
+		return nil, exit.Usagef("cannot read the directory: %v", err)
+	}
+	for _, path := range found.Skipped {
+		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
+	}
+	if isEmpty := len(found.Files)+len(found.Invalid) == 0; isEmpty && a.prune {
+		return nil, exit.Usagef("nothing was changed: %s has no queue files, so --prune would delete everything; check the path", directory)
+	}
+	var mistakes []error
+	for _, file := range found.Invalid {
+		mistakes = append(mistakes, file.Err)
+	}
+	return found.Files, reportMistakes(stderr, mistakes)
+}
+
+// reportMistakes prints each mistake on its own line, and returns an error if there are any.
+func reportMistakes(stderr io.Writer, mistakes []error) error {
+	if len(mistakes) == 0 {
+		return nil
+	}
+	for _, mistake := range mistakes {
+		fmt.Fprintln(stderr, term.OneLine(mistake))
+	}
+	return exit.Usagef("nothing was changed: correct the errors above")
+}
+
+// readSpool refuses a key without the scope admin. The API omits what such a key may not see, so its plan would be wrong.
+func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spool, error) {
+	quotas, err := api.Spool(ctx, a.spool)
+	if err != nil {
+		return nil, err
+	}
+	var adminOnly struct{ Usage *client.SpoolUsage }
+	if json.Unmarshal(a.answer.body.Load().Bytes(), &adminOnly) != nil || adminOnly.Usage == nil {
+		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, even for a dry run")
+	}
+	return apply.ReadSpool(ctx, api, quotas)
+}
+
+// carryOut runs the plan, provided that the flags allow all of it.
+func (a *applier) carryOut(ctx context.Context, api *client.Client, plan *apply.Plan) error {
+	switch {
+	case a.check && plan.Differs():
+		return exit.Failure{Err: errors.New("the spool " + plan.Spool + " differs from its files")}
+	case a.check, a.dryRun:
+		return nil
+	case plan.NeedsPrune():
+		return exit.Usagef("nothing was changed: a schedule would run under two names; add --prune, or delete the old schedule")
+	case plan.NeedsForce() && !a.force:
+		return exit.Usagef("nothing was changed: the plan can delete messages or forget deduplication keys; to accept that, add --force")
+	}
+	err := plan.Run(ctx, api)
+	if plan.Applied == 0 {
+		return advise(err, "Run the command again to finish.")
+	}
+	return exit.Partly(err, "only %d of %d steps are done, so run the command again to finish. This step failed", plan.Applied, len(plan.Steps))
+}
+
+func planOutcome(plan *apply.Plan) string {
+	switch {
+	case len(plan.Steps) == 0:
+		return "There is nothing to do in the spool " + plan.Spool + "."
+	case plan.Applied == 0:
+		return "This was a dry run, so the spool " + plan.Spool + " was not changed."
+	}
+	return "The plan was applied to the spool " + plan.Spool + "."
+}

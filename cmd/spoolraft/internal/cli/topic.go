@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -176,7 +177,8 @@ func topicSubscribeCommand() *cobra.Command {
 		Use:   "subscribe TOPIC QUEUE",
 		Short: "Copy a topic's later messages to a queue",
 		Long: `Copy a topic's later messages to an existing queue. If the queue already subscribes, the
-command replaces its options, so omitting --filter removes the filter.
+command replaces its options, so omitting --filter removes the filter. A warning names
+the options that it has removed.
 See docs/guides/topics.md for the syntax of filters.`,
 		Example: `  spoolraft topic subscribe orders billing --filter '{"type": ["paid"]}'
   spoolraft topic subscribe orders review --filter '{"total": [{"numeric": [">=", 100]}]}' --filter-on payload`,
@@ -196,7 +198,15 @@ See docs/guides/topics.md for the syntax of filters.`,
 			return exit.Usagef(`nothing was changed: --filter must be a JSON object in single quotes, such as '{"type": ["paid"]}'`)
 		}
 		o.Filter = json.RawMessage(filter)
+		before, readErr := api.Topic(c.Context(), args[0]) // A key that may subscribe can lack the scope read.
 		s, err := api.Subscribe(c.Context(), args[0], args[1], o)
+		switch removed := removedOptions(before, s); {
+		case err != nil:
+		case readErr != nil:
+			noteWarning(c.ErrOrStderr(), "any earlier options of the subscription were replaced, and could not be read: "+term.OneLine(readErr))
+		case len(removed) > 0:
+			term.Notef(c.ErrOrStderr(), "warning: the subscription has lost these options; to keep them, repeat the command with: %s", strings.Join(removed, " "))
+		}
 		for _, warning := range s.Warnings {
 			term.Notef(c.ErrOrStderr(), "warning: %s", warning)
 		}
@@ -205,6 +215,32 @@ See docs/guides/topics.md for the syntax of filters.`,
 		}
 		return printSubscriptions(c.OutOrStdout(), s)
 	})
+}
+
+// removedOptions returns, as flags for a shell, the options that a subscription had in the topic and has no longer.
+func removedOptions(before client.Topic, now client.Subscription) (flags []string) {
+	i := slices.IndexFunc(before.Subscriptions, func(s client.Subscription) bool { return s.Queue == now.Queue })
+	if i < 0 {
+		return nil
+	}
+	was := before.Subscriptions[i]
+	hadFilter := len(was.Filter) > 0
+	if hadFilter && len(now.Filter) == 0 {
+		flags = append(flags, "--filter '"+strings.ReplaceAll(filterText(was.Filter), "'", `'\''`)+"'")
+	}
+	if hadFilter && was.FilterOn == "payload" && now.FilterOn != was.FilterOn {
+		flags = append(flags, "--filter-on payload")
+	}
+	if was.SNSEnvelope && !now.SNSEnvelope {
+		flags = append(flags, "--sns-envelope")
+	}
+	if was.DeadLetterQueue != "" && now.DeadLetterQueue == "" {
+		flags = append(flags, "--dead-letter-queue "+was.DeadLetterQueue)
+	}
+	if was.Unordered && !now.Unordered {
+		flags = append(flags, "--unordered")
+	}
+	return flags
 }
 
 func topicUnsubscribeCommand() *cobra.Command {

@@ -92,3 +92,22 @@ func TestBenchPublishes(t *testing.T) {
 		t.Errorf("bench left topics behind: %+v, %v", page, err)
 	}
 }
+
+func TestSubscribeNamesTheOptionsThatItRemoves(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	const all = `topic subscribe t q --filter {"a":["it's"]} --filter-on payload --sns-envelope --dead-letter-queue dead --unordered`
+	for _, line := range []string{"queue create q", "queue create dead", "topic create t", all, all} {
+		if got := s.exits(exit.Done, "", "", line); strings.Contains(got.stderr, "options") {
+			t.Errorf("%s warned: %s", line, got.stderr)
+		}
+	}
+	s.exits(exit.Done, `with: --filter '{"a":["it'\''s"]}' --filter-on payload --sns-envelope --dead-letter-queue dead --unordered`, "", "topic subscribe t q")
+}
+
+func TestSubscribeNeedsNoReadScope(t *testing.T) {
+	got, _ := run(t, "", strings.Fields("topic subscribe t q --json"), reply{status: 403, body: `{"message":"No."}`}, reply{status: 200, body: `{"queue":"q"}`})
+	if got.code != exit.Done || got.stdout != `{"queue":"q"}`+"\n" || !strings.Contains(got.stderr, "could not be read") {
+		t.Errorf("%+v", got)
+	}
+}

@@ -17,26 +17,41 @@ func (m *Machine) mayOverdraw(sp *spool, to *queue, c *Command, copies uint64, l
 		return false
 	}
 	size, queues := uint64(c.sentBytes()), uint64(sp.queues.Len())
-	after := usage{messages: sp.messages - less.messages + copies, dataBytes: sp.dataBytes - less.dataBytes + copies*size}
+	messages := amount{sp.caps.MaxMessages, sp.messages, sp.messages - less.messages + copies}
+	bytes := amount{sp.caps.MaxDataBytes, sp.dataBytes, sp.dataBytes - less.dataBytes + copies*size}
 
-	// A send to one queue never causes an overdraft, but it may pass a message on during one.
-	addsExcessBytes := size > less.dataBytes && !within(sp.caps.MaxDataBytes, after.dataBytes)
-	if to.topic == nil && addsExcessBytes {
+	// Only a publish may deepen the overdraft. Copies that fail leave their queue short, so they need a ceiling too.
+	deepens := messages.risesBeyond(0) || bytes.risesBeyond(0)
+	passesCeiling := messages.risesBeyond(messages.margin()+queues*shortMessages) || bytes.risesBeyond(bytes.margin()+queues*2*max(shortBytes, size))
+	if deepens && to.topic == nil || passesCeiling {
 		return false
 	}
-	// Copies that fail leave their queue short, so only this ceiling limits them.
-	ceiling := usage{messages: queues * shortMessages, dataBytes: queues * 2 * max(shortBytes, size)}
-	belowCeiling := sp.withinMargin(after, ceiling)
-	marginIsLeft := sp.withinMargin(sp.usage, usage{})
-	return belowCeiling && (marginIsLeft || m.targetsAreShort(to, c))
+
+	// Moving a copy out of its subscriber lets the publisher add another, so it must wait for room as the publisher does.
+	from, _ := m.queues.Get(c.Token.Queue)
+	_, isCopy := from.copyOf(c.Token.Message)
+	needsRoom := deepens || isCopy && to.number != from.number
+	marginIsLeft := messages.hasMarginLeft() && bytes.hasMarginLeft()
+	return !needsRoom || marginIsLeft || m.targetsAreShort(to, c)
 }
 
-// withinMargin reports whether u exceeds the quotas of messages and bytes by at most the margin plus extra.
-func (sp *spool) withinMargin(u, extra usage) bool {
-	fits := func(quota, amount, extra uint64) bool {
-		return within(quota, amount) || amount-quota <= quota/marginDivisor+extra
+// amount is a spool's number of messages or bytes, before and after a command.
+type amount struct{ quota, before, after uint64 }
+
+func (a amount) margin() uint64 { return a.quota / marginDivisor }
+
+func (a amount) hasMarginLeft() bool { return a.excess(a.before) <= a.margin() }
+
+// risesBeyond reports whether the command raises the amount to more than extra above its quota.
+func (a amount) risesBeyond(extra uint64) bool {
+	return a.after > a.before && a.excess(a.after) > extra
+}
+
+func (a amount) excess(used uint64) uint64 {
+	if within(a.quota, used) {
+		return 0
 	}
-	return fits(sp.caps.MaxMessages, u.messages, extra.messages) && fits(sp.caps.MaxDataBytes, u.dataBytes, extra.dataBytes)
+	return used - a.quota
 }
 
 // targetsAreShort reports whether every queue that would get the command's message is short.

@@ -29,7 +29,7 @@ func newPipeline(t *rapid.T) *pipeline {
 	p := &pipeline{trial: newTrial(t), t: t, outputs: make([]fsm.Command, rapid.IntRange(3, 5).Draw(t, "queues"))}
 	p.subjects = p.subjects[:1]
 	p.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(fsm.Overdrafts, false)}})
-	last := len(p.outputs) - 1
+	last, sends := len(p.outputs)-1, false
 	for i := last; i >= 0; i-- {
 		name := strconv.Itoa(i)
 		p.do(fsm.Command{Op: fsm.OpCreateQueue, Queue: name})
@@ -37,7 +37,8 @@ func newPipeline(t *rapid.T) *pipeline {
 		switch kind := oneOf(t, "consumer", "publishes", "publishes", "sends", "acks"); {
 		case i == last || i > 0 && kind == "acks":
 			p.outputs[i] = fsm.Command{Op: fsm.OpAck}
-		case i > 0 && kind == "sends":
+		case i > 0 && kind == "sends" && !sends:
+			sends = true // Two such stages in a row do not hold a publisher back.
 			p.outputs[i] = fsm.Command{Op: fsm.OpAckAndSend, Queue: strconv.Itoa(later.Draw(t, "target"))}
 		default:
 			p.outputs[i] = fsm.Command{Op: fsm.OpAckAndSend, Topic: name}

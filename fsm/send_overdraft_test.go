@@ -19,10 +19,10 @@ func newFullRig(t *testing.T, rules fsm.Version, caps fsm.Caps) *rig {
 	return r
 }
 
-// passOn acks a message of "in" with a send, and reports whether the spool had room.
-func (r *rig) passOn(c fsm.Command) bool {
+// passOn acks a message of a queue with a send, and reports whether the spool had room.
+func (r *rig) passOn(from string, c fsm.Command) bool {
 	r.t.Helper()
-	got := r.ok(recv("in"))
+	got := r.ok(recv(from))
 	c.Op, c.Token = fsm.OpAckAndSend, withLease(fsm.OpAck, got).Token
 	if r.do(c).Code == fsm.CodeOK {
 		return true
@@ -50,12 +50,11 @@ func TestTheLimitsOfAnOverdraft(t *testing.T) {
 		"the ceiling of bytes":          {32, bytes, publish(large), true, 12},
 		"a payload above the default":   {32, bytes, publish(strings.Repeat(large, 16)), false, 1},
 		"a send that grows":             {32, bytes, send("a", "xx"), false, 0},
-		"a send during an overdraft":    {32, fsm.Caps{MaxMessages: 190, MaxDataBytes: 190}, send("a", "x"), false, 32},
 		"a quota far below the backlog": {32, fsm.Caps{MaxMessages: 10}, publish("x"), false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, passed := newFullRig(t, tt.rules, tt.caps), 0
-			for ; r.passOn(tt.c); passed++ {
+			for ; r.passOn("in", tt.c); passed++ {
 				if tt.copiesFail {
 					r.ok(withLease(fsm.OpFail, r.ok(recv("a"))))
 					r.ok(withLease(fsm.OpFail, r.ok(recv("b"))))
@@ -73,11 +72,33 @@ func TestTheLimitsOfAnOverdraft(t *testing.T) {
 func TestAnOverdraftNeedsTopicsAndCoversNoKeys(t *testing.T) {
 	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxMessages: 199, MaxDedupKeys: 1})
 	r.patch("a", fsm.FieldDedupWindow, fsm.Settings{DedupWindowSeconds: 60})
-	if !r.passOn(keyedSend("a", "1")) || r.passOn(keyedSend("a", "2")) {
+	if !r.passOn("in", keyedSend("a", "1")) || r.passOn("in", keyedSend("a", "2")) {
 		t.Error("the quota of keys is not exact")
 	}
 	r.ok(fsm.Command{Op: fsm.OpDeleteTopic, Topic: "events"})
-	if r.passOn(send("a", "x")) {
+	if r.passOn("in", send("a", "x")) {
 		t.Error("a spool without topics has an overdraft")
+	}
+}
+
+func TestAnOverdraftHoldsBackOnlyCopiesThatLeave(t *testing.T) {
+	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxMessages: 200})
+	for r.passOn("in", publish("x")) {
+	}
+	if r.passOn("a", send("b", "x")) {
+		t.Error("a copy has moved to a long queue")
+	}
+	if !r.passOn("a", send("a", "xx")) || !r.passOn("in", send("b", "xx")) {
+		t.Error("a send that adds no message was refused")
+	}
+}
+
+func TestASmallPublishCanFollowALargeOne(t *testing.T) {
+	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxDataBytes: 200})
+	r.create("out", nil)
+	r.ok(fsm.Command{Op: fsm.OpCreateTopic, Topic: "small"})
+	r.ok(fsm.Command{Op: fsm.OpSubscribe, Topic: "small", Queue: "out", Subscription: &fsm.Subscription{}})
+	if !r.passOn("in", publish(strings.Repeat("x", 9<<20))) || !r.passOn("a", fsm.Command{Topic: "small", Payload: "x"}) {
+		t.Error("the chain is stuck")
 	}
 }

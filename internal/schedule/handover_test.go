@@ -60,7 +60,7 @@ func (r *rig) electWithOffset(offset int64) *entry {
 	r.elect()
 	r.runner.reload()
 	e := r.runner.entries[r.get().id]
-	e.clock.zone = time.FixedZone("", int(offset))
+	e.clock.zone = time.FixedZone("Nowhere", int(offset))
 	return e
 }
 
@@ -85,5 +85,15 @@ func TestOtherZoneRulesRepeatNoTick(t *testing.T) {
 		r.electWithOffset(0)
 		r.at(max(r.elapsed, second+offset))
 		r.at(first+day, first+day)
+	}
+}
+
+func TestTheRulesOfAnEarlierReleaseNeedNoGuess(t *testing.T) {
+	c, err := Timing{Cron: "0 */2 * * *", TimeZone: "UTC"}.compile()
+	must(t, err)
+	for _, offset := range []int{-3600, 3600} {
+		if c.zone = time.FixedZone("UTC", offset); c.counterpart(start) != start-int64(offset) {
+			t.Errorf("with the offset %d, the tick moves by %d", offset, c.counterpart(start)-start)
+		}
 	}
 }

@@ -157,7 +157,7 @@ func (s *Schedule) next(after, now int64) int64 {
 	since := s.SinceMs / 1000
 	if from := max(after, s.Former.SinceMs/1000, now-graceSeconds-1); s.former != (clock{}) && from < since {
 		for tick := s.clock.next(from); tick <= since; tick = s.clock.next(tick) {
-			if s.former.next(tick-1) == tick {
+			if s.former.ticksAt(tick) {
 				return tick
 			}
 		}

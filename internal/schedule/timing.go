@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+	_ "time/tzdata" // The container image has no zone files for time.LoadLocation.
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/zones"
@@ -89,13 +90,20 @@ func (c clock) next(after int64) int64 {
 }
 
 // counterpart returns the tick that stands for the same local time as a past one. The two differ if other zone rules
-// computed the past one. Rules nearly always move by an hour, so the candidate whose distance is closest to that wins.
+// computed the past one.
 func (c clock) counterpart(past int64) int64 {
 	const hour = 3600
 	followsLocalTime := c.cron != nil && c.cron.hours != allHours
-	if !followsLocalTime || c.next(past-1) == past {
+	if !followsLocalTime || c.ticksAt(past) {
 		return past
 	}
+	// Releases up to 0.8.0 used Go's choice of rules, which is still at hand.
+	if zone, err := time.LoadLocation(c.zone.String()); err == nil {
+		if former := (clock{cron: c.cron, zone: zone}); former.ticksAt(past) {
+			return past + former.offset(past) - c.offset(past)
+		}
+	}
+	// Rules nearly always move by an hour, so the candidate whose distance is closest to that wins.
 	best, bestMismatch := past, int64(day)
 	for tick := c.next(past - day); tick < past+day; tick = c.next(tick) {
 		distance := max(tick-past, past-tick)
@@ -105,6 +113,8 @@ func (c clock) counterpart(past int64) int64 {
 	}
 	return best
 }
+
+func (c clock) ticksAt(at int64) bool { return c.next(at-1) == at }
 
 func (c clock) offset(at int64) int64 {
 	_, offset := time.Unix(at, 0).In(c.zone).Zone()

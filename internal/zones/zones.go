@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	_ "time/tzdata" // Programs that embed a node may rely on it for their own calls of time.LoadLocation.
 )
 
 //go:embed zoneinfo.zip

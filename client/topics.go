@@ -132,6 +132,16 @@ func (c *Client) CreateTopic(ctx context.Context, topic string, s TopicSettings)
 	return fetch[Topic](ctx, c, call{effect: once, method: http.MethodPut, path: c.topicPath(topic)}.withJSON(s))
 }
 
+// CreateTopicWith is like [Client.CreateTopic], but a new topic appears together with its subscriptions, by queue, so that
+// no publish misses one. A topic that exists keeps its own. Nodes before 0.9.0 refuse the request.
+func (c *Client) CreateTopicWith(ctx context.Context, topic string, s TopicSettings, subscriptions map[string]SubscribeOptions) (Topic, error) {
+	body := struct {
+		TopicSettings
+		Subscriptions map[string]SubscribeOptions `json:"subscriptions,omitempty"`
+	}{s, subscriptions}
+	return fetch[Topic](ctx, c, call{effect: once, method: http.MethodPut, path: c.topicPath(topic)}.withJSON(body))
+}
+
 // UpdateTopic changes the given settings, of which there must be at least one. Changing the
 // deduplication window makes the topic forget all its keys. If uid is not empty, UpdateTopic
 // fails with [TopicReplaced] unless the topic has that uid.

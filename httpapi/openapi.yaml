@@ -3110,6 +3110,10 @@ components:
       properties:
         dedupWindowSeconds: { type: integer, minimum: 0, maximum: 604800, description: "How long deduplication keys are remembered. The default is 300, and 0 rejects publishes with a key." }
         requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`." }
+        subscriptions:
+          type: object
+          additionalProperties: { $ref: "#/components/schemas/SubscriptionPut" }
+          description: Only for a creation. The topic appears with these subscriptions, by queue. A topic that exists keeps its own.
     TopicSettings:
       type: object
       additionalProperties: true

@@ -100,16 +100,19 @@ func subscriptionOf(s *fsm.SubscriptionInfo) subscriptionJSON {
 }
 
 func createTopic(c *request) *problem {
-	patch, err := ParseTopicSettings(c.payload)
+	patch, first, err := parseNewTopic(c.payload)
 	if err != nil {
 		return problemOfInput(err)
 	}
-	result, p := c.do(&fsm.Command{Op: fsm.OpCreateTopic, Spool: c.spool, Topic: c.topic, TopicPatch: &patch})
+	result, p := c.do(&fsm.Command{Op: fsm.OpCreateTopic, Spool: c.spool, Topic: c.topic, TopicPatch: &patch, Subscribers: first})
 	if p != nil {
 		return p
 	}
 	if result.Code == fsm.CodeDuplicate {
-		return c.respondWithTopic(result.Topic)
+		return c.respondWithTopic(http.StatusOK, result.Topic)
+	}
+	if first != nil {
+		return c.respondWithTopic(http.StatusCreated, result.Topic)
 	}
 	c.respondJSON(http.StatusCreated, topicOf(&fsm.TopicStats{TopicInfo: *result.Topic}))
 	return nil
@@ -127,18 +130,18 @@ func updateTopic(c *request) *problem {
 	if p != nil {
 		return p
 	}
-	return c.respondWithTopic(result.Topic)
+	return c.respondWithTopic(http.StatusOK, result.Topic)
 }
 
 // respondWithTopic responds with the topic that a command has just changed. The settings come from info,
 // which is the command's result. The statistics and subscriptions come from a new read.
-func (c *request) respondWithTopic(info *fsm.TopicInfo) *problem {
+func (c *request) respondWithTopic(status int, info *fsm.TopicInfo) *problem {
 	topic, p := c.rereadTopic(info.Number)
 	if p != nil {
 		return p
 	}
 	topic.TopicInfo = *info
-	c.respondJSON(http.StatusOK, topicOf(&topic))
+	c.respondJSON(status, topicOf(&topic))
 	return nil
 }
 

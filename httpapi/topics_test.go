@@ -309,3 +309,18 @@ func TestTopicChangesAreAudited(t *testing.T) {
 		t.Errorf("the log has %s", got)
 	}
 }
+
+func TestATopicAppearsWithItsSubscriptions(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	for _, invalid := range []string{`["orders"]`, `{"a b":{}}`, `{"orders":{"filter":1}}`, `{"orders":{"deadLetterQueue":"orders"}}`} {
+		wantStatus(t, do(s, "PUT", testTopic, `{"subscriptions":`+invalid+`}`), 400)
+	}
+	created := do(s, "PUT", testTopic, `{"subscriptions":{"orders":{},"dead":{"filter":{"type":["paid"]}}}}`)
+	if created.Code != 201 || len(decode[topicJSON](t, created).Subscriptions) != 2 {
+		t.Errorf("got %d %s", created.Code, created.Body)
+	}
+	wantStatus(t, do(s, "PUT", testTopic, `{"subscriptions":{"dead":{}}}`), 200)
+	wantStatus(t, do(s, "PATCH", testTopic, `{"subscriptions":{"dead":{}}}`), 400)
+	wantStatus(t, do(s, "POST", testTopic+"/publish", "x"), 201)
+	wantTotals(t, s, 1, 0)
+}

@@ -3,6 +3,8 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
@@ -16,15 +18,52 @@ var topicFields = []string{"dedupWindowSeconds", "requireMatch"}
 // what is wrong, without advice such as "send it again", so it also suits settings that come from a file.
 func ParseTopicSettings(body string) (fsm.TopicPatch, error) {
 	var patch fsm.TopicPatch
-	err := input.Body(body, topicFields, func(field int, value string) error {
-		if topicFields[field] == "requireMatch" {
-			patch.RequireMatch = new(bool)
-			return input.Bool("setting requireMatch", value, patch.RequireMatch)
-		}
-		patch.DedupWindowSeconds = new(uint32)
-		return input.Number("setting dedupWindowSeconds", value, 0, fsm.MaxDedupWindowSeconds, patch.DedupWindowSeconds)
-	})
+	err := input.Body(body, topicFields, func(field int, value string) error { return readTopicSetting(topicFields[field], value, &patch) })
 	return patch, err
+}
+
+func readTopicSetting(name, value string, patch *fsm.TopicPatch) error {
+	if name == "requireMatch" {
+		patch.RequireMatch = new(bool)
+		return input.Bool("setting requireMatch", value, patch.RequireMatch)
+	}
+	patch.DedupWindowSeconds = new(uint32)
+	return input.Number("setting dedupWindowSeconds", value, 0, fsm.MaxDedupWindowSeconds, patch.DedupWindowSeconds)
+}
+
+var newTopicFields = slices.Concat(topicFields, []string{"subscriptions"})
+
+// parseNewTopic is like [ParseTopicSettings], but also accepts the topic's first subscriptions.
+func parseNewTopic(body string) (patch fsm.TopicPatch, first *fsm.Subscribers, err error) {
+	err = input.Body(body, newTopicFields, func(field int, value string) (err error) {
+		if name := newTopicFields[field]; name != "subscriptions" {
+			return readTopicSetting(name, value, &patch)
+		}
+		first, err = parseSubscribers(value)
+		return err
+	})
+	return patch, first, err
+}
+
+func parseSubscribers(object string) (*fsm.Subscribers, error) {
+	var bodies map[string]json.RawMessage
+	if json.Unmarshal([]byte(object), &bodies) != nil || len(bodies) > fsm.MaxSubscriptions {
+		return nil, input.Errorf("The field subscriptions must be an object with an entry for each of up to %d queues", fsm.MaxSubscriptions)
+	}
+	var all fsm.Subscribers
+	for _, queue := range slices.Sorted(maps.Keys(bodies)) {
+		s, err := ParseSubscription(string(bodies[queue]))
+		switch {
+		case !fsm.ValidName(queue):
+			return nil, input.Errorf("The field subscriptions has an entry that is not the name of a queue")
+		case err != nil:
+			return nil, input.Errorf("The subscription of %s is invalid. %v", queue, err)
+		case s.DeadLetterQueue == queue:
+			return nil, input.Errorf("The subscription of %s must name another queue as its deadLetterQueue", queue)
+		}
+		all = append(all, fsm.Subscriber{Queue: queue, Subscription: s})
+	}
+	return &all, nil
 }
 
 // These are the values of a subscription's filterOn.

@@ -28,6 +28,7 @@ func (p *planner) planSchedules(files []*queuefile.File) {
 		p.checkReference(f, "queue", Object{kindQueue, f.Schedule.Queue})
 		p.checkReference(f, "topic", Object{kindTopic, f.Schedule.Topic})
 		p.putSchedule(f, othersByDefinition[definition(scheduleOf(f))])
+		p.warnOfRenaming(f, others)
 	}
 }
 
@@ -50,7 +51,30 @@ func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
 			step.Duplicates = twin.Name
 		}
 	}
+	switch isStored := len(step.Changes) == 0; {
+	case isStored && step.Duplicates != "":
+		p.warn("the schedule %s also runs as %s: add --prune, and remove that file from the nodes if they have it", f.Name, step.Duplicates)
+	case !isStored && !p.spool.MaySend:
+		p.reject(f, "", "the API key cannot store this schedule: use one that also has the scope send")
+	}
 	p.put(exists, step)
+}
+
+// warnOfRenaming names a schedule without a file that a new one may be meant to replace, although they differ.
+func (p *planner) warnOfRenaming(f *queuefile.File, others []client.Schedule) {
+	_, exists := p.spool.schedules[f.Name]
+	for _, old := range others {
+		sameTarget := old.Queue == f.Schedule.Queue && old.Topic == f.Schedule.Topic
+		switch paused := old.State == schedulePaused; {
+		case exists, !sameTarget:
+		case paused:
+			p.warn("the new schedule %s starts unpaused, although %s has the same target and is paused", f.Name, old.Name)
+			return
+		case !p.prune:
+			p.warn("the schedule %s keeps running beside the new %s, with the same target: if you have renamed it, add --prune", old.Name, f.Name)
+			return
+		}
+	}
 }
 
 // orderSchedules lets a running schedule give up its definition before another one takes it.

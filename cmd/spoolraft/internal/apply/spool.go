@@ -12,6 +12,8 @@ const pageSize = 1000
 // Spool is a spool's quotas, with its contents by name.
 type Spool struct {
 	client.Spool
+	MaySend bool // whether the plan may store schedules, which needs the scope send
+
 	queues    map[string]client.QueueCounts
 	topics    map[string]client.Topic
 	schedules map[string]client.Schedule

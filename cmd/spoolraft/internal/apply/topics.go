@@ -3,6 +3,8 @@ package apply
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -28,17 +30,26 @@ func (p *planner) planTopics(files []*queuefile.File) {
 			p.planSubscriptions(f, t.Subscriptions) // A new requireMatch may rely on them.
 			p.updateTopic(t, want)
 		} else {
-			p.createTopic(f.Name, want)
+			p.createTopic(f, want)
 			p.planSubscriptions(f, nil)
 		}
 	}
 }
 
-func (p *planner) createTopic(name string, want client.AppliedTopicSettings) {
+// createTopic includes the subscriptions, so that no publish misses one. Their own steps still follow, because an older
+// node, or a request that is too large, can create only the topic.
+func (p *planner) createTopic(f *queuefile.File, want client.AppliedTopicSettings) {
+	settings, first := convert[client.TopicSettings](want), map[string]client.SubscribeOptions{}
+	for _, s := range f.Topic.Subscriptions {
+		first[s.Queue] = optionsOf(s.Subscription)
+	}
 	p.put(false, Step{
-		Object: Object{kindTopic, name}, Changes: changes(nil, fieldsOf(want)),
+		Object: Object{kindTopic, f.Name}, Changes: changes(nil, fieldsOf(want)),
 		run: func(ctx context.Context, api *client.Client) error {
-			_, err := api.CreateTopic(ctx, name, convert[client.TopicSettings](want))
+			_, err := api.CreateTopicWith(ctx, f.Name, settings, first)
+			if e, ok := errors.AsType[*client.Error](err); ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge) {
+				_, err = api.CreateTopic(ctx, f.Name, settings)
+			}
 			return err
 		},
 	})
@@ -72,6 +83,13 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 	}
 	if room := max(0, fsm.MaxSubscriptions-len(present)); len(added) > room {
 		p.reject(f, added[room].Queue, "the topic would have more than %d subscriptions before any is pruned: remove others first", fsm.MaxSubscriptions)
+	}
+	refiltered := slices.DeleteFunc(slices.Clone(kept), func(s fsm.Subscriber) bool { return filter.Equal(string(existing[s.Queue].Filter), s.Filter) })
+	if len(refiltered) > 1 {
+		p.warn("the filters of the topic %s change one after the other: to move events between them without a gap, first apply only the wider one", f.Name)
+	}
+	if losesAll := p.prune && len(present) > 0 && len(f.Topic.Subscriptions) == 0; losesAll {
+		p.warn("the topic %s will have no subscription, so its publishes will reach no queue", f.Name)
 	}
 	for _, s := range slices.Concat(added, kept) {
 		have, exists := existing[s.Queue]

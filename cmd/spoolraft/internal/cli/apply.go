@@ -3,10 +3,10 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -84,6 +84,9 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 		return nil, exit.Usagef("cannot read the directory: %v", err)
 	}
 	for _, path := range found.Skipped {
+		if nested, _ := queuefile.ReadDirectory(path); a.prune && len(nested.Files) > 0 {
+			return nil, exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move those files up or away", path)
+		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
 	}
 	if isEmpty := len(found.Files)+len(found.Invalid) == 0; isEmpty && a.prune {
@@ -109,15 +112,23 @@ func reportMistakes(stderr io.Writer, mistakes []error) error {
 
 // readSpool refuses a key without the scope admin. The API omits what such a key may not see, so its plan would be wrong.
 func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spool, error) {
+	key, err := api.OwnKey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(key.Scopes, "admin") {
+		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, even for a dry run")
+	}
 	quotas, err := api.Spool(ctx, a.spool)
 	if err != nil {
 		return nil, err
 	}
-	var adminOnly struct{ Usage *client.SpoolUsage }
-	if json.Unmarshal(a.answer.body.Load().Bytes(), &adminOnly) != nil || adminOnly.Usage == nil {
-		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, even for a dry run")
+	spool, err := apply.ReadSpool(ctx, api, quotas)
+	if err != nil {
+		return nil, err
 	}
-	return apply.ReadSpool(ctx, api, quotas)
+	spool.MaySend = slices.Contains(key.Scopes, "send") || a.dryRun || a.check
+	return spool, nil
 }
 
 // carryOut runs the plan, provided that the flags allow all of it.

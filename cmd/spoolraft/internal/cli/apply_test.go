@@ -165,9 +165,38 @@ func TestApplyChecksEverythingFirst(t *testing.T) {
 }
 
 func TestApplyNeedsAnAdminKey(t *testing.T) {
-	got, requests := run(t, "", []string{"apply", t.TempDir(), "--check"}, reply{status: 200, body: `{"name":"default","queueCount":0}`})
+	got, requests := run(t, "", []string{"apply", t.TempDir(), "--check"}, reply{status: 200, body: `{"scopes":["read"]}`})
 	if got.code != exit.Usage || !strings.Contains(got.stderr, "read and admin") || len(requests) != 1 {
 		t.Errorf("%+v after %d requests", got, len(requests))
+	}
+}
+
+func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	filters := func(a, b int) string {
+		return fmt.Sprintf("subscriptions: {jobs: {filter: {n: [%d]}}, other: {filter: {n: [%d]}}}", a, b)
+	}
+	s.applies(queueFiles{"jobs": "", "other": "", "a.schedule": yearly, "b.schedule": yearly, "t.topic": filters(1, 2)}, "", exit.Done)
+	s.applies(queueFiles{"a.schedule": yearly, "t.topic": filters(2, 1)}, "", exit.Done, "a also runs as b", "without a gap")
+	edited := queueFiles{"jobs": "", "c.schedule": yearly + "missed: skip", "t.topic": ""}
+	s.applies(edited, "--dry-run", exit.Done, "a keeps running beside the new c")
+	s.ok("schedule pause b")
+	s.applies(edited, "--dry-run --prune", exit.Done, "c starts unpaused", "will reach no queue")
+
+	dir := queueFiles{"jobs": ""}.write(t)
+	if err := os.Rename(edited.write(t), filepath.Join(dir, "schedules")); err != nil {
+		t.Fatal(err)
+	}
+	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", dir)
+}
+
+func TestApplyNeedsTheScopeSendForASchedule(t *testing.T) {
+	empty := reply{status: 200, body: `{"items":[]}`}
+	got, _ := run(t, "", []string{"apply", queueFiles{"jobs": "", "s.schedule": yearly}.write(t)},
+		reply{status: 200, body: `{"scopes":["read","admin"]}`}, empty, empty, empty, empty)
+	if got.code != exit.Usage || !strings.Contains(got.stderr, "s.schedule.yaml:1: the API key cannot") {
+		t.Errorf("got %+v", got)
 	}
 }
 

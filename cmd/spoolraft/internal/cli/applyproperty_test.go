@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -96,8 +97,12 @@ func generateFiles(r *rand.Rand) queueFiles {
 
 // checkOnTheWay checks a configuration that a spool has between two others.
 func (c configuration) checkOnTheWay(t *testing.T, from, to configuration) {
-	for name := range from.Subscriptions {
-		if _, stays := to.Subscriptions[name]; stays && c.Subscriptions[name].State != "active" {
+	for name := range to.Subscriptions {
+		topic, _, _ := strings.Cut(name, "/")
+		_, stays := from.Subscriptions[name]
+		_, topicIsOld := from.Topics[topic]
+		_, topicExists := c.Topics[topic]
+		if isDue := stays || topicExists && !topicIsOld; isDue && c.Subscriptions[name].State != "active" {
 			t.Errorf("a publish would miss %s", name)
 		}
 	}

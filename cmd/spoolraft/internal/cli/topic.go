@@ -203,7 +203,7 @@ See docs/guides/topics.md for the syntax of filters.`,
 		switch removed := removedOptions(before, s); {
 		case err != nil:
 		case readErr != nil:
-			noteWarning(c.ErrOrStderr(), "any earlier options of the subscription were replaced, and could not be read: "+term.OneLine(readErr))
+			noteWarning(c.ErrOrStderr(), "if the queue was subscribed before, its options were replaced; they could not be read, which needs the scope read")
 		case len(removed) > 0:
 			term.Notef(c.ErrOrStderr(), "warning: the subscription has lost these options; to keep them, repeat the command with: %s", strings.Join(removed, " "))
 		}

@@ -317,6 +317,7 @@ type decoder struct {
 	decode.Reader
 	version uint32 // the format version
 	files   *numbered
+	block   blockPlace
 
 	lastPlaced fsm.Placed
 }

@@ -169,6 +169,11 @@ func ReadWithin(r io.Reader, places Places, relieve func(*fsm.Machine)) (*fsm.Ma
 // Load reads a snapshot like [ReadWithin], but also returns the snapshot's summary. After each block it
 // calls relieve, which may move payloads from memory to disk, and it stops if relieve returns an error.
 func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Machine, Summary, error) {
+	return load(r, places, nil, relieve)
+}
+
+// load implements [Load] and, if file is not nil, [LoadInPlace].
+func load(r io.Reader, places Places, file fsm.Place, relieve func(*fsm.Machine) error) (*fsm.Machine, Summary, error) {
 	in, header, err := begin(r, places)
 	if err != nil {
 		return nil, Summary{}, err
@@ -184,7 +189,7 @@ func Load(r io.Reader, places Places, relieve func(*fsm.Machine) error) (*fsm.Ma
 		case kind != blockRecords:
 			err = in.damaged("a block of kind %d, which does not belong here", kind)
 		default:
-			if err = to.records(payload); err != nil {
+			if err = to.records(payload, blockPlace{file, in.read}); err != nil {
 				err = in.damaged("%v", err)
 			} else {
 				to.to.Relieve(func(m *fsm.Machine) { err = relieve(m) })
@@ -266,8 +271,8 @@ type restore struct {
 }
 
 // records decodes a block of records. No record spans two blocks.
-func (r *restore) records(payload []byte) error {
-	d := decoder{Reader: decode.From(payload), version: r.version, files: &r.files}
+func (r *restore) records(payload []byte, block blockPlace) error {
+	d := decoder{Reader: decode.From(payload), version: r.version, files: &r.files, block: block}
 	for len(d.Rest) > 0 {
 		kind := d.Byte()
 		if !follows(kind, r.last) || kind >= recordChannel && r.version < 2 || kind == recordMark && r.version < 3 || kind == recordReceipt && r.version < 4 ||

@@ -54,6 +54,8 @@ func (d *decoder) text(m *fsm.MessageRecord, placed bool) {
 		d.Fail()
 	case placed:
 		m.Placed = d.placed()
+	case d.block.file != nil:
+		m.Placed = d.inPlace()
 	default:
 		m.Payload = d.String(fsm.MaxTextBytes)
 	}

@@ -53,13 +53,18 @@ func (c *Client) sendBatch(ctx context.Context, path string, messages []Message)
 		}
 	}
 	outcomes, err := c.runBatch(ctx, len(messages), batch{
-		size:   func(i int) int { return len(messages[i].Payload) + attributesSize(messages[i].Attributes) },
+		size: func(i int) int {
+			return len(messages[i].Payload) + attributesSize(messages[i].Attributes) + len(messages[i].Provenance)
+		},
 		effect: func(i int) effect { return messages[i].effect() },
 		group:  func(i int) string { return messages[i].Group },
 		call: func(items []int) call {
 			sort, encode := byte(batchSends), (*Message).append
 			if slices.ContainsFunc(items, func(i int) bool { return messages[i].hasOptions() }) {
 				sort, encode = batchSendOptions, (*Message).appendWithOptions
+			}
+			if slices.ContainsFunc(items, func(i int) bool { return len(messages[i].Provenance) > 0 }) {
+				sort, encode = batchImports, (*Message).appendWithProvenance
 			}
 			body := appendBatch(nil, sort, items, func(b []byte, i int) []byte { return encode(&messages[i], b) })
 			return batchCall(path, q, body)

@@ -21,11 +21,12 @@ const (
 	batchSettles     = 2
 	batchOutcomes    = 3
 	batchDeliveries  = 4
-	batchTraced      = 5 // deliveries with traceparents
-	batchOptions     = 6 // settlements with options
-	batchMetadata    = 7 // deliveries with metadata
-	batchSendOptions = 8 // messages to send, with options
-	batchPriorities  = 9 // deliveries with metadata and priorities
+	batchTraced      = 5  // deliveries with traceparents
+	batchOptions     = 6  // settlements with options
+	batchMetadata    = 7  // deliveries with metadata
+	batchSendOptions = 8  // messages to send, with options
+	batchPriorities  = 9  // deliveries with metadata and priorities
+	batchImports     = 10 // messages to send, with provenances and options
 )
 
 // Flags for the optional fields of a message to send.
@@ -140,6 +141,11 @@ func (m *Message) appendWithOptions(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(m.Priority)) // The server rejects a negative one, which becomes too large.
 	}
 	return m.append(b)
+}
+
+// appendWithProvenance encodes the message as an item of the type batchImports.
+func (m *Message) appendWithProvenance(b []byte) []byte {
+	return m.appendWithOptions(appendText(b, string(m.Provenance)))
 }
 
 func (s *Settle) append(b []byte) []byte {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -94,6 +95,11 @@ type Message struct {
 	// Priority is from 0 to 9. Of a tenant's waiting messages, the one with the highest priority is delivered
 	// first. In a group, only the first message's priority counts.
 	Priority int
+
+	// Provenance is the opaque field of that name from "spoolraft export". It gives the copy of a message the topic,
+	// the SNS notification and the SQS fields of its original. It needs the admin scope and a server newer than
+	// 0.8.0, and works only in sends and publishes without an ack.
+	Provenance []byte `json:",omitempty"`
 }
 
 // deliverAtMs returns DeliverAt as a Unix time. It rounds up, so that no message is delivered early.
@@ -157,7 +163,7 @@ func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error
 // send posts a message to the send path of a queue or the publish path of a topic.
 func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error) {
 	k := m.call(path)
-	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader {
+	if len(k.header.Get(headerAttributes)) <= maxAttributesHeader && len(m.Provenance) == 0 {
 		return c.post(ctx, k, m)
 	}
 	results, err := c.sendBatch(ctx, path+"-batch", []Message{m})
@@ -178,6 +184,9 @@ func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message)
 // ackAndSend implements AckAndSend and AckAndPublish. It sends the destination's name in the given header,
 // which is headerQueue or headerTopic.
 func (c *Client) ackAndSend(ctx context.Context, lease, header, destination string, m Message) (Sent, error) {
+	if len(m.Provenance) > 0 {
+		return Sent{}, invalid(errors.New("a message with a provenance cannot be sent together with an ack"))
+	}
 	k := m.call(c.inSpool("/ack-and-send"))
 	k.effect = once
 	k.header.Set(headerLease, lease)

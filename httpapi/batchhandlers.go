@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 )
 
 // sendBatch stores messages in the queue that the URL path names, or publishes them to the topic that it
@@ -21,6 +22,9 @@ func sendBatch(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
+	if p := c.authorizeProvenance(items); p != nil {
+		return p
+	}
 	keyed, trace := false, c.senderTrace()
 	for i := range items {
 		if item := &items[i]; item.Err == nil {
@@ -28,6 +32,7 @@ func sendBatch(c *request) *problem {
 				item.Err = p
 				continue
 			}
+			addProvenance(item)
 			item.Trace, keyed = cmp.Or(item.Trace, trace), keyed || item.Keyed
 		}
 	}
@@ -152,7 +157,7 @@ func receiveBatch(c *request) *problem {
 		encoding := batch.ForAccept(c.r.Header["Accept"])
 		deliveries := make([]batch.Delivery, len(r.Deliveries))
 		for i := range r.Deliveries {
-			d := &r.Deliveries[i]
+			d := sqs.AsSeen(&r.Deliveries[i])
 			if c.query.leasesOnly {
 				d = &fsm.Delivery{ID: d.ID, Moves: d.Moves, Retries: d.Retries, LeaseExpiresAtMs: d.LeaseExpiresAtMs}
 			}
@@ -175,6 +180,9 @@ func receiveBatch(c *request) *problem {
 			c.setLeaseRemaining(r, deliveries[i].LeaseExpiresAtMs)
 		}
 		c.setRetryBackoff(r)
+		if slices.ContainsFunc(deliveries, func(d batch.Delivery) bool { return sqs.HasFields(d.Envelope, d.Publication) }) {
+			c.set(headerSQSOmitted, "true")
+		}
 		if err := c.respondBatch(encoding, body); err != nil {
 			return err
 		}

@@ -31,6 +31,7 @@
 // The handlers are named after their subjects:
 //
 //	send.go, receive.go, settle.go    single messages; batch*.go has the -batch endpoints
+//	export.go, provenance.go          an exported message, and what only an import may set
 //	wait.go, park.go                  long polls
 //	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing
 //	listing.go, find.go, tenants.go   listings and searches; history.go has past statistics

@@ -30,6 +30,7 @@ const (
 	headerAppliedIndex   = "Spooler-Applied-Index"
 
 	headerAttributes        = "Spooler-Attributes"
+	headerSQSOmitted        = "Spooler-Sqs-Omitted"
 	headerAttributesOmitted = "Spooler-Attributes-Omitted"
 	headerGroup             = "Spooler-Group"
 	headerTenant            = "Spooler-Tenant"

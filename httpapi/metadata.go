@@ -12,6 +12,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 )
 
 const (
@@ -109,6 +110,7 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 	if e.Len() == 0 && priority == 0 && reason == "" && origin == nil && publication == nil {
 		return
 	}
+	publication = sqs.PublicationOf(e, publication)
 	room := maxMetadataHeaders
 	set := func(name, value string) {
 		if value != "" {
@@ -149,13 +151,7 @@ func (c *request) setMetadata(e fsm.Envelope, reason string, origin *fsm.Origin,
 // setIdentity sets the ids that survive a move, as far as they fit into maxResponseHead. Call it after the
 // other headers are set, so that the ids never take the place of attributes.
 func (c *request) setIdentity(ids format.Identity) {
-	room := maxResponseHead - lateHeadBytes
-	for name, values := range c.w.Header() {
-		for _, value := range values {
-			room -= headerBytes(name, value)
-		}
-	}
-	room -= headerBytes(headerStableID, ids.StableID)
+	room := c.headRoom() - headerBytes(headerStableID, ids.StableID)
 	if ids.StableID != "" && room >= 0 {
 		c.set(headerStableID, ids.StableID)
 	}
@@ -164,6 +160,17 @@ func (c *request) setIdentity(ids format.Identity) {
 		c.set(headerFirstID, ids.FirstID)
 		c.set(headerFirstCreatedAt, ids.FirstCreatedAt)
 	}
+}
+
+// headRoom returns how many more bytes of headers fit into maxResponseHead.
+func (c *request) headRoom() int {
+	room := maxResponseHead - lateHeadBytes
+	for name, values := range c.w.Header() {
+		for _, value := range values {
+			room -= headerBytes(name, value)
+		}
+	}
+	return room
 }
 
 func headerBytes(name, value string) int { return len(name) + len(": \r\n") + len(value) }

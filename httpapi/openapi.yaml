@@ -861,6 +861,7 @@ paths:
             Traceparent: { $ref: "#/components/headers/Traceparent" }
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
+            Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
             Spooler-Priority: { $ref: "#/components/headers/Priority" }
@@ -1197,6 +1198,7 @@ paths:
             Spooler-Lease-Expires-At: { $ref: "#/components/headers/LeaseExpiresAt" }
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
+            Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
             Spooler-Priority: { $ref: "#/components/headers/Priority" }
@@ -1251,6 +1253,7 @@ paths:
             Spooler-Lease-Expires-At: { $ref: "#/components/headers/LeaseExpiresAt" }
             Spooler-Attributes: { $ref: "#/components/headers/Attributes" }
             Spooler-Attributes-Omitted: { $ref: "#/components/headers/AttributesOmitted" }
+            Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
             Spooler-Group: { $ref: "#/components/headers/Group" }
             Spooler-Tenant: { $ref: "#/components/headers/Tenant" }
             Spooler-Priority: { $ref: "#/components/headers/Priority" }
@@ -1413,6 +1416,7 @@ paths:
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
             Spooler-Lease-Remaining-Ms: { $ref: "#/components/headers/LeaseRemaining" }
             Spooler-Retry-Backoff: { $ref: "#/components/headers/RetryBackoff" }
+            Spooler-Sqs-Omitted: { $ref: "#/components/headers/SqsOmitted" }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/Deliveries" }
@@ -2901,6 +2905,9 @@ components:
     Attributes:
       description: The message's attributes, as a JSON object with non-ASCII characters escaped.
       schema: { type: string, maxLength: 2048 }
+    SqsOmitted:
+      description: "`true` if SQS consumers see more of a message than this response has, such as an SNS notification or the types of attributes."
+      schema: { type: string }
     AttributesOmitted:
       description: "`true` if the attributes are too large for a header. A batch receive returns them."
       schema: { type: string }
@@ -3629,6 +3636,7 @@ components:
         tenant: { $ref: "#/components/schemas/TenantName" }
         priority: { $ref: "#/components/schemas/Priority" }
         deliverAt: { type: string, format: date-time, description: "The delivery time, up to ten years ahead. It cannot be combined with a delay." }
+        provenance: { type: string, contentEncoding: base64, description: "The opaque field that `spoolraft export` writes for a message's topic, SNS notification and SQS fields. It requires the scope `admin`." }
     SettleBatch:
       type: object
       additionalProperties: false

@@ -153,6 +153,7 @@ func (c *request) deliver(r *fsm.Result) error {
 	c.setMetadata(r.Envelope, r.Reason, r.Origin, r.Publication, r.Priority)
 	c.setRetryBackoff(r)
 	c.setIdentity(format.IdentityOf(r.StableID, r.First))
+	c.noteSQSFields(r.Envelope, r.Publication)
 	if err := c.respondBody(http.StatusOK, typePayload, r.Payload); err != nil {
 		return err
 	}

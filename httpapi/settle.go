@@ -62,6 +62,7 @@ func inspect(c *request) *problem {
 	c.setTrace(answer.Trace)
 	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
 	c.setIdentity(format.IdentityOf(answer.StableID, m.First))
+	c.noteSQSFields(answer.Envelope, m.Publication)
 	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
 	return nil
 }

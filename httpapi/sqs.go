@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"regexp"
@@ -234,8 +233,8 @@ func (c *request) receiveSQS(planned *sqs.PlannedReceive) *problem {
 // setSQSMessageID puts the message's SQS MessageId in a header of the response to an inspect request. It
 // does nothing unless this node serves SQS.
 func (c *request) setSQSMessageID(a *fsm.Answer) {
-	if m := &a.Messages[0]; c.s.sqs != nil {
-		c.set(headerSQSMessageID, sqs.MessageID(cmp.Or(a.StableID, fsm.EarlierID(m.ID, m.Origin))))
+	if c.s.sqs != nil {
+		c.set(headerSQSMessageID, StableID(a))
 	}
 }
 

@@ -45,6 +45,8 @@ type Send struct {
 	input.Send
 	Group string // also set for an invalid item, because the group's later items must then be rejected to keep the group in order
 	Err   error
+
+	Provenance string // from an export, and not yet validated
 }
 
 // Settlement is one item of a settle-batch request: an operation on a lease, such as an ack, a nack or a

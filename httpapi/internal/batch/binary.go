@@ -31,11 +31,12 @@ const (
 	kindSettlements = 2
 	kindResults     = 3
 	kindDeliveries  = 4
-	kindTraced      = 5 // deliveries with the traceparents of their senders
-	kindOptions     = 6 // settlements with options
-	kindMetadata    = 7 // deliveries with metadata
-	kindSendOptions = 8 // sends with options
-	kindPriorities  = 9 // deliveries with metadata and priorities
+	kindTraced      = 5  // deliveries with the traceparents of their senders
+	kindOptions     = 6  // settlements with options
+	kindMetadata    = 7  // deliveries with metadata
+	kindSendOptions = 8  // sends with options
+	kindPriorities  = 9  // deliveries with metadata and priorities
+	kindImports     = 10 // sends with provenances and options
 )
 
 // These flags mark the optional fields of a send.
@@ -177,9 +178,13 @@ func scanItems(body string, kind byte, start func(items int), yield func(i int, 
 var errBatchTruncated = input.Errorf("The batch ends before its last item, or a number in it is malformed")
 
 func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
-	kind := kindOf(body, kindSends, kindSendOptions)
+	kind := kindOf(body, kindSends, kindSendOptions, kindImports)
 	err = scanItems(body, kind, func(n int) { items = make([]Send, n) }, func(i int, s scanner) {
-		if item := &items[i]; kind == kindSends {
+		item := &items[i]
+		if kind == kindImports {
+			item.Provenance = s.sized()
+		}
+		if kind == kindSends {
 			item.Err = item.readBinary(s)
 		} else {
 			item.Err = item.readBinaryWithOptions(s)
@@ -188,10 +193,10 @@ func (binaryEncoding) DecodeSends(body string) (items []Send, err error) {
 	return items, err
 }
 
-// kindOf returns extended if the batch has items of that kind, and otherwise plain.
-func kindOf(body string, plain, extended byte) byte {
-	if len(body) > 1 && body[1] == extended {
-		return extended
+// kindOf returns the kind of the batch's items if that is one of extended, and otherwise plain.
+func kindOf(body string, plain byte, extended ...byte) byte {
+	if len(body) > 1 && slices.Contains(extended, body[1]) {
+		return body[1]
 	}
 	return plain
 }

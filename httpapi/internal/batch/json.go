@@ -93,7 +93,7 @@ func groupOfJSON(item string) string {
 	return ""
 }
 
-var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority"}
+var sendFields = []string{"payload", "payloadBase64", "dedupString", "dedupHash", "delaySeconds", "traceparent", "attributes", "group", "tenant", "deliverAt", "priority", "provenance"}
 
 func (item *Send) readJSON(text string) error {
 	payloads := 0
@@ -111,6 +111,10 @@ func (item *Send) readJSON(text string) error {
 			payloads++
 			if item.Payload, ok = jsonBase64(value); !ok {
 				return input.Errorf("The field payloadBase64 of the item must be a string in base64, padded and on one line")
+			}
+		case "provenance":
+			if item.Provenance, ok = jsonBase64(value); !ok {
+				return input.Errorf("The field provenance of the item must be the string that spoolraft export wrote")
 			}
 		case "delaySeconds":
 			return item.SetDelay(itemDelay, "deliverAt", value)
@@ -305,6 +309,11 @@ func (d *Delivery) appendJSON(b []byte) []byte {
 	if d.LeaseExpiresAtMs != 0 {
 		b = append(format.AppendTime(append(b, `,"leaseExpiresAt":"`...), d.LeaseExpiresAtMs), '"')
 	}
+	return appendMessageJSON(b, d.Delivery)
+}
+
+// appendMessageJSON appends the fields that deliveries and exports share, and ends the object.
+func appendMessageJSON(b []byte, d *fsm.Delivery) []byte {
 	b = append(b, `,"retries":`...)
 	b = strconv.AppendUint(b, uint64(d.Retries), 10)
 	if d.CreatedAtMs != 0 {

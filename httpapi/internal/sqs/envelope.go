@@ -31,6 +31,7 @@ const (
 	tagGroup       = 'g'
 	tagSubject     = 'j'
 	tagARNPrefix   = 'r'
+	tagPublication = 'p' // Only an import stores it; see [Provenance].
 	tagType        = 'a' // The value is "NAME TYPE" for one attribute. Subscription filters also read this field.
 )
 

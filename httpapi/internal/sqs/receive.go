@@ -60,7 +60,7 @@ func planReceive(c *Call) *wire.Error {
 func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) bool) bool {
 	size, largestBody := 0, 0 // SNS notification bodies are built one at a time, so only the largest needs memory in addition to the response buffer.
 	for i := range deliveries {
-		d := &deliveries[i]
+		d := AsSeen(&deliveries[i])
 		size += 512 + c.Protocol.EscapedLen(d.Payload) + c.Protocol.Expansion()*d.Envelope.Len()
 		if isNotification(d) {
 			body, escapes := notificationLen(d)
@@ -72,7 +72,7 @@ func (c *Call) WriteMessages(deliveries []fsm.Delivery, reserve func(bytes int) 
 	}
 	w := &c.Response
 	w.Grow(size)
-	w.Objects(wire.Name{JSON: "Messages", Element: "Message", AsJSON: "messages"}, len(deliveries), func(i int) { c.writeMessage(&deliveries[i]) })
+	w.Objects(wire.Name{JSON: "Messages", Element: "Message", AsJSON: "messages"}, len(deliveries), func(i int) { c.writeMessage(AsSeen(&deliveries[i])) })
 	return true
 }
 

@@ -100,7 +100,7 @@ with the same deduplication key, at any node, is stored once.
 		c.GroupID = groupServer
 		root.AddCommand(c)
 	}
-	root.AddCommand(peekCommand(), inspectCommand(), recoverCommand(), runNowCommand(), messagesCommand(), findCommand(), cancelCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
+	root.AddCommand(peekCommand(), exportCommand(), inspectCommand(), recoverCommand(), runNowCommand(), messagesCommand(), findCommand(), cancelCommand(), versionCommand(), contextCommand(), channelCommand(), connectorCommand())
 	return root
 }
 

@@ -88,6 +88,16 @@ type deliveryJSON struct {
 	PayloadBase64     []byte            `json:"payloadBase64,omitempty"` // set for any other payload
 }
 
+// warnOfSQSFields says once if the JSON output lacks something. It cannot have a field for that, because the import of
+// release 0.8.0 rejects unknown fields.
+func (r *remote) warnOfSQSFields(stderr io.Writer) {
+	if r.json && r.answer.sqsOmitted.Load() && !r.warnedOfSQS {
+		r.warnedOfSQS = true
+		term.Notef(stderr, "warning: this output lacks what only SQS consumers see, such as SNS notifications, senders and the types of attributes. "+
+			"For a copy that keeps them, take a backup and use spoolraft export")
+	}
+}
+
 func (d deliveryJSON) with(m client.Metadata, payload []byte) deliveryJSON {
 	d.Group, d.Attributes, d.AttributesOmitted, d.Reason, d.MovedFrom = m.Group, m.Attributes, m.AttributesOmitted, m.Reason, m.MovedFrom
 	d.Tenant, d.Priority, d.Topic, d.PublishID = m.Tenant, m.Priority, m.Topic, m.PublishID

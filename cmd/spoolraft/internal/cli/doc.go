@@ -7,7 +7,7 @@
 //
 // # Map of the files
 //
-// A command's files start with its name, such as backup, channel, cluster, key, queue, schedule, spool and topic.
+// A command's files start with its name, such as backup, channel, cluster, export, key, queue, schedule, spool and topic.
 // These hold other commands, or what commands share:
 //
 //	cli.go                      the command tree, and the exit code of an error
@@ -28,8 +28,8 @@
 //
 // The packages beside this one do the rest:
 //
-//	offline     restore, backup verify, debug, cert, and the cluster commands that work on a data directory
 //	apply       the plan of apply; queuefile reads its files
+//	offline     restore, backup verify, debug, cert, the sources of export, and the cluster commands that work on a data directory
 //	imports     send and publish with --lines or --batch
 //	worker      the jobs that work runs
 //	server      serve, dev and healthcheck

@@ -55,6 +55,7 @@ Exits with code 3 if there are none.`,
 				list.State = ""
 			}
 		}
+		defer r.warnOfSQSFields(c.ErrOrStderr())
 		printed, truncated, err := r.peek(c, api, args[0], list, limit)
 		if err != nil {
 			return err

@@ -160,6 +160,7 @@ func (r *receiver) run(ctx context.Context) error {
 		if err != nil {
 			return exit.AfterSome(err, r.printed, "messages received")
 		}
+		r.warnOfSQSFields(r.stderr)
 		if err := r.handle(ctx, finishing, deliveries); err != nil {
 			return err
 		}

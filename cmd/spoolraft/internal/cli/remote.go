@@ -42,6 +42,8 @@ type remote struct {
 	repeatable bool // whether to make receives, acks, nacks and the like safe to repeat, even if retryFor is 0
 	answer     responseRecorder
 
+	warnedOfSQS bool // see [remote.warnOfSQSFields]
+
 	// rejectedCertificate is the last such failure from which a client without retries failed over. The client returns
 	// only the error of the last address.
 	rejectedCertificate atomic.Pointer[client.Error]
@@ -194,6 +196,8 @@ type responseRecorder struct {
 	keyed atomic.Bool
 	// uninformed names the nodes that may have missed a change of permissions, if a response has listed any.
 	uninformed atomic.Pointer[string]
+	// sqsOmitted is set if a response had a message of which SQS consumers see more.
+	sqsOmitted atomic.Bool
 
 	trusting *trustingTransport // replaces the shared transport if the saved context (see "spoolraft context") has its own CAs
 }
@@ -227,6 +231,9 @@ func (a *responseRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	if nodes := res.Header.Get("Spooler-Uninformed-Nodes"); nodes != "" {
 		a.uninformed.Store(&nodes)
+	}
+	if res.Header.Get("Spooler-Sqs-Omitted") != "" {
+		a.sqsOmitted.Store(true)
 	}
 	if res.Header.Get("Content-Type") != "application/octet-stream" {
 		body := new(bytes.Buffer) // Each response gets its own buffer, because a command may have concurrent requests.

@@ -37,6 +37,22 @@ func TestTablesFitTheTerminal(t *testing.T) {
 	}
 }
 
+func TestExportAtATerminal(t *testing.T) {
+	backup, _ := backupOfState(t, stateOf2001(t))
+	for want, toTerminal := range map[string]bool{"exporting: 20%": false, `"payload":"\u009b2J"`: true} {
+		screen, terminal := openTerminal(t, 80)
+		stdout := io.Discard
+		if toTerminal {
+			stdout = terminal
+		}
+		code := Run(t.Context(), []string{"export", "q", "--spool", "old", "--from", backup}, nil, stdout, terminal)
+		terminal.Close()
+		if got, _ := io.ReadAll(screen); code != exit.Done || !strings.Contains(string(got), want) {
+			t.Errorf("exit code %d and %q, which lacks %q", code, got, want)
+		}
+	}
+}
+
 // openTerminal opens a pseudo-terminal of the given width. Output that is written to the second file,
 // terminal, can be read from the first file, screen.
 func openTerminal(t *testing.T, columns uint16) (screen, terminal *os.File) {

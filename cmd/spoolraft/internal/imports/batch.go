@@ -35,10 +35,15 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	var entries []entry
 	var kept []int // the entries that keep the time of an exported message
 	early := 0     // exported messages whose copies are due before their originals
+	var lost unkept
 	err = parseBatch(text, func(item batchItem, line int) error {
 		if err := item.VisibleAt.err; err != nil && !im.dropTimes {
 			return fmt.Errorf("the field visibleAt %w; to ignore it, add --drop-times", err)
 		}
+		if im.dropProvenance {
+			item.Provenance = nil
+		}
+		lost.add(item)
 		e := entry{Message: item.message(), line: line, item: len(entries) + 1}
 		if item.stillWaits() && !im.dropTimes {
 			if im.keepTimes || !item.hasFailed() {
@@ -71,10 +76,13 @@ func (im *importer) importBatch(ctx context.Context, stdin io.Reader, file strin
 	if early > 0 {
 		term.Notef(im.report.stderr, "warning: the export has delayed messages (%d) in a backoff, whose copies are visible at once. With --keep-times, they wait until their times", early)
 	}
+	lost.warn(im.report.stderr)
 	im.report.total = len(entries)
 	ctx, stop := exit.UntilSignal(ctx)
 	defer stop()
 	unsent, err := im.send(ctx, entries)
+	im.report.clearProgress()
+	explainProvenance(im.report.stderr, entries, err)
 	for _, e := range unsent { // --json prints a result for every item, even an unsent one.
 		err = cmp.Or(err, im.report.printResult(e, client.Result{Err: errNotSent}))
 	}
@@ -106,6 +114,10 @@ type batchItem struct {
 	VisibleAt     itemTime          `json:"visibleAt"` // only in exports
 	Retries       any               `json:"retries"`   // only in exports
 	Reason        string            `json:"reason"`    // only in exports
+	State         any               `json:"state"`     // only in exports
+	MovedFrom     any               `json:"movedFrom"` // only in exports
+	Topic         any               `json:"topic"`     // only in exports
+	Provenance    []byte            `json:"provenance"`
 	Payload       string            `json:"payload"`
 	PayloadBase64 []byte            `json:"payloadBase64"`
 	DedupString   string            `json:"dedupString"`
@@ -125,7 +137,7 @@ func (item batchItem) message() client.Message {
 	return client.Message{
 		Payload: item.payload(), Key: item.DedupString, KeyHash: item.DedupHash,
 		Delay: time.Duration(item.DelaySeconds) * time.Second, Group: item.Group, Tenant: item.Tenant, Attributes: item.Attributes,
-		DeliverAt: item.DeliverAt.Time, Priority: item.Priority,
+		DeliverAt: item.DeliverAt.Time, Priority: item.Priority, Provenance: item.Provenance,
 		Traceparent: fsm.ParseTraceContext(item.Traceparent).String(), // The batch format ignores a malformed traceparent.
 	}
 }
@@ -257,5 +269,5 @@ func checkItem(raw []byte, item batchItem) error {
 	return httpapi.CheckSendItem(fmt.Appendf(nil, "{%s}", bytes.Join(kept, []byte(","))))
 }
 
-// exportedID matches the message id by which an item is known to come from recv or peek.
+// exportedID matches the message id by which an item is known to come from export, recv or peek.
 var exportedID = regexp.MustCompile(`^\d+-\d+$`)

@@ -19,6 +19,7 @@ type Flags struct {
 	lines, batch, raw    bool
 	sharedKeys           bool
 	keepTimes, dropTimes bool
+	dropProvenance       bool
 	keyBy                string
 }
 
@@ -31,9 +32,10 @@ func (m Flags) Batch() bool { return m.batch }
 // Add defines the flags.
 func (m *Flags) Add(f *pflag.FlagSet) {
 	f.BoolVar(&m.lines, "lines", false, "send each non-blank line of the input as a message")
-	f.BoolVar(&m.batch, "batch", false, "send the messages in a JSON batch, or in the output of recv --json or peek --json")
+	f.BoolVar(&m.batch, "batch", false, "send the messages in a JSON batch, or in the output of export, recv --json or peek --json")
 	f.BoolVar(&m.keepTimes, "keep-times", false, "with --batch, keep the backoffs of exported messages too, and not only the times of those that were sent for later")
 	f.BoolVar(&m.dropTimes, "drop-times", false, "with --batch, make exported messages visible at once, even those that were sent for later")
+	f.BoolVar(&m.dropProvenance, "drop-provenance", false, "with --batch, import exported messages without their topics, SNS notifications and SQS fields")
 	f.BoolVar(&m.raw, "raw", false, "with --lines, send each non-empty line byte for byte, without decoding it as text")
 	f.BoolVar(&m.sharedKeys, "shared-keys", false, "with --lines and --dedup-key, leave --tenant out of the keys, to repeat an import that began with such keys")
 	f.StringVar(&m.keyBy, "key-by", "", "with --lines and --dedup-key, derive keys from each line's content or position (default: content, after checking for an earlier import by position)")
@@ -55,6 +57,8 @@ func (m Flags) Check(args []string, template client.Message, asJSON bool) error 
 		return exit.Usagef("--keep-times requires --batch")
 	case m.dropTimes && !m.batch:
 		return exit.Usagef("--drop-times requires --batch")
+	case m.dropProvenance && !m.batch:
+		return exit.Usagef("--drop-provenance requires --batch")
 	case m.dropTimes && m.keepTimes:
 		return exit.Usagef("use --keep-times or --drop-times, not both")
 	case !m.lines && !m.batch:

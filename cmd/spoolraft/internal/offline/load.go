@@ -7,8 +7,10 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // This file has helpers for the commands that load a node's whole state without a server.
@@ -19,6 +21,12 @@ func limitMemory() {
 	if limit := budget.Find(0); limit.Size > 0 {
 		debug.SetMemoryLimit(int64(limit.Size))
 	}
+}
+
+// forget discards the payloads of a state that is only checked or counted.
+func forget(m *fsm.Machine) error {
+	backlog.Forget(m)
+	return nil
 }
 
 // progressLine shows the current stage of a long-running command. It prints nothing unless the output is a

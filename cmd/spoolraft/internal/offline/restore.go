@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/spoolraft/spoolraft/backlog"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
@@ -37,10 +36,7 @@ Exit codes: 0 if the backup can be restored; 1 if it is damaged or from a newer 
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		m, s, err := readBackup(c, args[0], func(m *fsm.Machine) error {
-			backlog.Forget(m)
-			return nil
-		})
+		m, s, err := readBackup(c, args[0], forget)
 		if err != nil {
 			return exit.Failure{Err: err}
 		}
@@ -63,15 +59,21 @@ func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (
 		return nil, snapshot.Summary{}, err
 	}
 	defer source.Close()
+	return loadBackup(c, path, source, "restored", func(r io.Reader) (*fsm.Machine, snapshot.Summary, error) { return snapshot.Load(r, nil, spill) })
+}
+
+// loadBackup calls load with an open backup, and shows the progress. Its errors say that the backup cannot be
+// used for the purpose, such as "restored".
+func loadBackup(c *cobra.Command, path string, source io.Reader, purpose string, load func(io.Reader) (*fsm.Machine, snapshot.Summary, error)) (*fsm.Machine, snapshot.Summary, error) {
 	buffered := bufio.NewReader(source)
 	if err := checkUnwrapped(buffered); err != nil {
-		return nil, snapshot.Summary{}, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
+		return nil, snapshot.Summary{}, fmt.Errorf("%s cannot be %s: %w", sourceName(path), purpose, err)
 	}
 	limitMemory()
 	line, size := newProgressLine(c.ErrOrStderr()), backupSize(c, path)
 	defer line.clear()
 	watched := &watchedReader{ctx: c.Context(), r: buffered, progress: func(read int64) { line.show("reading the backup", read, size) }}
-	m, s, err := snapshot.Load(watched, nil, spill)
+	m, s, err := load(watched)
 	switch {
 	case err == nil:
 		return m, s, nil
@@ -80,7 +82,7 @@ func readBackup(c *cobra.Command, path string, spill func(*fsm.Machine) error) (
 	case storage.IsNoSpace(err):
 		return nil, s, err
 	}
-	return nil, s, fmt.Errorf("%s cannot be restored: %w", sourceName(path), err)
+	return nil, s, fmt.Errorf("%s cannot be %s: %w", sourceName(path), purpose, err)
 }
 
 // openBackup opens a file or standard input.

@@ -1,0 +1,42 @@
+package imports
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+)
+
+// unkept counts the exported messages whose copies will look different to a consumer.
+type unkept struct{ failures, topics int }
+
+func (u *unkept) add(item batchItem) {
+	if item.State == "failed" || item.Reason != "" || item.MovedFrom != nil {
+		u.failures++
+	}
+	if item.Topic != nil && item.Provenance == nil {
+		u.topics++
+	}
+}
+
+func (u unkept) warn(stderr io.Writer) {
+	if u.failures > 0 {
+		term.Notef(stderr, "warning: the export has messages that had failed (%d). Their copies are delivered again, without the reason or the queue of the failure", u.failures)
+	}
+	if u.topics > 0 {
+		term.Notef(stderr, "warning: the export has messages from topics (%d) without a provenance. Their copies name no topic, and are not SNS notifications", u.topics)
+	}
+}
+
+// explainProvenance says what to do if the error may be a refusal of provenances, which an older server cannot explain.
+func explainProvenance(stderr io.Writer, entries []entry, err error) {
+	e, ok := errors.AsType[*client.Error](err)
+	refused := ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusForbidden) && e.Kind != client.DedupDisabled
+	if refused && slices.ContainsFunc(entries, func(e entry) bool { return e.Provenance != nil }) {
+		term.Notef(stderr, "the export has topics, SNS notifications or SQS fields, which need a key with the admin scope and a server newer than 0.8.0. "+
+			"--drop-provenance imports the messages without them")
+	}
+}

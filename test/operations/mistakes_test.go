@@ -57,8 +57,8 @@ func (s *sequence) restoreATruncatedBackup() {
 func (s *sequence) pasteWithOneCluster() {
 	const state = "$(processes; cksum other.backup 2>&1)"
 	s.run("before=%s", state)
-	save := s.blocks(root, "recovery.md", saveTheOtherSide, "console")[1]
-	for _, block := range []string{save, s.example(root, "recovery.md", resetTheOtherSide)} {
+	save := s.blocks(root, "split-brain.md", saveTheOtherSide, "console")[1]
+	for _, block := range []string{save, s.example(root, "split-brain.md", resetTheOtherSide)} {
 		commands, _, _ := strings.Cut(block, "\nother.backup")
 		s.script += commands + "\nNothing was done. ...\n"
 	}

@@ -115,6 +115,13 @@ func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (l
 		damaged(path, err)
 		r.segments = r.listSegments()
 	}
+	r.findBounds()
+	checkMark(dir, max(r.last, snapshot), damaged)
+	return r, nil
+}
+
+// findBounds sets the first and the last index from the segments.
+func (r *walReader) findBounds() {
 	for _, s := range r.segments {
 		low, high := s.MinIndex, s.MaxIndex
 		if s.SealTime.IsZero() {
@@ -134,8 +141,6 @@ func readWAL(dir string, snapshot uint64, damaged func(string, error) Damage) (l
 		}
 		r.last = max(r.last, high)
 	}
-	checkMark(dir, max(r.last, snapshot), damaged)
-	return r, nil
 }
 
 // listSegments builds a segment list from the file names, and treats every segment as unsealed.

@@ -24,6 +24,10 @@ func (i *Inspection) Salvage(relieve func(*fsm.Machine) error) (m *fsm.Machine, 
 	if swapping(i.dir) {
 		return nil, 0, errors.New("a reset, a restore or a recovery of it is unfinished. Run that command again first")
 	}
+	if r, ok := i.log.(*walReader); ok && len(r.segments) == 0 && len(i.damages) > 0 { // Damage can make the list of segments look empty.
+		r.segments = r.listSegments()
+		r.findBounds()
+	}
 	s := &state{relieve: relieve}
 	load := func(meta raft.SnapshotMeta) bool { return s.load(i, meta) }
 	if !slices.ContainsFunc(i.salvageableSnapshots(), load) {

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft-wal/metadb"
+
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -110,6 +112,14 @@ func TestExportStopsBeforeADamagedEntry(t *testing.T) {
 	}
 	exportFrom(t, exit.Unknown, "the log goes on to entry", dir)
 	exportFrom(t, exit.Unknown, "has no queue", dir, "later")
+
+	emptyList := new(metadb.BoltMetaDB)
+	removed := os.Remove(filepath.Join(dir, "log", metadb.FileName))
+	_, created := emptyList.Load(dir + "/log")
+	if err := errors.Join(removed, created, emptyList.Close()); err != nil {
+		t.Fatal(err)
+	}
+	exportFrom(t, exit.Unknown, "exported 1 of 1", dir, "q")
 }
 
 func TestExportSalvagesAroundDamagedFiles(t *testing.T) {

@@ -321,6 +321,7 @@ func TestATopicAppearsWithItsSubscriptions(t *testing.T) {
 	}
 	wantStatus(t, do(s, "PUT", testTopic, `{"subscriptions":{"dead":{}}}`), 200)
 	wantStatus(t, do(s, "PATCH", testTopic, `{"subscriptions":{"dead":{}}}`), 400)
-	wantStatus(t, do(s, "POST", testTopic+"/publish", "x"), 201)
-	wantTotals(t, s, 1, 0)
+	if kept := decode[topicJSON](t, do(s, "GET", testTopic, "")).Subscriptions; len(kept) != 2 || kept[0].FilterText != `{"type":["paid"]}` {
+		t.Errorf("the subscriptions are %+v", kept)
+	}
 }

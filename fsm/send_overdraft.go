@@ -30,7 +30,7 @@ func (m *Machine) mayOverdraw(sp *spool, to *queue, c *Command, copies uint64, l
 	// Moving a copy out of its subscriber lets the publisher add another, so it must wait for room as the publisher does.
 	from, _ := m.queues.Get(c.Token.Queue)
 	_, isCopy := from.copyOf(c.Token.Message)
-	needsRoom := deepens || isCopy && to.number != from.number
+	needsRoom := to.topic != nil || isCopy && to.number != from.number
 	marginIsLeft := messages.hasMarginLeft() && bytes.hasMarginLeft()
 	return !needsRoom || marginIsLeft || m.targetsAreShort(to, c)
 }

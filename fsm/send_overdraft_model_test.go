@@ -26,24 +26,25 @@ func (p *pipeline) do(c fsm.Command) fsm.Result {
 }
 
 func newPipeline(t *rapid.T) *pipeline {
-	p := &pipeline{trial: newTrial(t), t: t, outputs: make([]fsm.Command, rapid.IntRange(3, 5).Draw(t, "queues"))}
+	p := &pipeline{trial: newTrial(t), t: t, outputs: make([]fsm.Command, rapid.IntRange(3, 7).Draw(t, "queues"))}
 	p.subjects = p.subjects[:1]
 	p.apply(t, fsm.Batch{Commands: []fsm.Command{fsm.AdoptRules(fsm.Overdrafts, false)}})
-	last, sends := len(p.outputs)-1, false
+	last := len(p.outputs) - 1
 	for i := last; i >= 0; i-- {
 		name := strconv.Itoa(i)
 		p.do(fsm.Command{Op: fsm.OpCreateQueue, Queue: name})
 		later := rapid.IntRange(min(i+1, last), last)
+		target := later.Draw(t, "target")
+		targetSends := p.outputs[target].Queue != "" // Two such stages in a row do not hold a publisher back.
 		switch kind := oneOf(t, "consumer", "publishes", "publishes", "sends", "acks"); {
 		case i == last || i > 0 && kind == "acks":
 			p.outputs[i] = fsm.Command{Op: fsm.OpAck}
-		case i > 0 && kind == "sends" && !sends:
-			sends = true // Two such stages in a row do not hold a publisher back.
-			p.outputs[i] = fsm.Command{Op: fsm.OpAckAndSend, Queue: strconv.Itoa(later.Draw(t, "target"))}
+		case i > 0 && kind == "sends" && !targetSends:
+			p.outputs[i] = fsm.Command{Op: fsm.OpAckAndSend, Queue: strconv.Itoa(target)}
 		default:
 			p.outputs[i] = fsm.Command{Op: fsm.OpAckAndSend, Topic: name}
 			p.do(fsm.Command{Op: fsm.OpCreateTopic, Topic: name})
-			for _, to := range rapid.SliceOfNDistinct(later, min(2, last-i), last-i, rapid.ID).Draw(t, "subscribers") {
+			for _, to := range rapid.SliceOfNDistinct(later, 1, min(3, last-i), rapid.ID).Draw(t, "subscribers") {
 				p.do(fsm.Command{Op: fsm.OpSubscribe, Topic: name, Queue: strconv.Itoa(to), Subscription: &fsm.Subscription{}})
 			}
 		}

@@ -81,7 +81,7 @@ func TestAnOverdraftNeedsTopicsAndCoversNoKeys(t *testing.T) {
 	}
 }
 
-func TestAnOverdraftHoldsBackOnlyCopiesThatLeave(t *testing.T) {
+func TestAnOverdraftHoldsBackOnlyTheWorkOfTopics(t *testing.T) {
 	r := newFullRig(t, fsm.Overdrafts, fsm.Caps{MaxMessages: 200})
 	for r.passOn("in", publish("x")) {
 	}
@@ -90,6 +90,10 @@ func TestAnOverdraftHoldsBackOnlyCopiesThatLeave(t *testing.T) {
 	}
 	if !r.passOn("a", send("a", "xx")) || !r.passOn("in", send("b", "xx")) {
 		t.Error("a send that adds no message was refused")
+	}
+	r.ok(fsm.Command{Op: fsm.OpUnsubscribe, Topic: "events", Queue: "a"})
+	if r.passOn("in", publish("x")) {
+		t.Error("a publish with one copy has reached a long queue")
 	}
 }
 

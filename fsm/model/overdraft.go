@@ -24,7 +24,7 @@ func (m *Model) overdraws(c *fsm.Command, acked *message, messages, dataBytes ui
 		m.caps.MaxDataBytes > 0 && dataBytes > max(m.caps.MaxDataBytes, bytesBefore)
 	staysInItsQueue := c.Topic == "" && slices.Contains(m.queueNamed(c.Queue).messages, acked)
 	switch {
-	case !deepens && (acked.publication == nil || staysInItsQueue):
+	case c.Topic == "" && !deepens && (acked.publication == nil || staysInItsQueue):
 		return true
 	case deepens && c.Topic == "",
 		messages > messagesBefore && beyondMargin(m.caps.MaxMessages, messages) > queues*32,

@@ -48,6 +48,7 @@ func (p *planner) createTopic(f *queuefile.File, want client.AppliedTopicSetting
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.CreateTopicWith(ctx, f.Name, settings, first)
 			if e, ok := errors.AsType[*client.Error](err); ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge) {
+				p.warn("the topic %s could not be created together with its subscriptions, so a publish during this run may have missed some", f.Name)
 				_, err = api.CreateTopic(ctx, f.Name, settings)
 			}
 			return err

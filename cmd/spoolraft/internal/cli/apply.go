@@ -71,7 +71,12 @@ func (a *applier) run(c *cobra.Command, api *client.Client, args []string) error
 	if _, err := io.WriteString(out, plan.Text()); err != nil {
 		return exit.OutputError(err)
 	}
-	if err := a.carryOut(c.Context(), api, plan); err != nil {
+	printed := len(plan.Warnings)
+	err = a.carryOut(c.Context(), api, plan)
+	for _, warning := range plan.Warnings[printed:] {
+		noteWarning(c.ErrOrStderr(), warning)
+	}
+	if err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(out, planOutcome(plan))

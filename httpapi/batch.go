@@ -114,6 +114,7 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 	}
 	c.items = len(b.results)
 	for _, count := range b.counts {
+		c.traceItems(count.outcome, count.items)
 		c.s.metrics.items.WithLabelValues(c.op.name, count.outcome).Add(float64(count.items))
 		if count.outcome == outcomeDuplicate {
 			c.s.metrics.dedupHits.Add(float64(count.items))

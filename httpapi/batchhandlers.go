@@ -134,6 +134,7 @@ func settleBatch(c *request) *problem {
 		command.HasLease, command.LeaseSeconds = item.LeaseSeconds > 0, item.LeaseSeconds
 		command.Repeatable = c.query.repeatable && item.Op != fsm.OpRenew
 	}
+	c.traceQueueOfAll(b.commands)
 	// LeaseExpiresAtMs is set only in the result of a renewal, and is 0 for other operations.
 	return c.runBatch(b, encoding, func(r *fsm.Result) batch.Result {
 		return batch.Result{Status: http.StatusNoContent, LeaseExpiresAtMs: r.LeaseExpiresAtMs}

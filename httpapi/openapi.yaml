@@ -788,7 +788,7 @@ paths:
       summary: Send a message to a queue.
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the queue's window,
-        nothing is stored and the response is 200 with the original message's id. A W3C `traceparent` header is stored with the
+        nothing is stored and the response is 200 with the original message's id. A W3C `traceparent` header, or a `Message-Traceparent` that overrides it, is stored with the
         message. `Idempotency-Key` is ignored.
 
         Instead of a delay, the header `Spooler-Deliver-At` may give an RFC 3339 time with an offset, up to ten years ahead.
@@ -1744,7 +1744,7 @@ paths:
       summary: Copy a message to all matching queues of a topic, or to none.
       description: |
         Requires the scope `send`. The body is the payload. If the deduplication key was already used within the topic's window, nothing
-        is stored and the response is 200 with the original publish id. A W3C `traceparent` header is stored with every copy.
+        is stored and the response is 200 with the original publish id. A W3C `traceparent` header, or a `Message-Traceparent` that overrides it, is stored with every copy.
         As in a send, the header `Spooler-Deliver-At` and the header `Spooler-Priority` are accepted.
       parameters:
         - $ref: "#/components/parameters/spoolName"

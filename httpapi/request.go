@@ -46,6 +46,9 @@ type request struct {
 	keysSeen  apikey.Sources // what this node knew when it looked for the key
 	withdrawn *problem       // set if the leader has found that the key no longer permits the request
 
+	spanDeferred bool // see [request.startSpan]
+	failedItems  int  // counted only if the request is traced
+
 	stopWatching func() // set while a long poll watches its API key
 
 	spool    string
@@ -212,6 +215,9 @@ func (c *request) end() {
 	c.s.metrics.inFlight.Dec()
 	duration := time.Since(c.start)
 	c.s.metrics.observe(c, duration)
+	if c.problem != nil {
+		c.startDeferredSpan()
+	}
 	c.s.logAccess(c, duration)
 	c.s.logAudit(c)
 	c.endSpan()

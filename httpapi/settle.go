@@ -20,6 +20,7 @@ func settle(c *request) *problem {
 	if c.token.Sort == fsm.Handle && c.query.given&paramRepeatable.bit() != 0 {
 		return badRequest("The query parameter repeatable requires %s and cannot be used with %s", headerLease, headerHandle)
 	}
+	c.traceQueueOf(c.token)
 	result, p := c.do(&fsm.Command{
 		Op: c.op.command, Spool: c.spool, Token: c.token, Reason: c.reason,
 		DelaySeconds: c.send.DelaySeconds, HasDelay: c.hasDelay && c.op.command == fsm.OpNack,

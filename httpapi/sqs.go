@@ -192,6 +192,7 @@ func (c *request) recordSQS(r *sqs.Report) {
 	c.spool, c.queue, c.messageID, c.document, c.job, c.items = r.Spool, r.Queue, r.MessageID, r.JobID, r.Job, len(r.Items)
 	c.topic = r.Topic
 	for _, outcome := range r.Items {
+		c.traceItems(outcome, 1)
 		c.s.metrics.items.WithLabelValues(c.op.name, outcome).Inc()
 	}
 	if r.Duplicates > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
@@ -19,10 +20,18 @@ import (
 // headerTraceparent is the W3C trace context header, which OpenTelemetry propagators use.
 const headerTraceparent = "Traceparent"
 
+// headerMessageTraceparent overrides headerTraceparent as the context to store, because HTTP instrumentation
+// and proxies replace that header. Its name lacks the API's prefix, so that earlier releases ignore it.
+const headerMessageTraceparent = "Message-Traceparent"
+
 // senderTrace returns the trace context to store with the messages that the request sends. It
 // ignores a malformed header.
 func (c *request) senderTrace() fsm.TraceContext {
-	if values := c.r.Header[headerTraceparent]; len(values) == 1 {
+	return cmp.Or(c.traceIn(headerMessageTraceparent), c.traceIn(headerTraceparent))
+}
+
+func (c *request) traceIn(header string) fsm.TraceContext {
+	if values := c.r.Header[header]; len(values) == 1 {
 		return fsm.ParseTraceContext(input.Trim(values[0]))
 	}
 	return fsm.TraceContext{}
@@ -38,6 +47,7 @@ func (c *request) setTrace(t fsm.TraceContext) {
 
 // linkTo links the request's span to the trace of a message that it delivers.
 func (c *request) linkTo(t fsm.TraceContext) {
+	c.startDeferredSpan()
 	if c.span == nil || t == (fsm.TraceContext{}) {
 		return
 	}
@@ -50,10 +60,40 @@ var w3c propagation.TraceContext
 // startSpan starts the request's span. If the request has a traceparent header, the span is a child of the
 // client's span, and the client decides whether it is recorded. Without that header, the tracer's sampler
 // decides.
+//
+// A receive that would begin a trace gets its span only when it delivers a message or fails, so that idle
+// workers make no traces.
 func (c *request) startSpan() {
 	if c.s.tracer == nil || c.op.scope == 0 {
 		return // Unknown operations and operations that need no scope are not traced.
 	}
+	beginsTrace := c.traceIn(headerTraceparent) == fsm.TraceContext{}
+	if c.spanDeferred = beginsTrace && c.isReceive(); !c.spanDeferred {
+		c.openSpan()
+	}
+}
+
+func (c *request) startDeferredSpan() {
+	if c.spanDeferred {
+		c.spanDeferred = false
+		c.openSpan()
+	}
+}
+
+// nativeName returns the name of the operation or, for SQS, of its counterpart.
+func (c *request) nativeName() string {
+	if c.sqs != nil {
+		return c.sqs.Action.Native
+	}
+	return c.op.name
+}
+
+func (c *request) isReceive() bool {
+	name := c.nativeName()
+	return name == "receive" || name == "receive_batch"
+}
+
+func (c *request) openSpan() {
 	_, span := c.s.tracer.Start(w3c.Extract(context.Background(), propagation.HeaderCarrier(c.r.Header)), c.op.method+" "+c.op.path,
 		trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(c.start))
 	if span.IsRecording() {
@@ -67,6 +107,48 @@ func (c *request) traced(ctx context.Context) context.Context {
 		return ctx
 	}
 	return trace.ContextWithSpan(ctx, c.span)
+}
+
+// traceQueueOf names the queue of a token in the span. A token has only the queue's number, so this reads the
+// node's own state.
+func (c *request) traceQueueOf(token fsm.Token) {
+	if c.span == nil {
+		return
+	}
+	id := fsm.MessageID{Queue: token.Queue, Message: token.Message}
+	answer, err := c.s.broker.ReadStale(context.Background(), fsm.Query{Kind: fsm.QueryFind, Spool: c.spool, Message: id})
+	if err == nil && len(answer.Found) > 0 {
+		queue := answer.Found[0].Queue
+		c.span.SetAttributes(attribute.String("spoolraft.queue", queue), semconv.MessagingDestinationName(queue))
+	}
+}
+
+// traceQueueOfAll names the queue of a batch of settlements, unless they have several.
+func (c *request) traceQueueOfAll(settlements []fsm.Command) {
+	if c.span == nil || len(settlements) == 0 {
+		return
+	}
+	first := settlements[0].Token
+	if !slices.ContainsFunc(settlements, func(s fsm.Command) bool { return s.Token.Queue != first.Queue }) {
+		c.traceQueueOf(first)
+	}
+}
+
+// traceItems marks the span if items of a batch have failed, which the response's status does not show.
+func (c *request) traceItems(outcome string, count int) {
+	if c.span == nil || outcome == outcomeOK || outcome == outcomeDuplicate {
+		return
+	}
+	if c.failedItems == 0 {
+		c.failSpan(outcome)
+	}
+	c.failedItems += count
+	c.span.SetAttributes(attribute.Int("spoolraft.batch.failed_count", c.failedItems))
+}
+
+func (c *request) failSpan(errorType string) {
+	c.span.SetStatus(codes.Error, "")
+	c.span.SetAttributes(semconv.ErrorTypeKey.String(errorType))
 }
 
 // endSpan ends the request's span, with attributes like those of the access log.
@@ -95,7 +177,7 @@ func (c *request) endSpan() {
 	}
 	c.describeMessaging()
 	if c.status >= http.StatusInternalServerError {
-		c.span.SetStatus(codes.Error, "")
+		c.failSpan(c.result())
 	}
 	c.span.End()
 }
@@ -103,14 +185,11 @@ func (c *request) endSpan() {
 // describeMessaging adds the attributes of OpenTelemetry's messaging conventions to the span.
 func (c *request) describeMessaging() {
 	var operationType attribute.KeyValue
-	name := c.op.name
-	if c.sqs != nil {
-		name = c.sqs.Action.Native
-	}
+	name := c.nativeName()
 	switch {
 	case name == "send", name == "send_batch", name == "ack_and_send", name == "publish", name == "publish_batch":
 		operationType = semconv.MessagingOperationTypeSend
-	case name == "receive", name == "receive_batch":
+	case c.isReceive():
 		operationType = semconv.MessagingOperationTypeReceive
 	case c.op.command != 0, name == "settle_batch", name == "ack", name == "renew":
 		operationType = semconv.MessagingOperationTypeSettle

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.opentelemetry.io/otel/codes"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
@@ -142,7 +143,7 @@ func TestMessagingAttributes(t *testing.T) {
 	for _, request := range []struct{ target, body, want string }{
 		{testQueue + "/send", "x", "destination.name=orders message.id=1-1 operation.name=send operation.type=send system.name=spoolraft"},
 		{testQueue + "/recv", "", "destination.name=orders message.id=1-1 operation.name=receive operation.type=receive system.name=spoolraft"},
-		{spoolURL + "/ack", "", "message.id=1-1 operation.name=ack operation.type=settle system.name=spoolraft"},
+		{spoolURL + "/ack", "", "destination.name=orders message.id=1-1 operation.name=ack operation.type=settle system.name=spoolraft"},
 		{spoolURL + "/topics/events/publish", "x", "destination.name=events message.id=2-1 operation.name=publish operation.type=send system.name=spoolraft"},
 		{testQueue + "/send-batch", `{"items":[{"payload":"x"},{"payload":"y"}]}`,
 			"batch.message_count=2 destination.name=orders operation.name=send_batch operation.type=send system.name=spoolraft"},
@@ -167,5 +168,35 @@ func TestMessagingAttributes(t *testing.T) {
 		if got := strings.Join(got, " "); got != request.want {
 			t.Errorf("%s has\n%s, want\n%s", request.target, got, request.want)
 		}
+	}
+}
+
+func TestSpansOfAWorker(t *testing.T) {
+	spans := tracetest.NewSpanRecorder()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
+	s := newTestServer(t, newLocalBroker(), func(c *Config) { c.Tracer = provider.Tracer("") })
+	wantStatus(t, do(s, "PUT", testQueue, ""), 201)
+	spans.Reset()
+	wantStatus(t, do(s, "POST", testQueue+"/recv?waitSeconds=0", ""), 204)
+	wantStatus(t, do(s, "POST", testQueue+"/recv-batch?max=2&waitSeconds=0", ""), 204)
+	if n := len(spans.Started()); n != 0 {
+		t.Errorf("empty receives made %d spans", n)
+	}
+	wantStatus(t, do(s, "POST", spoolURL+"/queues/missing/recv", ""), 404)
+	if n := len(spans.Ended()); n != 1 {
+		t.Errorf("a failed receive made %d spans", n)
+	}
+
+	wantStatus(t, do(s, "POST", testQueue+"/send", "x"), 201)
+	lease := do(s, "POST", testQueue+"/recv", "").Header().Get("Spooler-Lease")
+	spans.Reset()
+	wantStatus(t, do(s, "POST", spoolURL+"/settle-batch", `{"items":[{"op":"ack","lease":"`+lease+`"},{"op":"ack","lease":"x"}]}`), 200)
+	span, got := spans.Ended()[0], map[string]string{}
+	for _, a := range span.Attributes() {
+		got[string(a.Key)] = a.Value.String()
+	}
+	marked := span.Status().Code == codes.Error && got["error.type"] == "invalid_token" && got["spoolraft.batch.failed_count"] == "1"
+	if !marked || got["messaging.destination.name"] != "orders" {
+		t.Errorf("the batch has the status %v and the attributes %v", span.Status(), got)
 	}
 }

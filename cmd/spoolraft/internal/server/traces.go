@@ -35,7 +35,7 @@ const (
 // that do not affect this decision are left to the exporter and the SDK. As the OpenTelemetry
 // specification requires, values are case-insensitive, and an unsupported value is ignored with a warning.
 func tracesWanted(logger *slog.Logger) (bool, error) {
-	endpoint := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT"))
+	endpoint := cmp.Or(strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")), strings.TrimSpace(os.Getenv("OTEL_EXPORTER_OTLP_ENDPOINT")))
 	if endpoint == "" ||
 		slices.Contains(otelValues(logger, "OTEL_SDK_DISABLED", "false", "true"), "true") ||
 		slices.Equal(otelValues(logger, "OTEL_TRACES_EXPORTER", "otlp", "none"), []string{"none"}) {
@@ -74,6 +74,9 @@ func startTraces(ctx context.Context, nodeID, version string, logger *slog.Logge
 	}
 	var provider *sdktrace.TracerProvider
 	if err == nil {
+		otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+			logger.Warn("ignoring a mistake in an OpenTelemetry variable", "error", err)
+		}))
 		provider, err = newProvider(ctx, nodeID, version)
 	}
 	if err != nil {
@@ -88,7 +91,7 @@ func newProvider(ctx context.Context, nodeID, version string) (*sdktrace.TracerP
 	about, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithAttributes(
 		semconv.ServiceName("spoolraft"), semconv.ServiceInstanceID(nodeID), semconv.ServiceVersion(version),
 	), resource.WithFromEnv())
-	if err != nil {
+	if err != nil && !errors.Is(err, resource.ErrPartialResource) { // The SDK reports the attributes that it skips.
 		return nil, err
 	}
 	exporter, err := otlptracehttp.New(ctx)

@@ -3,7 +3,10 @@ package server
 import (
 	"bytes"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -32,5 +35,24 @@ func TestOpenTelemetryVariables(t *testing.T) {
 				t.Errorf("wanted: %t, error: %v, log: %s", wanted, err, &log)
 			}
 		})
+	}
+}
+
+func TestHarmlessMistakesKeepTracingOn(t *testing.T) {
+	var exported atomic.Bool
+	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { exported.Store(true) }))
+	defer collector.Close()
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL+" ")
+	t.Setenv("OTEL_RESOURCE_ATTRIBUTES", "team=shop,")
+	var log bytes.Buffer
+	provider := startTraces(t.Context(), "n1", "test", slog.New(slog.NewTextHandler(&log, nil)))
+	if provider == nil {
+		t.Fatalf("tracing is off: %s", &log)
+	}
+	defer stopTraces(provider)
+	_, span := tracerOf(provider).Start(t.Context(), "send")
+	span.End()
+	if err := provider.ForceFlush(t.Context()); err != nil || !exported.Load() || !strings.Contains(log.String(), "ignoring a mistake") {
+		t.Errorf("exported: %t, error: %v, log: %s", exported.Load(), err, &log)
 	}
 }

@@ -36,7 +36,9 @@ type Result struct {
 // Once a message of a group has failed, the later messages of that group fail with [PredecessorFailed]. A
 // group's stored messages therefore never have a gap.
 func (c *Client) SendBatch(ctx context.Context, queue string, messages []Message) ([]Result, error) {
-	return c.sendBatch(ctx, c.queuePath(queue)+"/send-batch", messages)
+	return c.wrapBatch(ctx, Sending{operationSend, queue, messages}, func(ctx context.Context, messages []Message) ([]Result, error) {
+		return c.sendBatch(ctx, c.queuePath(queue)+"/send-batch", messages)
+	})
 }
 
 func (c *Client) sendBatch(ctx context.Context, path string, messages []Message) ([]Result, error) {

@@ -65,6 +65,9 @@ type Config struct {
 	// After a timeout, the client continues with a clone of an [*http.Transport], to leave connections that may
 	// be dead. Any other transport must detect them itself, or wrap the result of [NewTransport].
 	Transport http.RoundTripper
+
+	// Middleware wraps the client's sends and the handlers of its consumers. The first is the outermost.
+	Middleware []Middleware
 }
 
 // Client makes requests to one spool (a namespace of queues) of a cluster. It is safe for concurrent use.
@@ -88,6 +91,7 @@ type clusterState struct {
 	batchBytes     *batchLimit // for the payloads of one request
 	proxyLimit     proxyLimit
 	kept           sync.Map // the *keptLease of each lease token that a consumer holds
+	runs           sync.Map // the set of each running *consumerRun; a Consumer has no state, so that programs can copy it
 	warned         sync.Map // the set of warnings that have been reported
 }
 

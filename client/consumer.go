@@ -143,6 +143,8 @@ func (c *Consumer) Run(ctx context.Context) error {
 		Consumer: c, receiving: receiving, working: working, waiting: waiting, held: make(chan struct{}, maxHeld),
 		slots: newSlots(c.Client, max(c.Workers, 1)), settler: newSettler(ctx), renewer: newRenewer(),
 	}
+	c.Client.runs.Store(r, true)
+	defer c.Client.runs.Delete(r)
 	renewing, stopRenewing := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopRenewing()
 	go r.renewer.run(renewing)

@@ -29,6 +29,7 @@ const (
 	headerDedupKey  = "Spooler-Dedup-String"
 	headerDedupHash = "Spooler-Dedup-Hash"
 	headerTrace     = "Traceparent"
+	headerOwnTrace  = "Message-Traceparent" // Unlike headerTrace, an instrumented transport leaves it alone.
 
 	headerAttributes = "Spooler-Attributes"
 	headerOmitted    = "Spooler-Attributes-Omitted"
@@ -157,7 +158,9 @@ type Sent struct {
 // Send stores a message. If the message has a key, Send retries until the outcome is known or
 // [Config.RetryFor] has passed.
 func (c *Client) Send(ctx context.Context, queue string, m Message) (Sent, error) {
-	return c.send(ctx, c.queuePath(queue)+"/send", m)
+	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
+		return c.send(ctx, c.queuePath(queue)+"/send", m)
+	})
 }
 
 // send posts a message to the send path of a queue or the publish path of a topic.
@@ -178,7 +181,9 @@ func (c *Client) send(ctx context.Context, path string, m Message) (Sent, error)
 // Its errors mean the same as those of [Client.Ack]. If the message's key is already known, the error is
 // [DedupClaimed] and nothing is acked. A [Consumer] acks the delivery if its handler returns that error.
 func (c *Client) AckAndSend(ctx context.Context, lease, queue string, m Message) (Sent, error) {
-	return c.ackAndSend(ctx, lease, headerQueue, queue, m)
+	return c.wrapSend(ctx, operationSend, queue, m, func(ctx context.Context, m Message) (Sent, error) {
+		return c.ackAndSend(ctx, lease, headerQueue, queue, m)
+	})
 }
 
 // ackAndSend implements AckAndSend and AckAndPublish. It sends the destination's name in the given header,
@@ -219,6 +224,7 @@ func (m *Message) call(path string) call {
 	m.setDedup(h)
 	if m.Traceparent != "" {
 		h.Set(headerTrace, m.Traceparent)
+		h.Set(headerOwnTrace, m.Traceparent)
 	}
 	q := url.Values{}
 	if m.Handle {

@@ -102,18 +102,24 @@ func (c *Client) subscriptionPath(topic, queue string) string {
 // of these copies or none. It is retried like [Client.Send]. The deduplication key is stored in the topic
 // instead of in each queue. Publish does not support [Message.Handle], which must be false.
 func (c *Client) Publish(ctx context.Context, topic string, m Message) (Sent, error) {
-	return c.send(ctx, c.topicPath(topic)+"/publish", m)
+	return c.wrapSend(ctx, operationPublish, topic, m, func(ctx context.Context, m Message) (Sent, error) {
+		return c.send(ctx, c.topicPath(topic)+"/publish", m)
+	})
 }
 
 // PublishBatch is like [Client.SendBatch], but publishes each message as [Client.Publish] does.
 func (c *Client) PublishBatch(ctx context.Context, topic string, messages []Message) ([]Result, error) {
-	return c.sendBatch(ctx, c.topicPath(topic)+"/publish-batch", messages)
+	return c.wrapBatch(ctx, Sending{operationPublish, topic, messages}, func(ctx context.Context, messages []Message) ([]Result, error) {
+		return c.sendBatch(ctx, c.topicPath(topic)+"/publish-batch", messages)
+	})
 }
 
 // AckAndPublish is like [Client.AckAndSend], but publishes the message to a topic. The ack and
 // all copies are one atomic step.
 func (c *Client) AckAndPublish(ctx context.Context, lease, topic string, m Message) (Sent, error) {
-	return c.ackAndSend(ctx, lease, headerTopic, topic, m)
+	return c.wrapSend(ctx, operationPublish, topic, m, func(ctx context.Context, m Message) (Sent, error) {
+		return c.ackAndSend(ctx, lease, headerTopic, topic, m)
+	})
 }
 
 // MatchTopic reports which subscriptions a message would reach, without publishing it. It uses the

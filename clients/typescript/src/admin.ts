@@ -5,6 +5,7 @@ import type { Inspected } from "./delivery.js";
 import { hasKind, OutcomeUnknownError, requestError, SpoolraftError } from "./errors.js";
 import type { Fields } from "./link.js";
 import { encode, type MessageOptions } from "./message.js";
+import { checkMiddleware, type Middleware } from "./middleware.js";
 import { expectStatus, flag, Requests, resource } from "./requests.js";
 import type * as api from "./resources.js";
 import { History } from "./retry.js";
@@ -61,10 +62,19 @@ export class Admin<P extends object> {
   readonly #transport: Transport;
   /** @internal */
   readonly requests: Requests;
+  readonly #middleware: readonly Middleware[];
 
   constructor(options: ClientOptions = {}) {
     this.#transport = new Transport(configure(options));
     this.requests = new Requests(this.config.spool);
+    const { middleware = [] } = options;
+    checkMiddleware(middleware);
+    this.#middleware = [...middleware];
+  }
+
+  /** @internal */
+  get middlewareChain(): readonly Middleware[] {
+    return this.#middleware;
   }
 
   /** @internal It is not a field, so that printing a client does not show the API key. */

@@ -5,11 +5,11 @@ import { checkMs, checkOptions } from "./check.js";
 import { Delivery } from "./delivery.js";
 import { BatchError, requestError, SpoolraftError } from "./errors.js";
 import { type Encoded, encode, type Message, type MessageOptions, type Sent } from "./message.js";
+import { sendThrough } from "./middleware.js";
 import { Receive } from "./receive.js";
 import type { Destination, Settle } from "./requests.js";
 import { ERROR_PAUSE } from "./retry.js";
 import { clamp, now, sleepUntil } from "./time.js";
-import type { Request } from "./transport.js";
 
 const MAX_ATTRIBUTES_HEADER = 2048;
 const ABANDON_FOR = 1000; // It limits the cleanup after a receive that was aborted or failed.
@@ -58,12 +58,23 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   }
 
   async #send(to: Destination, payload: unknown, { signal, ...options }: SendOptions = {}): Promise<Sent> {
-    const message = encode({ ...options, payload });
-    if (fitsHeaders(message)) {
-      return this.call(this.requests.send(to, message), { signal });
-    }
-    const [result] = await this.#sendBatch(to, [message], { signal });
-    return orThrow(result);
+    const [sent] = await this.#wrap(to, [{ ...options, payload }], async ([message]) => {
+      if (fitsHeaders(message)) return [await this.call(this.requests.send(to, message), { signal })];
+      return (await this.#sendBatch(to, [message], { signal })).map(orThrow<Sent>);
+    });
+    return sent;
+  }
+
+  #sendAll(to: Destination, messages: Iterable<Message>, options?: CallOptions): Promise<Sent[]> {
+    return this.#wrap(to, [...messages], async (encoded) => allOrThrow(await this.#sendBatch(to, encoded, options)));
+  }
+
+  /** Calls `send` inside the middleware. */
+  #wrap(to: Destination, messages: Message[], send: (encoded: Encoded[]) => Promise<Sent[]>): Promise<Sent[]> {
+    const operation = to.kind === "queue" ? "send" : "publish";
+    return sendThrough(this.middlewareChain, { operation, destination: to.name, messages }, (final) =>
+      send(final.map(encode)),
+    );
   }
 
   /** Stores any number of messages, each as `send` would. If any fails, it throws a BatchError. */
@@ -72,7 +83,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     messages: Iterable<Message<P[Q]>>,
     options?: CallOptions,
   ): Promise<Sent[]> {
-    return allOrThrow(await this.#sendBatch({ kind: "queue", name: queue }, [...messages].map(encode), options));
+    return this.#sendAll({ kind: "queue", name: queue }, messages, options);
   }
 
   /** Publishes any number of messages, each as `publish` would. If any fails, it throws a BatchError. */
@@ -81,7 +92,7 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     messages: Iterable<Message<P[T]>>,
     options?: CallOptions,
   ): Promise<Sent[]> {
-    return allOrThrow(await this.#sendBatch({ kind: "topic", name: topic }, [...messages].map(encode), options));
+    return this.#sendAll({ kind: "topic", name: topic }, messages, options);
   }
 
   async #sendBatch(
@@ -160,12 +171,8 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
   }
 
   #settle({ signal, ...settlement }: Settlement & CallOptions): Promise<void> {
-    return this.#endLease(settlement.delivery, this.requests.settle(checked(settlement)), { signal });
-  }
-
-  #endLease<T>({ leaseState }: Delivery, request: Request<T>, options: CallOptions): Promise<T> {
-    const result = this.call(request, options);
-    leaseState.track(result);
+    const result = this.call(this.requests.settle(checked(settlement)), { signal });
+    settlement.delivery.leaseState.track(result);
     return result;
   }
 
@@ -204,8 +211,12 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     payload: unknown,
     { signal, ...options }: SendOptions = {},
   ): Promise<Sent> {
-    const request = this.requests.ackAndSend(leaseOf(delivery), to, encode({ ...options, payload }));
-    return this.#endLease(delivery, request, { signal });
+    const lease = leaseOf(delivery);
+    const results = this.#wrap(to, [{ ...options, payload }], async ([message]) => [
+      await this.call(this.requests.ackAndSend(lease, to, message), { signal }),
+    ]);
+    delivery.leaseState.track(results); // The worker's ack must also wait for middleware that has yet to send.
+    return results.then(([sent]) => sent);
   }
 
   /** Restarts a lease, for `leaseMs` or the queue's lease timeout. A Worker does this by itself. */

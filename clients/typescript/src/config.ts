@@ -1,5 +1,6 @@
 import type { SecureContextOptions } from "node:tls";
 import { checkMs, checkOptions, checkText } from "./check.js";
+import type { Middleware } from "./middleware.js";
 
 export interface ClientOptions {
   /** The address of every node, as a list or with commas. The default is the variable SPOOLER_API. */
@@ -18,15 +19,28 @@ export interface ClientOptions {
   preferLeader?: boolean;
   /** A private CA or a client certificate. */
   tls?: Pick<SecureContextOptions, "ca" | "cert" | "key" | "passphrase" | "pfx">;
+  /** Wraps the client's sends and the handlers of its workers. The first is the outermost. */
+  middleware?: readonly Middleware[];
 }
 
 /** It is plain data, so that it can be passed to another thread. */
-export interface Config extends Required<ClientOptions> {
+export interface Config extends Required<Omit<ClientOptions, "middleware">> {
   nodes: readonly string[];
 }
 
 export function configure(options: ClientOptions): Config {
-  checkOptions(options, "nodes", "apiKey", "spool", "timeoutMs", "retryForMs", "inOrder", "preferLeader", "tls");
+  checkOptions(
+    options,
+    "nodes",
+    "apiKey",
+    "spool",
+    "timeoutMs",
+    "retryForMs",
+    "inOrder",
+    "preferLeader",
+    "tls",
+    "middleware",
+  );
   const { env } = process;
   const { nodes = env.SPOOLER_API, apiKey = env.SPOOLER_KEY, spool = env.SPOOLER_SPOOL || "default" } = options;
   const { timeoutMs = 10_000, retryForMs = 60_000, inOrder = false, preferLeader = true, tls = {} } = options;

@@ -18,6 +18,7 @@ export {
   UnavailableError,
 } from "./errors.js";
 export type { Message, MessageOptions, Sent } from "./message.js";
+export type { Middleware, Sending } from "./middleware.js";
 export type {
   Found,
   GoneMessage,

@@ -7,6 +7,17 @@ import { isError } from "./errors.js";
 import { wholeSeconds } from "./time.js";
 
 const MAX_PRIORITY = 9;
+export const MESSAGE_FIELDS = [
+  "payload",
+  "dedupKey",
+  "delayMs",
+  "deliverAt",
+  "priority",
+  "attributes",
+  "group",
+  "tenant",
+  "traceparent",
+] as const;
 
 export interface MessageOptions {
   /** With a key, the message is retried until its outcome is known, and is stored once. */
@@ -54,18 +65,7 @@ export interface Encoded {
 }
 
 export function encode(message: Message): Encoded {
-  checkOptions(
-    message,
-    "payload",
-    "dedupKey",
-    "delayMs",
-    "deliverAt",
-    "priority",
-    "attributes",
-    "group",
-    "tenant",
-    "traceparent",
-  );
+  checkOptions(message, ...MESSAGE_FIELDS);
   const { payload, dedupKey, delayMs, deliverAt, priority = 0, attributes = {}, group, tenant, traceparent } = message;
   checkMs("delayMs", delayMs, { zero: true });
   if (deliverAt !== undefined && delayMs) throw new TypeError("Pass either delayMs or deliverAt, not both.");

@@ -148,6 +148,7 @@ export class Requests {
       "Spooler-Group": fields.group,
       "Spooler-Tenant": fields.tenant,
       traceparent: fields.traceparent,
+      "Message-Traceparent": fields.traceparent, // HTTP instrumentation replaces the standard header.
     };
     return { ...post(this.#sendPath(to), readSent), headers, body, idempotent: keyed };
   }

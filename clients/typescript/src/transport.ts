@@ -9,6 +9,7 @@ import { afterPoll, now } from "./time.js";
 import { Turns } from "./turns.js";
 
 const LEGACY_FOR = 5000; // Fallbacks are used for this long before the client checks for an upgrade.
+const READY_TIMEOUT = 1000;
 const TOO_LARGE_FOR_PROXY =
   "A proxy refused the request as too large (413), so nothing changed. Raise its limit on request bodies, or send less.";
 
@@ -47,6 +48,17 @@ export class Transport {
 
   close(): void {
     for (const link of Object.values(this.#links)) link.closeIdle();
+  }
+
+  /** Asks the nodes in turn, until one says that it is ready. */
+  async reachesReadyNode(): Promise<boolean> {
+    const read = ({ body }: Response): boolean => JSON.parse(body.toString()).ready;
+    const request = { method: "GET", path: "/readyz", idempotent: true, read };
+    for (const link of Object.values(this.#links)) {
+      const response = await link.exchange(request, READY_TIMEOUT, this.pace({}));
+      if (!(response instanceof Failure) && this.#read(request, response, false) === true) return true;
+    }
+    return false;
   }
 
   /** Whether the cluster has rejected a feature that has a fallback, and has not been upgraded since. */

@@ -5,8 +5,10 @@ import { checkMs, checkOptions, checkText } from "../check.js";
 import type { Client } from "../client.js";
 import { type CancelReason, Delivery } from "../delivery.js";
 import { describe } from "../errors.js";
+import { wrapHandler } from "../middleware.js";
 import { LONGEST_LEASE } from "../requests.js";
 import { clamp, clearTimeout, now, setImmediate, setTimeout, timeOrigin } from "../time.js";
+import type { Transport } from "../transport.js";
 import { type Handler, handle, type Result } from "./handler.js";
 import {
   CANCEL_GRACE,
@@ -46,6 +48,7 @@ interface Call<T> {
 /** Passes each message of a queue to a handler. Another thread renews the leases, even if the event loop is blocked. */
 export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>> {
   readonly #plan: Plan;
+  readonly #transport: Transport;
   readonly #handler: Handler<P[Q]>;
   readonly #options: WorkerOptions<P[Q]>;
   readonly #calls = new Map<number, Call<P[Q]>>();
@@ -82,7 +85,8 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
       drainTimeoutMs,
       leaseMs: leaseMs && Math.min(leaseMs, LONGEST_LEASE),
     };
-    this.#handler = handler;
+    this.#transport = client.transport;
+    this.#handler = wrapHandler(client.middlewareChain, queue, handler);
     this.#options = options;
   }
 
@@ -112,6 +116,16 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     await this.#running;
   }
 
+  /** Reports whether the worker is running, even during an outage or a shutdown. It makes no request. */
+  alive(): boolean {
+    return this.#port !== undefined;
+  }
+
+  /** Reports whether it is alive, is not shutting down, and reaches a node that is ready. Each node gets a second. */
+  async ready(): Promise<boolean> {
+    return this.alive() && !this.#stopping && this.#transport.reachesReadyNode();
+  }
+
   /** @internal Releases the messages of running handlers at once. */
   abort(): void {
     this.#post({ type: "abort" });
@@ -126,6 +140,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     await runEngine(this.#plan, port2, done, (error) => this.#report(error)).catch((error) => this.#fail(error));
     for (const { delivery } of this.#calls.values()) void delivery.leaseState.lose();
     port1.close();
+    this.#port = undefined;
   }
 
   #post(message: ToEngine): void {

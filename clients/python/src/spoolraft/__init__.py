@@ -8,6 +8,7 @@ from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import BatchError, Cancelled, Error, OutcomeUnknown, Permanent, Refused, Unavailable
 from ._messages import Cancellation, Delivery, Inspected, Message, Sent, Settlement
+from ._middleware import Middleware, Sending
 from ._worker import Worker, run_workers
 
 __version__ = "0.9.0"
@@ -22,9 +23,11 @@ __all__ = [
     "Error",
     "Inspected",
     "Message",
+    "Middleware",
     "OutcomeUnknown",
     "Permanent",
     "Refused",
+    "Sending",
     "Sent",
     "Settlement",
     "Unavailable",

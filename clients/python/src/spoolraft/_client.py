@@ -28,6 +28,7 @@ from ._messages import (
     check_seconds,
     without_none,
 )
+from ._middleware import Middleware, Sending, check_middleware, send_through
 from ._requests import MAX_PAGE, Destination, Page, Requests, attributes_header, fits_headers, flag
 from ._transport import TICK, History, Pace, Request, Transport
 
@@ -42,7 +43,8 @@ class Client:
     `nodes`, `api_key` and `spool` default to the variables SPOOLER_API, SPOOLER_KEY and SPOOLER_SPOOL. `timeout` limits
     a silence, and `retry_for` is how long temporary failures are retried. The `timeout` of a method limits the whole
     call, with its retries. All times are in seconds. Unless `prefer_leader` is false, a client that writes through a
-    follower looks for the leader among `nodes` in the background and uses it.
+    follower looks for the leader among `nodes` in the background and uses it. `middleware` surrounds its sends and the
+    handlers of its workers, and the first is the outermost.
     """
 
     def __init__(
@@ -56,6 +58,7 @@ class Client:
         in_order: bool = False,
         prefer_leader: bool = True,
         pool: urllib3.PoolManager | None = None,
+        middleware: Sequence[Middleware] = (),
     ) -> None:
         nodes = os.environ.get("SPOOLER_API") if nodes is None else nodes
         api_key = os.environ.get("SPOOLER_KEY") if api_key is None else api_key
@@ -69,6 +72,8 @@ class Client:
             raise ValueError("spool must not be empty")
         check_seconds("timeout", timeout)
         check_seconds("retry_for", retry_for, zero=True, infinite=True)
+        check_middleware(middleware)
+        self._middleware = tuple(middleware)
         nodes = nodes.split(",") if isinstance(nodes, str) else nodes
         self._transport = Transport(
             nodes,
@@ -385,6 +390,14 @@ class Client:
         return self._send(self._requests.to_topic(topic), message, timeout)
 
     def _send(self, to: Destination, message: Message, timeout: float | None) -> Sent:
+        return self._wrap_send(to, message, lambda final: self._send_one(to, final, timeout))
+
+    def _wrap_send(self, to: Destination, message: Message, send: Callable[[Message], Sent]) -> Sent:
+        """Calls `send` inside the middleware."""
+        sending = Sending(to.operation, to.name, [message])
+        return send_through(self._middleware, sending, lambda final: [send(final[0])])[0]
+
+    def _send_one(self, to: Destination, message: Message, timeout: float | None) -> Sent:
         if fits_headers(message):
             return self._call(self._requests.send(to, message), _end(timeout))
         [result] = self._send_batch(to, [message], _end(timeout))
@@ -394,11 +407,15 @@ class Client:
 
     def send_batch(self, queue: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
         """Stores any number of messages, each as `send` would. If any fails, it raises BatchError."""
-        return _all_sent(self._send_batch(self._requests.to_queue(queue), list(messages), _end(timeout)))
+        return self._send_all(self._requests.to_queue(queue), messages, timeout)
 
     def publish_batch(self, topic: str, messages: Iterable[Message], *, timeout: float | None = None) -> list[Sent]:
         """Publishes any number of messages, each as `publish` would. If any fails, it raises BatchError."""
-        return _all_sent(self._send_batch(self._requests.to_topic(topic), list(messages), _end(timeout)))
+        return self._send_all(self._requests.to_topic(topic), messages, timeout)
+
+    def _send_all(self, to: Destination, messages: Iterable[Message], timeout: float | None) -> list[Sent]:
+        sending, end = Sending(to.operation, to.name, list(messages)), _end(timeout)
+        return send_through(self._middleware, sending, lambda final: _all_sent(self._send_batch(to, final, end)))
 
     def _send_batch(self, to: Destination, messages: Sequence[Message], end: float) -> list[Sent | Error]:
         def request(part: Sequence[Item]) -> Request[Outcomes]:
@@ -539,15 +556,19 @@ class Client:
 
     def ack_and_send(self, delivery: Delivery, queue: str, message: Message, *, timeout: float | None = None) -> Sent:
         """Atomically acks a delivery and stores a message. It is safe to retry even without a deduplication key."""
-        request = self._requests.ack_and_send(delivery, self._requests.to_queue(queue), message)
-        return self._end_lease(delivery, request, timeout)
+        return self._ack_and_send(delivery, self._requests.to_queue(queue), message, timeout)
 
     def ack_and_publish(
         self, delivery: Delivery, topic: str, message: Message, *, timeout: float | None = None
     ) -> Sent:
         """Atomically acks a delivery and publishes a message. It is safe to retry even without a deduplication key."""
-        request = self._requests.ack_and_send(delivery, self._requests.to_topic(topic), message)
-        return self._end_lease(delivery, request, timeout)
+        return self._ack_and_send(delivery, self._requests.to_topic(topic), message, timeout)
+
+    def _ack_and_send(self, delivery: Delivery, to: Destination, message: Message, timeout: float | None) -> Sent:
+        def send(final: Message) -> Sent:
+            return self._end_lease(delivery, self._requests.ack_and_send(delivery, to, final), timeout)
+
+        return self._wrap_send(to, message, send)
 
     def renew(self, delivery: Delivery, *, lease: float | None = None, timeout: float | None = None) -> None:
         """Restarts a lease, for `lease` seconds or the queue's lease timeout."""

@@ -11,6 +11,7 @@ import functools
 import random
 import time
 from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from queue import Empty, SimpleQueue
 
@@ -47,7 +48,7 @@ class Options:
 
 
 class Jobs:
-    """The messages that one worker holds. `fail` ends the worker, and may block."""
+    """The messages that one worker holds. `fail` ends the worker, and may block. `around` enters the middleware."""
 
     def __init__(
         self,
@@ -56,6 +57,7 @@ class Jobs:
         shutdown: Shutdown,
         loop: asyncio.AbstractEventLoop | None,
         fail: Callable[[BaseException], None],
+        around: Callable[[Delivery], ExitStack],
     ) -> None:
         self.freed: SimpleQueue[None] = SimpleQueue()  # gets an item when a message leaves its slot
         self.receiving = True
@@ -63,6 +65,7 @@ class Jobs:
         self._is_async = is_async(options.handler)
         self._shutdown = shutdown
         self._fail = fail
+        self._around = around
         self._runner = Runner(loop)
         self._renewer = Renewer(client._transport, client._requests, options.lease)
         self._settler = Settler(client, shutdown.drain_deadline)
@@ -82,8 +85,9 @@ class Jobs:
             self._await_confirmation(delivery)
             if not self._shutdown.begun and not delivery._state.lost:
                 handle = functools.partial(self._handle, delivery)
+                around = functools.partial(self._around, delivery)
                 try:
-                    handling = self._runner.start(handle, self._waker(delivery), on_loop=self._is_async)
+                    handling = self._runner.start(handle, self._waker(delivery), around, on_loop=self._is_async)
                 except Exception as e:  # the system has no threads or memory left, which is not the message's fault
                     self._fail(e)
             self._woken.put((delivery, self._process(delivery, handling, time.monotonic())))

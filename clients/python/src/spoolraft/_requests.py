@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from email.utils import parsedate_to_datetime
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple, TypeVar
 from urllib.parse import quote, unquote
 
 from ._batch import Outcomes, read_outcomes
@@ -61,6 +61,7 @@ class Destination(NamedTuple):
     path: str  # of a single send or publish
     header: str  # names the destination in an ack-and-send
     name: str
+    operation: Literal["send", "publish"]
 
 
 class Requests:
@@ -83,10 +84,10 @@ class Requests:
         return f"{self._topic(topic)}/subscriptions/{quote(queue, safe='')}"
 
     def to_queue(self, queue: str) -> Destination:
-        return Destination(f"{self._queue(queue)}/send", "Spooler-Queue", queue)
+        return Destination(f"{self._queue(queue)}/send", "Spooler-Queue", queue, "send")
 
     def to_topic(self, topic: str) -> Destination:
-        return Destination(f"{self._topic(topic)}/publish", "Spooler-Topic", topic)
+        return Destination(f"{self._topic(topic)}/publish", "Spooler-Topic", topic, "publish")
 
     def queue(self, method: str, queue: str, settings: Json | None = None) -> Request[Json]:
         return _resource(method, self._queue(queue), settings)
@@ -170,6 +171,7 @@ class Requests:
             "Spooler-Group": m.group,
             "Spooler-Tenant": m.tenant,
             "traceparent": m.traceparent,
+            "Message-Traceparent": m.traceparent,  # HTTP instrumentation replaces the standard header
         }
         return Request("POST", to.path, _read_sent, headers=headers, body=m.body, idempotent=bool(m.dedup_key))
 

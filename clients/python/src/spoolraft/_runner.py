@@ -16,6 +16,8 @@ from ._errors import Cancelled
 from ._log import describe, warn
 from ._threads import Pool, Task, start_thread
 
+Around = Callable[[], contextlib.ExitStack]  # enters the middleware of a call
+
 NO_GENERATORS = "a handler must not be a generator, because its work would never be done"
 
 # Both are keyed by process id, because a forked child has none of its parent's threads.
@@ -50,13 +52,16 @@ def shared_loop() -> asyncio.AbstractEventLoop:
 class Call(Task):
     """One call of a function and, if that returns an awaitable, of the awaitable."""
 
-    def __init__(self, function: Callable[[], object], on_done: Callable[[], None], runner: Runner) -> None:
+    def __init__(
+        self, function: Callable[[], object], on_done: Callable[[], None], around: Around, runner: Runner
+    ) -> None:
         super().__init__(function, on_done)
         self.started_at = time.monotonic()
         self.result: object = None
         self._error: BaseException | None = None
         self._reason = ""
         self._runner = runner
+        self._around = around
         self._context = contextvars.Context()  # one message's context variables must not reach the next
         self._task: asyncio.Task[object] | None = None
         self._cancelled = False
@@ -71,10 +76,18 @@ class Call(Task):
 
     def _call(self) -> None:
         try:
-            with self._runner.caches.lend():
+            with self._runner.caches.lend(), self._around() as entered:
                 self.result = self._function()
+                if self.result is not None and inspect.isawaitable(self.result):
+                    self._exit_after_awaiting(entered.pop_all())
         except BaseException as e:  # sys.exit is a failure too
             self._failed(e)
+
+    def _exit_after_awaiting(self, entered: contextlib.ExitStack) -> None:
+        """The task gets a copy of the context, but middleware can reset its variables only in the original."""
+        rest = contextlib.ExitStack()
+        rest.push(lambda *exc_info: self._context.run(entered.__exit__, *exc_info))
+        self._around = lambda: rest
 
     def _failed(self, error: BaseException) -> None:
         self.result, self._error, self._reason = None, error, describe(error)
@@ -96,10 +109,10 @@ class Call(Task):
     async def _await(self, function: Callable[[], object]) -> None:
         self._task = asyncio.current_task()
         try:
-            if self._cancelled:
-                raise Cancelled
             async with _django.async_request():
-                with self._runner.caches.lend():
+                with self._runner.caches.lend(), self._around():
+                    if self._cancelled:
+                        raise Cancelled
                     self.result = function()
                     while inspect.isawaitable(self.result):
                         self.result = await self.result
@@ -130,8 +143,15 @@ class Runner:
         self.caches = _django.Caches()
         self._threads = Pool("handler", on_exit=_django.close_connections)
 
-    def start(self, function: Callable[[], object], on_done: Callable[[], None], *, on_loop: bool = False) -> Call:
-        call = Call(function, on_done, self)
+    def start(
+        self,
+        function: Callable[[], object],
+        on_done: Callable[[], None],
+        around: Around = contextlib.ExitStack,
+        *,
+        on_loop: bool = False,
+    ) -> Call:
+        call = Call(function, on_done, around, self)
         if on_loop:
             call.run_on_loop(function)
         else:

@@ -24,10 +24,12 @@ from ._link import LARGE_BODY, MAX_BUFFERED, SLOWEST_LINK, BatchLimit, Upload, d
 from ._log import warn
 from ._messages import without_none
 from ._tls import in_handshake, shared_context
+from ._untraced import UNSAMPLED, is_untraced
 
 T = TypeVar("T")
 
 CONNECT_TIMEOUT = 3.0  # short, because another node may be reachable
+READY_TIMEOUT = 1.0
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 2.0
 TICK = 0.05  # how often a wait checks whether its deadline has moved
 TRUST_FOR = 1.0  # how long the TLS context is used before the client checks whether the CAs have changed
@@ -394,6 +396,16 @@ class Transport:
             return None
         return response if response.status < 500 else None
 
+    def reaches_ready_node(self) -> bool:
+        """Asks the nodes in turn, until one says that it is ready."""
+        self._check_fork()
+        request = Request("GET", "/readyz", lambda response: response.json()["ready"])
+        for node in self.nodes:
+            with contextlib.suppress(Failure):
+                if self._read(request, self._exchange(node, request, READY_TIMEOUT, False, Pace(self))):
+                    return True
+        return False
+
     def _leads(self, node: str) -> bool:
         response = self._probe(node, min(self.timeout, SHORTCUT_TIMEOUT))
         return response is not None and response.status == 200 and response.headers.get(LEADER_HEADER) == "true"
@@ -404,6 +416,8 @@ class Transport:
         headers = urllib3.HTTPHeaderDict(self._pool.headers)
         headers.update({name: str(value) for name, value in without_none(request.headers).items()})
         headers["Authorization"] = f"Bearer {self._api_key}"
+        if not request.is_change and is_untraced.get():  # the node would begin a trace for a periodic read
+            headers["traceparent"] = UNSAMPLED
 
         def send(body: bytes | Iterable[bytes] | None, connect: float, read: float) -> urllib3.BaseHTTPResponse:
             limit = max(pace.cut_off() - time.monotonic(), 0.001)

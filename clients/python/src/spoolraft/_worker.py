@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
 import logging
 import math
@@ -22,6 +23,7 @@ from ._lease import ERROR_PAUSE, FAILOVER_AFTER, Receive, Stopwatch, as_error
 from ._link import BatchLimit
 from ._log import describe, warn
 from ._messages import Delivery, check_seconds, whole_seconds
+from ._middleware import around_handler
 from ._requests import LONGEST_LEASE
 from ._runner import NO_GENERATORS
 from ._settler import GATEWAY_ERRORS, SETTLE_GRACE, is_temporary, may_be_from_gateway
@@ -29,6 +31,7 @@ from ._shutdown import Shutdown
 from ._signals import Stoppable, handling_stop_signals, running
 from ._threads import start_thread
 from ._transport import TICK, History, Pace
+from ._untraced import untraced
 
 POLL_WAIT = 2.0  # short, because a shutdown lets receives finish: a cancelled one may still lease a message
 REPORT_AFTER = 10.0  # how long a receive is retried before the failure is logged
@@ -82,6 +85,15 @@ class Worker:
         """Begins a graceful shutdown. Any thread, handler or signal handler may call it."""
         self._shutdown.begin()
 
+    def alive(self) -> bool:
+        """Reports whether the worker is running, even during an outage or a shutdown. It makes no request."""
+        return self in running
+
+    def ready(self) -> bool:
+        """Reports whether it is alive, is not shutting down, and reaches a ready node. Each node gets a second."""
+        with untraced():
+            return self.alive() and not self._shutdown.begun and self._client._transport.reaches_ready_node()
+
     def run(self) -> None:
         """Works until `stop` or, in the main thread, SIGINT or SIGTERM. A worker runs once.
 
@@ -116,7 +128,8 @@ class Worker:
     def _begin(self, loop: asyncio.AbstractEventLoop | None) -> None:
         if self in running:
             raise RuntimeError("the worker is already running; raise its concurrency or create another")
-        jobs = Jobs(self._client, self._options, self._shutdown, loop, self._fail)
+        around = functools.partial(around_handler, self._client._middleware, self._queue)
+        jobs = Jobs(self._client, self._options, self._shutdown, loop, self._fail, around)
 
         def work() -> None:
             try:
@@ -142,6 +155,7 @@ class Worker:
                 "queue %s: the worker cannot continue and stops: %s", self._queue, describe(error), level=logging.ERROR
             )
 
+    @untraced()
     def _receive(self, jobs: Jobs) -> None:
         """Receives for all idle slots in one request, so that their number does not affect the cost of waiting."""
         idle, lease_warned = self._concurrency, False

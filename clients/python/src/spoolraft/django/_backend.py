@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import importlib
 import inspect
 import logging
 import os
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
 DEAD_LETTERS = "tasks-dead"
 RESULTS = "tasks-results"
 
-OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD", "SHARED_LOOP")
+OPTIONS = ("CLIENT", "RETRIES", "KEEP_RESULTS", "OUTBOX", "MAX_PAYLOAD", "SHARED_LOOP", "TRACING")
 QUEUE_NAME = re.compile(r"[A-Za-z0-9_:-]{1,128}")
 TASK_ID = re.compile(r"[0-9a-f]{32}")
 CRASH_RETRIES = 10  # for the attempts that end without an exception
@@ -67,6 +68,7 @@ class Backend(BaseTaskBackend):
         self._uses_outbox: bool = self.options.get("OUTBOX", False)
         self._max_payload: int = self.options.get("MAX_PAYLOAD", MAX_PAYLOAD)
         self._shares_loop: bool = self.options.get("SHARED_LOOP", False)
+        self._traces: bool = self.options.get("TRACING", False)
         self.supports_get_result = bool(self._keep_results)
 
     def check(self, **kwargs: Any) -> list[Any]:
@@ -94,9 +96,14 @@ class Backend(BaseTaskBackend):
             yield f"RETRIES must be an int of at least 0, but is {self._retries!r}."
         if not isinstance(self._keep_results, timedelta) or self._keep_results < timedelta(0):
             yield f"KEEP_RESULTS must be a positive timedelta, but is {self._keep_results!r}."
-        for name, value in ("OUTBOX", self._uses_outbox), ("SHARED_LOOP", self._shares_loop):
+        for name, value in ("OUTBOX", self._uses_outbox), ("SHARED_LOOP", self._shares_loop), ("TRACING", self._traces):
             if type(value) is not bool:
                 yield f"{name} must be True or False, but is {value!r}."
+        if self._traces:
+            try:
+                importlib.import_module("spoolraft.otel")
+            except ImportError as e:
+                yield str(e)
         if self._uses_outbox and not apps.is_installed("spoolraft.django"):
             yield "OUTBOX needs its table. Add 'spoolraft.django' to INSTALLED_APPS, and run migrate."
         elif self._uses_outbox:
@@ -118,8 +125,12 @@ class Backend(BaseTaskBackend):
     def client(self) -> Client:
         """The client that all threads share. It is created on first use, so that `migrate` needs no address."""
         arguments = self.options.get("CLIENT", {})
-        if (key := repr(arguments)) not in _clients:
+        if (key := repr((arguments, self._traces))) not in _clients:
             try:
+                if self._traces:
+                    from ..otel import Tracing
+
+                    arguments = {**arguments, "middleware": [Tracing(), *arguments.get("middleware", ())]}
                 _clients.setdefault(key, Client(**arguments))
             except (TypeError, ValueError) as e:
                 raise ImproperlyConfigured(f"TASKS[{self.alias!r}]['OPTIONS']['CLIENT']: {e}") from e
@@ -170,6 +181,10 @@ class Backend(BaseTaskBackend):
             run_after=task.run_after and task.run_after.isoformat(),
             enqueued_at=now(),
         )
+        if self._traces:
+            from ..otel import _creation_context
+
+            record.traceparent = _creation_context(record.queue)
         client, message, result = self.client, self._message(record), record.to_result(task, Status.READY)
 
         def announce() -> None:
@@ -195,6 +210,7 @@ class Backend(BaseTaskBackend):
             group=record.id if self.supports_get_result else None,  # unlike a key, it lasts as long as the message
             deliver_at=run_after and run_after.astimezone(),  # without USE_TZ, it is in local time
             priority=bisect.bisect_right(LEVEL_STARTS, record.priority),
+            traceparent=record.traceparent,
         )
 
     def _check_size(self, record: Record, message: Message) -> None:
@@ -207,7 +223,9 @@ class Backend(BaseTaskBackend):
             )
 
     def _send(self, client: Client, queue: str, message: Message) -> None:
-        options = {name: getattr(message, name) for name in ("dedup_key", "group", "deliver_at", "priority")}
+        options = {
+            name: getattr(message, name) for name in ("dedup_key", "group", "deliver_at", "priority", "traceparent")
+        }
         try:
             client.send(queue, message.payload, **options)
         except Error as e:

@@ -12,6 +12,7 @@ from .._errors import Error, Permanent
 from .._log import describe, warn
 from .._messages import Json, parse_time
 from .._requests import MAX_PAGE
+from .._untraced import untraced
 from ._record import Record
 
 POLL_EVERY = 5.0
@@ -49,6 +50,7 @@ class DeadLetterLog:
                 self._cursors[target] = None
         self._earliest = min(with_letters) if with_letters else max(self._since.values(), default=datetime.max)
 
+    @untraced()
     def run(self, stopped: threading.Event) -> None:
         self.report_new()
         while not stopped.wait(POLL_EVERY):

@@ -39,6 +39,7 @@ class Record:
     errors: list[dict[str, str]] = field(default_factory=list)
     succeeded: bool = False
     value: Any = None
+    traceparent: str | None = None  # only with TRACING
 
     @classmethod
     def decode(cls, message: Delivery) -> Record:
@@ -57,7 +58,8 @@ class Record:
             raise Permanent("the message is not a Django task") from None
 
     def encode(self) -> str:
-        return json.dumps(vars(self), separators=(",", ":"))
+        data = {name: value for name, value in vars(self).items() if name != "traceparent" or value}
+        return json.dumps(data, separators=(",", ":"))
 
     def begin_attempt(self, worker_id: str, retries: int) -> None:
         self.worker_ids += ["unknown"] * (retries - len(self.worker_ids))  # for attempts that left no record

@@ -47,8 +47,8 @@ class Work:
         self._tasks_left = max_tasks or math.inf
         self._retired = False  # it has run out of tasks, rather than been stopped
         self._lock = threading.Lock()
-        self._task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
-        self._workers = [*self._task_workers]
+        self.task_workers = [Worker(backend.client, queue, self._handle, **limits) for queue in queues]
+        self._workers = [*self.task_workers]
         self._relays: list[Relay] = []
         for sender in backends_with_outbox():  # another alias may send to these queues, and have no worker of its own
             if not sender.queues.isdisjoint(queues) and _shares_spool(sender, backend) and (outbox := sender._outbox):
@@ -93,7 +93,7 @@ class Work:
 
     def _retire_when_idle(self, stopped: threading.Event) -> None:
         while not stopped.wait(IDLE_CHECK_EVERY):
-            if all(r.out_of_work for r in self._relays) and all(w._out_of_work for w in self._task_workers):
+            if all(r.out_of_work for r in self._relays) and all(w._out_of_work for w in self.task_workers):
                 self._retire()
 
     def _retire(self) -> None:

@@ -16,6 +16,7 @@ from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
 from django.db.models.signals import post_delete, post_save
 from django.test import override_settings
+from opentelemetry import trace
 
 import spoolraft
 from spoolraft.django._backend import GROUP_BYTES
@@ -69,6 +70,18 @@ class OutboxTest(SpoolTest):
     def test_the_migration_matches_the_model(self) -> None:
         assert "[X] 0001_initial" in command("showmigrations", "spoolraft")
         command("makemigrations", "--check", "--dry-run")
+
+    def test_a_task_keeps_its_trace(self) -> None:
+        with trace.use_span(trace.NonRecordingSpan(trace.SpanContext(1, 2, is_remote=False))):
+            echo.enqueue("untraced")
+            with configured(TRACING=True), crash_after_commit(), transaction.atomic():
+                echo.enqueue("relayed")
+            with configured(TRACING=True, OUTBOX=False):
+                echo.enqueue("direct")
+        relay()
+        untraced, *traced = self.spool.sent("default")
+        assert "traceparent" not in untraced.data
+        assert [message.traceparent for message in traced] == [f"00-{1:032x}-{2:016x}-00"] * 2
 
     def test_a_task_is_sent_at_its_commit(self) -> None:
         echo.enqueue("ü\0\ud800😀")  # no worker has created the queues

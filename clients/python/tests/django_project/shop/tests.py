@@ -17,6 +17,7 @@ from signal import SIGTERM
 from typing import Any
 from unittest import mock
 
+import urllib3
 from asgiref.sync import async_to_sync
 from django.apps import apps
 from django.conf import settings
@@ -29,6 +30,7 @@ from django.test import TestCase, TransactionTestCase, override_settings
 import spoolraft
 from spoolraft._transport import Request, Response, Transport
 from spoolraft.django._dead_letters import DeadLetterLog
+from spoolraft.django._probes import serving_probes
 from spoolraft.testing import Attempt, Spool
 
 from . import tasks
@@ -334,6 +336,7 @@ class BackendTest(SpoolTest):
             (configured(RETRIES="3"), "RETRIES must be an int"),
             (configured(OUTBOX="yes"), "OUTBOX must be True or False"),
             (configured(SHARED_LOOP=1), "SHARED_LOOP must be True or False"),
+            (configured(TRACING=1), "TRACING must be True or False"),
             (configured(MAX_PAYLOAD="1MiB"), "MAX_PAYLOAD must be a positive number"),
             (configured(KEEP_RESULTS=3600), "must be a positive timedelta"),
         ]:
@@ -507,3 +510,14 @@ class UncommittedTest(TestCase):
             echo.enqueue("never committed")
             assert len(spool.drain("default", backend.handle)) == 1
             assert refreshed(result).return_value == "captured"
+
+
+class ProbesTest(SpoolTest):
+    def test_each_path_asks_the_workers(self) -> None:
+        with serving_probes("127.0.0.1:0", [mock.Mock(alive=lambda: True, ready=lambda: False)]) as port:
+            for path, status in ("healthz", 200), ("readyz", 503), ("other", 404):
+                assert urllib3.request("GET", f"http://127.0.0.1:{port}/{path}", timeout=60).status == status
+
+    def test_an_address_needs_its_host(self) -> None:
+        with self.assertRaisesMessage(CommandError, "--probes needs a free address"):
+            call_command("spoolraft_work", probes="8081", batch=True, stderr=io.StringIO())

@@ -16,6 +16,7 @@ from ..._django import close_connections
 from ..._errors import BatchError
 from ..._log import describe, warn
 from ..._messages import Message, Sent
+from ..._untraced import untraced
 from .._record import Record
 from .models import Row, rows
 from .places import gather_tenants_rows, how_to_create_table, outbox_databases
@@ -56,6 +57,7 @@ class Relay:
         """Whether every row has been tried, and those that were sent have had time to reach a worker."""
         return time.monotonic() > self._busy_at + POLL_EVERY
 
+    @untraced()
     def run(self, stopped: threading.Event) -> None:
         while not stopped.is_set():
             try:

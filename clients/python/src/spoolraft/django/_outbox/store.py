@@ -18,7 +18,7 @@ from django.db.models import Q
 from ..._client import Client
 from ..._errors import Error
 from ..._log import describe, warn
-from ..._messages import Message
+from ..._messages import Message, Sent
 from ..._transport import FIRST_PAUSE, Pace, is_retryable
 from .._commit import after_commit, open_transactions
 from .._record import Record
@@ -112,19 +112,20 @@ class Outbox:
     def send(self, queue: str, message: Message, timeout: float) -> None:
         """Fails over from a node that fails at once, but waits for no backoff."""
         transport, requests = self.client._transport, self.client._requests
+        to = requests.to_queue(queue)
 
-        def attempt() -> None:
+        def attempt(final: Message) -> Sent:
             start = time.monotonic()
             pace = Pace(transport, lambda: start + FIRST_PAUSE, end=start + timeout)
-            transport.call(requests.send(requests.to_queue(queue), message), pace)
+            return transport.call(requests.send(to, final), pace)
 
         try:
-            attempt()
+            self.client._wrap_send(to, message, attempt)
         except Error as e:
             if e.kind != "queue_not_found":
                 raise
             self.create_queues(timeout)
-            attempt()
+            self.client._wrap_send(to, message, attempt)
 
     def find(self, task_id: str) -> Record | None:
         for database in outbox_databases():

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+import copy
 from argparse import ArgumentParser
 from typing import Any
 
@@ -12,6 +14,7 @@ from ...._errors import Error
 from ...._worker import Worker
 from ..._api import tasks
 from ..._backend import RESULTS, Backend
+from ..._probes import serving_probes
 from ..._work import Work
 
 REMOVALS_AT_A_TIME = 16
@@ -31,6 +34,7 @@ class Command(BaseCommand):
         )
         add("--max-tasks", type=int, help="Exit after running this many tasks. Each attempt counts.")
         add("--batch", action="store_true", help="Exit once no task is due.")
+        add("--probes", metavar="HOST:PORT", help="Serve /healthz and /readyz at this address.")
 
     def handle(self, *args: Any, **options: Any) -> None:
         try:
@@ -44,10 +48,14 @@ class Command(BaseCommand):
             work = Work(backend, queues, limits, options.get("max_tasks"))
             removers = []
             if backend.supports_get_result:  # a result comes due when it is time to remove it
-                removers.append(Worker(backend.client, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
+                plain = copy.copy(backend.client)
+                plain._middleware = ()  # a removal is not the application's work
+                removers.append(Worker(plain, RESULTS, lambda _: None, concurrency=REMOVALS_AT_A_TIME))
             self.stderr.write("Connecting to spoolraft", style_func=str)  # in an outage, the next line takes a minute
             backend.create_queues()
-            work.run(*removers, batch=options.get("batch", False), on_ready=lambda: self._announce(queues))
+            address = options.get("probes")
+            with serving_probes(address, work.task_workers) if address else contextlib.nullcontext():
+                work.run(*removers, batch=options.get("batch", False), on_ready=lambda: self._announce(queues))
         except (Error, ImproperlyConfigured, ValueError) as e:
             raise CommandError(str(e)) from e
 

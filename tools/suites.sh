@@ -252,6 +252,13 @@ django) ## The task backend on Django 6, with Django's own task API and with the
     BACKPORT=1 "$venv/bin/python" -B -m pytest -q -p no:cacheprovider tests/test_django.py "$@"
   done
   ;;
+traces) ## One trace through Django, Python and TypeScript with the real SDKs, and the other examples of its guide
+  mkdir -p out/traces
+  cp clients/python/tests/traces_project/{package.json,requirements.txt} out/traces
+  need python3 node npm -- sh -c 'make -s typescript && cd out/traces && npm install --silent --no-audit --ignore-scripts && python3 -m venv --clear venv &&
+    venv/bin/pip install -q --disable-pip-version-check --no-compile -r requirements.txt -r ../../clients/python/requirements-dev.txt &&
+    cd ../../clients/python && ../../out/traces/venv/bin/python -B -m pytest -q -p no:cacheprovider tests/traces.py "$@"' sh "$@"
+  ;;
 django-outage) ## 5,000 web requests with Django's outbox, through kills and two minutes without a cluster
   tools/suites.sh python -s -o faulthandler_timeout=0 tests/outage.py "$@" ;;
 kafka) ## Kafka topics for SOAK (5m), while nodes and brokers fail

@@ -23,7 +23,7 @@ stages_of() {
   nightly-releases) echo releases upgrades npm-git ;;
   nightly-operations) echo runbooks kubernetes restore limits kafka ;;
   nightly-pods) echo pods ;;
-  nightly-clients) echo sqs-clients workers-long django mistakes ;;
+  nightly-clients) echo sqs-clients workers-long django traces mistakes ;;
   nightly-loads) echo generated overload fanout applications django-outage ;;
   nightly-soak) echo soak ;;
   *) echo "${1#test-}" ;;

@@ -73,7 +73,7 @@ func (r *consumerRun) handle(leased context.Context, d *Delivery) error {
 	own := *d // The handler gets a copy, because an abandoned handler keeps running and may still modify its delivery.
 	var returned error
 	err := isolate(waiting, "the handler", func() {
-		returned = r.handleThrough(ctx, r.Client.config.Middleware, &own)
+		returned = r.handleThrough(ctx, waiting, r.Client.config.Middleware, &own)
 		// The methods of the returned error are the user's code too, and may panic. Call them once here, where
 		// isolate recovers the panic.
 		_, _ = errors.Is(returned, errExited), failureReason(returned)

@@ -89,18 +89,18 @@ func (s Sending) failAll(err error) ([]Result, error) {
 	return slices.Repeat([]Result{{Err: err}}, len(s.Messages)), err
 }
 
-// handleThrough calls the handler inside a chain of middleware.
-func (c *Consumer) handleThrough(ctx context.Context, chain []Middleware, d *Delivery) error {
+// handleThrough calls the handler inside a chain of middleware. The context waiting ends when the consumer abandons it.
+func (c *Consumer) handleThrough(ctx, waiting context.Context, chain []Middleware, d *Delivery) error {
 	if len(chain) == 0 {
 		return c.Handle(ctx, d)
 	}
 	if chain[0].Handle == nil {
-		return c.handleThrough(ctx, chain[1:], d)
+		return c.handleThrough(ctx, waiting, chain[1:], d)
 	}
 	var first sync.Once
 	err := errNextPanicked
 	own := chain[0].Handle(ctx, c.Queue, d, func(ctx context.Context) error {
-		first.Do(func() { err = c.handleThrough(ctx, chain[1:], d) })
+		first.Do(func() { err = cmp.Or(c.handleThrough(ctx, waiting, chain[1:], d), waiting.Err()) })
 		return err
 	})
 	first.Do(func() { err = errNextSkipped })

@@ -13,7 +13,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from spoolraft import Delivery, Message, Middleware, Refused, Sending, Worker, otel
+from spoolraft import Delivery, Message, Middleware, Permanent, Refused, Sending, Worker, otel
 
 
 @pytest.fixture
@@ -86,6 +86,22 @@ def test_a_handler_runs_in_its_span(
         dict(process.attributes).items() >= {"inside": True, "spoolraft.attempt": 1, "error.type": "KeyError"}.items()
     )
     assert {record.name for record in caplog.records} == {"spoolraft"}  # OpenTelemetry logs an exit in another context
+
+
+@pytest.mark.parametrize("error", ["TimeoutError", "KeyError"])
+def test_a_span_names_what_has_failed_the_attempt(spool: Spool, spans: InMemorySpanExporter, error: str) -> None:
+    def handle(_: Delivery) -> None:
+        worker.stop()
+        if error == "KeyError":
+            raise Permanent("no such order") from KeyError("order")
+        until(lambda: spool.stats()["nackedTotal"])
+
+    spool.client.send("q", "x")
+    timeout = 0.1 if error == "TimeoutError" else 60
+    worker = Worker(spool.connect(middleware=[otel.Tracing()]), "q", handle, timeout=timeout)
+    worker.run()
+    until(spans.get_finished_spans)
+    assert spans.get_finished_spans()[0].attributes["error.type"] == error
 
 
 def test_middleware_cannot_hide_an_outcome(spool: Spool) -> None:

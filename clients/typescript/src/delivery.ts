@@ -166,6 +166,8 @@ export class LeaseState {
   duplicate: unknown;
   /** Whether an ack-and-send was refused because the spool or a node is full. */
   foundNoRoom = false;
+  /** Tells middleware that the worker has stopped waiting for the handler. */
+  onAbandon: ((error: Error) => void) | undefined;
   /** It resolves when the application's own settlements have ended. */
   settling: Promise<unknown> | undefined;
   #controller: AbortController | undefined;

@@ -62,6 +62,12 @@ export function wrapHandler<T>(
   queue: string,
   handler: (delivery: Delivery<T>) => unknown,
 ): typeof handler {
+  if (middleware.length === 0) return handler;
+  const untilAbandoned: typeof handler = (delivery) =>
+    new Promise((resolve, reject) => {
+      delivery.leaseState.onAbandon = reject;
+      Promise.resolve(handler(delivery)).then(resolve, reject);
+    });
   return middleware.reduceRight<typeof handler>((inner, m) => {
     if (!m.handle) return inner;
     return async (delivery) => {
@@ -70,13 +76,15 @@ export function wrapHandler<T>(
       if (failure) throw failure.error;
       return result;
     };
-  }, handler);
+  }, untilAbandoned);
 }
 
 /** It reads each field by name, because spreading would lose a `dedupKey` that a class provides. */
 function copy(message: Message): Message {
   checkOptions(message, ...MESSAGE_FIELDS);
-  return { ...message, ...Object.fromEntries(MESSAGE_FIELDS.map((name) => [name, message[name]])) };
+  const own = { ...message, ...Object.fromEntries(MESSAGE_FIELDS.map((name) => [name, message[name]])) };
+  const isPlain = Object.prototype.toString.call(own.attributes) === "[object Object]"; // The send checks any other.
+  return isPlain ? { ...own, attributes: { ...own.attributes } } : own;
 }
 
 /** Runs `inner` at most once, and never after `wrapper` has ended. It waits for both. `failure` is the wrapper's. */

@@ -59,6 +59,17 @@ test("a handler runs in its middleware's context, which cannot ack a failure", a
   assert.deepEqual([errors, (await spool.stats()).ackedTotal], [["in q"], 0]);
 });
 
+test("middleware sees that a handler was abandoned", async (t) => {
+  const spool = await withQueue(t);
+  const errors = [];
+  const handle = (_queue, _delivery, next) => next().catch((error) => errors.push(error.name));
+  const client = spool.connect(spool.url, { middleware: [{ handle }] });
+  const worker = new Worker(client, "q", () => new Promise(() => void worker.stop()), { timeoutMs: 100, onError() {} });
+  await client.send("q", "x");
+  await worker.run();
+  assert.deepEqual(errors, ["TimeoutError"]);
+});
+
 test("a busy worker says whether it is alive and ready", async (t) => {
   const spool = await withQueue(t);
   let cut = false;

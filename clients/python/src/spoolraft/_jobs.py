@@ -186,6 +186,7 @@ class Jobs:
             if state.cancelled.is_set():
                 handling.cancel()
             if now >= min(end + CANCEL_GRACE, self._shutdown.aborted_at):
+                state.abandoned = True
                 break
             yield
         error, reason = handling.outcome("the handler ignored its cancellation and is still running")

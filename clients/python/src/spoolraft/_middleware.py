@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import functools
+import inspect
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from ._errors import BatchError, Error
 from ._log import warn
 from ._messages import Delivery, Message, Sent
+
+NEEDS_CONTEXT_MANAGER = "a middleware's method must return a context manager; use contextlib.contextmanager"
 
 
 @dataclass
@@ -41,10 +44,23 @@ class Middleware:
 def check_middleware(middleware: Sequence[Middleware]) -> None:
     if not isinstance(middleware, Sequence) or not all(isinstance(m, Middleware) for m in middleware):
         raise TypeError(f"middleware must be a list of instances of spoolraft.Middleware, but is {middleware!r}")
+    undecorated = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
+    if any(test(method) for m in middleware for method in (m.send, m.handle) for test in undecorated):
+        raise TypeError(NEEDS_CONTEXT_MANAGER)
 
 
 def around_handler(middleware: Sequence[Middleware], queue: str, delivery: Delivery) -> ExitStack:
-    return _enter(m.handle(queue, delivery) for m in middleware) if middleware else ExitStack()
+    if not middleware:
+        return ExitStack()
+    entered = _enter(m.handle(queue, delivery) for m in middleware)
+    entered.callback(_fail_if_abandoned, delivery)
+    return entered
+
+
+def _fail_if_abandoned(delivery: Delivery) -> None:
+    """Middleware must not see a success that the worker has not seen."""
+    if delivery._state.abandoned:
+        raise TimeoutError("the handler ended after the worker had abandoned it")
 
 
 def send_through(
@@ -52,6 +68,7 @@ def send_through(
 ) -> list[Sent]:
     if not middleware:
         return send(sending.messages)
+    sending.messages = [_with_own_attributes(m) for m in sending.messages]
     count = len(sending.messages)
     entered = _enter(m.send(sending) for m in middleware)
     try:
@@ -67,11 +84,15 @@ def send_through(
     return results
 
 
+def _with_own_attributes(m: Message) -> Message:
+    return m if m.attributes is None else replace(m, attributes=dict(m.attributes))
+
+
 def _enter(managers: Iterable[AbstractContextManager[object]]) -> ExitStack:
     with ExitStack() as stack:
         for manager in managers:
             if not isinstance(manager, AbstractContextManager):
-                raise TypeError("a middleware's method must return a context manager; use contextlib.contextmanager")
+                raise TypeError(NEEDS_CONTEXT_MANAGER)
             manager.__enter__()
             stack.push(functools.partial(_exit_without_suppressing, manager))
         entered = stack.pop_all()

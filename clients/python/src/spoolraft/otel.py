@@ -13,7 +13,7 @@ try:
 except ImportError as e:
     raise ImportError("Tracing needs OpenTelemetry's API. Run: pip install opentelemetry-api") from e
 
-from ._errors import Error
+from ._errors import Error, Permanent
 from ._log import describe
 from ._messages import Delivery, Sent
 from ._middleware import Middleware, Sending
@@ -85,7 +85,13 @@ def _span(
         try:
             yield span
         except BaseException as e:  # OpenTelemetry itself would not record a cancellation
-            span.set_attribute("error.type", e.kind if isinstance(e, Error) and e.kind else type(e).__qualname__)
+            span.set_attribute("error.type", _error_type(e))
             span.set_status(trace.StatusCode.ERROR, describe(e))
             span.record_exception(e)
             raise
+
+
+def _error_type(e: BaseException) -> str:
+    while isinstance(e, Permanent) and e.__cause__:  # Django's backend wraps the error of a last attempt
+        e = e.__cause__
+    return e.kind if isinstance(e, Error) and e.kind else type(e).__qualname__

@@ -191,6 +191,7 @@ export class Worker<P extends object = AnyPayloads, Q extends Name<P> = Name<P>>
     call.abandon ??= setTimeout(() => {
       const error = new Error("The handler ignored its signal and is still running.");
       this.#finish(job, { op: state.settled ? "none" : "nack", reason: error.message, error });
+      state.onAbandon?.(new DOMException(error.message, "TimeoutError"));
     }, CANCEL_GRACE).unref();
     state.cancel(why);
   }

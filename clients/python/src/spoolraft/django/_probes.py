@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import socket
 from collections.abc import Iterator, Sequence
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -23,9 +24,12 @@ def serving_probes(address: str, workers: Sequence[Worker]) -> Iterator[int]:
                 self.send_response_only(404)
             self.end_headers()
 
+    class Server(ThreadingHTTPServer):
+        address_family = socket.AF_INET6 if address.startswith("[") else socket.AF_INET
+
     try:
-        host, port = address.split(":")
-        server = ThreadingHTTPServer((host, int(port)), Handler)
+        host, port = address.rsplit(":", 1)
+        server = Server((host.strip("[]"), int(port)), Handler)
     except (OSError, OverflowError, ValueError) as e:
         raise ValueError(f"--probes needs a free address like 0.0.0.0:8081, but is {address!r}: {e}") from e
     with server:

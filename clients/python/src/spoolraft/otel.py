@@ -92,6 +92,7 @@ def _span(
 
 
 def _error_type(e: BaseException) -> str:
-    while isinstance(e, Permanent) and e.__cause__:  # Django's backend wraps the error of a last attempt
-        e = e.__cause__
+    for _ in range(3):  # Django's backend wraps a task's last error twice, and causes can form a cycle
+        if isinstance(e, Permanent) and e.__cause__:
+            e = e.__cause__
     return e.kind if isinstance(e, Error) and e.kind else type(e).__qualname__

@@ -25,6 +25,10 @@ function copyPublic(from, to, edit = (text) => text) {
   }
 }
 
+/** A Worker has private members, so a program can pass runWorkers only today's. The class itself is still compared. */
+const withTodaysWorkers = (text) =>
+  text.replace("...workers: Worker<", '...workers: import("../../now/index.js").Worker<');
+
 /** Returns a program that compiles only if an entry point still offers what the released one did. */
 function comparison(entry, declarations) {
   const listed = [...declarations.matchAll(/^export (?:type )?\{(.*)\}/gm)].map((match) => match[1]);
@@ -44,7 +48,7 @@ function comparison(entry, declarations) {
 
 /** Compares the release in dir with today's declarations after an edit, and returns the compiler's errors. */
 function breaks(dir, edit) {
-  copyPublic(join(dir, "dist"), join(dir, "check/was"));
+  copyPublic(join(dir, "dist"), join(dir, "check/was"), withTodaysWorkers);
   copyPublic(join(root, "dist"), join(dir, "check/now"), edit);
   for (const entry of ["index", "testing"]) {
     writeFileSync(join(dir, `check/${entry}.ts`), comparison(entry, read(dir, `dist/${entry}.d.ts`)));

@@ -108,7 +108,17 @@ func clientOf(t *testing.T, members ...*member) *api.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	nodesOfClients.Store(c, nodes)
 	return c
+}
+
+// nodesOfClients has the addresses of each result of [clientOf], which a client does not reveal.
+var nodesOfClients sync.Map
+
+// inSpool returns a client for another spool at the same nodes.
+func inSpool(c *api.Client, spool string) (*api.Client, error) {
+	nodes, _ := nodesOfClients.Load(c)
+	return api.New(api.Config{Nodes: nodes.([]string), Key: "any", Spool: spool})
 }
 
 // load starts one producer per node. Each producer sends to its own node first, and fails over to the
@@ -320,7 +330,7 @@ func (r *rollout) lacksFeatures(old string, added features) {
 				}
 				calls++
 				go func() {
-					if err := use(r.t, clientOf(r.t, m)); err != nil && strings.Contains(err.Error(), "Upgrade "+strings.Join(want, ", ")+",") {
+					if err := use(r.t, clientOf(r.t, m)); err == errOldResult || err != nil && strings.Contains(err.Error(), "Upgrade "+strings.Join(want, ", ")+",") {
 						answers <- ""
 					} else {
 						answers <- fmt.Sprintf("a %s at %s: %v\n", feature, m.id, err)

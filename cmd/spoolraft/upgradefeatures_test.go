@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"maps"
 	"testing"
@@ -14,7 +15,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31, 32: featuresOf32}
 
 // featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {
@@ -201,4 +202,38 @@ func subscribes(o api.SubscribeOptions) func(*testing.T, *api.Client) error {
 		_, err := c.Subscribe(t.Context(), "events", "features", o)
 		return err
 	}
+}
+
+// errOldResult is for a feature that changes the result of a request, which older rules therefore do not refuse as unknown.
+var errOldResult = errors.New("the request has the result of the earlier rules")
+
+var featuresOf32 = features{
+	"publish from a full spool": func(t *testing.T, c *api.Client) error {
+		ctx, spool := t.Context(), rand.Text()
+		if _, err := c.CreateSpool(ctx, spool, api.SpoolSettings{MaxMessages: new(int64(1))}); err != nil {
+			return err
+		}
+		c, err := inSpool(c, spool)
+		if err != nil {
+			return err
+		}
+		if _, err := c.CreateTopic(ctx, "t", api.TopicSettings{}); err != nil {
+			return err
+		}
+		for _, queue := range []string{"a", "b"} {
+			_, notCreated := c.CreateQueue(ctx, queue, api.Settings{})
+			if _, err := c.Subscribe(ctx, "t", queue, api.SubscribeOptions{}); err != nil {
+				return errors.Join(notCreated, err)
+			}
+		}
+		_, unsent := c.Send(ctx, "a", api.Message{})
+		d, err := c.Receive(ctx, "a", time.Second)
+		if d == nil {
+			return errors.Join(errors.New("no message has arrived"), unsent, err)
+		}
+		if _, err = c.AckAndPublish(ctx, d.Lease, "t", api.Message{}); errors.Is(err, api.SpoolFull) {
+			return errOldResult
+		}
+		return err
+	},
 }

@@ -107,7 +107,7 @@ func (r *rollout) awaitsFinish(added features) {
 			if err == nil {
 				r.t.Fatalf("a %s works although the upgrade is held", feature)
 			}
-			return strings.Contains(err.Error(), "cluster finish-upgrade"), err
+			return err == errOldResult || strings.Contains(err.Error(), "cluster finish-upgrade"), err
 		})
 	}
 }

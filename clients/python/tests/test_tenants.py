@@ -2,6 +2,7 @@
 
 import os
 import re
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -26,8 +27,11 @@ def test_every_tenants_task_runs(
         return run.stdout + run.stderr
 
     def enqueue(outbox_in: str, *tasks: tuple[str, str], checkout: Path = ROOT) -> None:
-        source = f"from customers.models import *\nfor pair in {tasks}: enqueue_in_an_outage(*pair)"
-        manage(outbox_in, "shell", "-c", source, checkout=checkout)
+        source = f"from customers.models import *\nfor pair in {tasks}: enqueue_as(*pair)"
+        with socket.socket() as refusing, monkeypatch.context() as outage:
+            refusing.bind(("127.0.0.1", 0))
+            outage.setenv("SPOOLER_API", f"http://127.0.0.1:{refusing.getsockname()[1]}")
+            manage(outbox_in, "shell", "-c", source, checkout=checkout)
 
     def work(checkout: Path) -> list[str]:
         return sorted(re.findall(r"^ran (.*)", manage("shared", "spoolraft_work", "--batch", checkout=checkout), re.M))

@@ -3119,6 +3119,7 @@ components:
         requireMatch: { type: boolean, description: "If true, a publish that would store no copy gets 409 `no_subscription`." }
         subscriptions:
           type: object
+          propertyNames: { pattern: "^[A-Za-z0-9_:-]{1,128}$" }
           additionalProperties: { $ref: "#/components/schemas/SubscriptionPut" }
           description: Only for a creation. The topic appears with these subscriptions, by queue. A topic that exists keeps its own.
     TopicSettings:

@@ -47,7 +47,7 @@ func parseNewTopic(body string) (patch fsm.TopicPatch, first *fsm.Subscribers, e
 
 func parseSubscribers(object string) (*fsm.Subscribers, error) {
 	var bodies map[string]json.RawMessage
-	if json.Unmarshal([]byte(object), &bodies) != nil || len(bodies) > fsm.MaxSubscriptions {
+	if json.Unmarshal([]byte(object), &bodies) != nil || bodies == nil || len(bodies) > fsm.MaxSubscriptions {
 		return nil, input.Errorf("The field subscriptions must be an object with an entry for each of up to %d queues", fsm.MaxSubscriptions)
 	}
 	var all fsm.Subscribers
@@ -56,6 +56,8 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 		switch {
 		case !fsm.ValidName(queue):
 			return nil, input.Errorf("The field subscriptions has an entry that is not the name of a queue")
+		case bodies[queue][0] != '{':
+			return nil, input.Errorf("The subscription of %s must be an object, which may be empty", queue)
 		case err != nil:
 			return nil, input.Errorf("The subscription of %s is invalid. %v", queue, err)
 		case s.DeadLetterQueue == queue:

@@ -14,6 +14,13 @@ def filter_case(_context: HookContext, case: Case) -> bool:
 @schemathesis.hook
 def map_case(_context: HookContext, case: Case) -> Case:
     """Replace an arbitrary object by a valid filter, because no schema describes filters."""
-    if isinstance(case.body, dict) and isinstance(case.body.get("filter"), dict):
-        case.body = {**case.body, "filter": {"type": ["paid"]}}
+    case.body = with_valid_filters(case.body)
     return case
+
+
+def with_valid_filters(body: object) -> object:
+    if isinstance(body, dict) and isinstance(body.get("filter"), dict):
+        return {**body, "filter": {"type": ["paid"]}}
+    if isinstance(body, dict) and isinstance(first := body.get("subscriptions"), dict):
+        return {**body, "subscriptions": {queue: with_valid_filters(s) for queue, s in first.items()}}
+    return body

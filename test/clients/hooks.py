@@ -22,5 +22,12 @@ def with_valid_filters(body: object) -> object:
     if isinstance(body, dict) and isinstance(body.get("filter"), dict):
         return {**body, "filter": {"type": ["paid"]}}
     if isinstance(body, dict) and isinstance(first := body.get("subscriptions"), dict):
-        return {**body, "subscriptions": {queue: with_valid_filters(s) for queue, s in first.items()}}
+        return {**body, "subscriptions": {queue: valid_subscription(queue, s) for queue, s in first.items()}}
     return body
+
+
+def valid_subscription(queue: str, body: object) -> object:
+    """No schema says that a queue cannot be its own dead-letter queue."""
+    if isinstance(body, dict) and body.get("deadLetterQueue") == queue:
+        body = {**body, "deadLetterQueue": "another"}
+    return with_valid_filters(body)

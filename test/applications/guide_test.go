@@ -33,7 +33,7 @@ func runGuide(t *testing.T, guide string) {
 	shell := exec.Command("bash")
 	shell.Dir = t.TempDir()
 	shell.Env = slices.Concat(os.Environ(), db.env, []string{"REPO=" + checkout(t), "PYTHON=" + python, "PATH=" + path, "TMPDIR=" + t.TempDir()})
-	parts.RunPage(t, shell, guides+guide, 15, strings.NewReplacer("127.0.0.1:9000", parts.FreeAddress(t)))
+	parts.RunPage(t, shell, guides+guide, 15, strings.NewReplacer("127.0.0.1:8080", parts.FreeAddress(t)))
 }
 
 func checkout(t *testing.T) string {

@@ -30,7 +30,12 @@ func TestRecoveryPage(t *testing.T) {
 		t.Fatalf("the page has %d blocks for Compose, but this test knows 4", len(blocks))
 	}
 	backUp, replace, fromSurvivor, fromBackup := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
-	withoutOutput, _, _ := strings.Cut(fromBackup, "...\n")
+	withoutOutput := fromBackup
+	// The page omits this output.
+	backUp = strings.Replace(backUp, "\n", "\nCluster ... is well: ...\n...\n", 1)
+	replace += "...\nn2 votes. ...\n"
+	fromSurvivor += "...\nThe cluster ... was created in ...\n...\nn3 votes. ...\n"
+	fromBackup += "...\nRestored from ...\n...\nn3 votes. ...\n"
 	holds := func(messages int) string {
 		return fmt.Sprintf(`$ cli cluster status --wait 1m | head -1
 Cluster ... is well: ... 3 of 3 voters are well...
@@ -43,7 +48,7 @@ $ SPOOLRAFT_FAULTS=true docker compose up -d && containers=$(docker compose ps -
 $ cli queue create orders > /dev/null && cli send orders first > /dev/null
 ` + backUp + `$ cli send orders second > /dev/null
 $ mv cluster.backup whole.backup; head -c $(($(wc -c < whole.backup) / 2)) whole.backup > cluster.backup
-` + withoutOutput + holds(2) + replace + holds(2) + fromSurvivor + holds(2) + "$ mv whole.backup cluster.backup\n" + fromBackup + holds(1)
+` + parts.Silent(t, withoutOutput) + holds(2) + replace + holds(2) + fromSurvivor + holds(2) + "$ mv whole.backup cluster.backup\n" + fromBackup + holds(1)
 
 	page := filepath.Join(p.dir, "page.md")
 	if err := errors.Join(

@@ -3,6 +3,8 @@ package operations
 import (
 	"slices"
 	"strings"
+
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // This file has the steps of TestSequences in which the operator makes a mistake, and then follows the manual.
@@ -48,7 +50,7 @@ func (s *sequence) restoreATruncatedBackup() {
 	s.run("mv cluster.backup whole.backup; head -c $(($(wc -c < whole.backup) / 2)) whole.backup > cluster.backup")
 	s.run("NODE=%s OTHERS='%s' before=$(processes)", node, s.except(node))
 	commands, _, _ := strings.Cut(s.example(root, "recovery.md", fromBackup), "cluster.backup is whole")
-	s.script += commands
+	s.script += parts.Silent(s.t, commands)
 	s.run(`mv whole.backup cluster.backup; [ "$(processes)" = "$before" ] || echo a node was stopped`)
 }
 

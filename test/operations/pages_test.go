@@ -23,7 +23,7 @@ import (
 const pageTimeout = 15 * time.Minute
 
 // pagePorts lists the addresses that the examples on a page may use. Each address lacks the last digit of
-// its port, so it stands for ten ports.
+// its port, so it stands for ten ports. Only the manuals of releases use the last one.
 var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127.0.0.1:639", "127.0.0.1:844", "127.0.0.1:900"}
 
 // pageMachines is the IP address prefix that the documentation pages use in examples with several
@@ -104,6 +104,21 @@ func TestRunbooksRunTheirCommands(t *testing.T) {
 
 func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
 	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPage(t, shell, page, 1, local) })
+}
+
+// runPageOf runs a page by the rules for which the manual in the source tree was written.
+func runPageOf(t *testing.T, source, binary, repo, page string, timeout time.Duration) {
+	if !showsExactOutput(source) {
+		runPage(t, binary, repo, page, timeout)
+		return
+	}
+	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPageExactly(t, shell, page, local) })
+}
+
+// showsExactOutput reports whether a source tree is from before the tests masked any output.
+func showsExactOutput(source string) bool {
+	_, err := os.Stat(filepath.Join(source, "test/parts/output.go"))
+	return err != nil
 }
 
 // inShell gives run a shell in an empty directory, with repo as $REPO, and free ports in place of the manual's.

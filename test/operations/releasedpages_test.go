@@ -46,7 +46,7 @@ func TestReleasedPages(t *testing.T) {
 					testtier.Need(t, testtier.Nightly, "runs the whole manual of each release")
 				}
 				t.Parallel()
-				runPage(t, binary, checkout(t), path, pageTimeout)
+				runPageOf(t, source, binary, checkout(t), path, pageTimeout)
 			})
 		}
 	})
@@ -62,7 +62,7 @@ func TestReleasedInstallers(t *testing.T) {
 		source := unpack(t, r)
 		page := filepath.Join(source, "docs", installationPage)
 		if hasInstaller := len(matching(t, source, "deploy/install.sh")) > 0; hasInstaller {
-			runPage(t, binary, source, page, pageTimeout)
+			runPageOf(t, source, binary, source, page, pageTimeout)
 		}
 	})
 }

@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // This file finds the commands of a runbook for TestSequences, in today's manual and in those of the releases.
@@ -40,6 +43,48 @@ var sections = map[string]struct{ page, heading string }{
 	"Go back by a restore":   {"upgrades.md", "Go back by a restore"},
 }
 
+// omitted holds the output that today's runbooks do not show, because it depends on the cluster. Each entry
+// names its command by the end of its last line.
+var omitted = []struct{ page, heading, command, output string }{
+	{"recovery.md", "Replace a node", "cluster add $NODE", "...\nStart the node to let it join the cluster.\nn... votes. ..."},
+	{"recovery.md", "From a surviving node, under systemd", "done)", "...\nThe cluster ... was created in ...\n..."},
+	{"recovery.md", "From a backup, under systemd", "done)", "cluster.backup is whole: ...\nRestored from ...\n..."},
+	{"recovery.md", "Undo a reset or a restore", "start spoolraft'", "n... was reinstated. ..."},
+	{"recovery.md", "Old data", "done", "Deleted ...\n..."},
+	{"split-brain.md", "2. Save the other side", "--api $OTHER", "other.backup: cluster ..."},
+	{"split-brain.md", "3. Stop it, and reset it", "done)", "other.backup is whole: ...\n...\nn... votes. ..."},
+	{"split-brain.md", "4. Bring its messages back", "--from other.backup", "The source holds cluster ...\n..."},
+	{"membership.md", "Add a node under systemd", "cluster add $N", "...\nn... votes. ..."},
+	{"membership.md", "Remove a node under systemd", "install_all", "n... was removed...\n..."},
+	{"upgrades.md", "Finish under systemd", "finish-upgrade", "The upgrade is finished. ..."},
+	{"upgrades.md", "Go back by a restore", "before-upgrade.backup)", "before-upgrade.backup is whole: ..."},
+	{"upgrades.md", "Go back by a restore", "echo reset", "...\nreset"},
+	{"upgrades.md", "Go back by a restore", "echo restored", "Restored from ...\n...\nrestored"},
+	{"upgrades.md", "Go back by a restore", "echo joined", "...\njoined"},
+}
+
+// withOutput returns a section of today's manual with its omitted output.
+func (s *sequence) withOutput(page, heading, section string) string {
+	for _, o := range omitted {
+		if o.page != page || o.heading != heading {
+			continue
+		}
+		if strings.Count(section, o.command+"\n") != 1 {
+			s.t.Fatalf("%s needs one command under %q that ends in %q", page, heading, o.command)
+		}
+		section = strings.Replace(section, o.command+"\n", o.command+"\n"+o.output+"\n", 1)
+	}
+	return section
+}
+
+// Only long sequences reach every runbook, so this finds an outdated entry sooner.
+func TestOmittedOutputHasItsCommand(t *testing.T) {
+	s := &sequence{t: t}
+	for _, o := range omitted {
+		s.blocks(root, o.page, o.heading, "console(?: systemd)?")
+	}
+}
+
 func (s *sequence) hasPage(name string) bool {
 	_, err := os.Stat(filepath.Join(s.manual, "docs/operations", name))
 	return err == nil
@@ -69,8 +114,14 @@ func (s *sequence) blocks(source, page, heading, kind string) (blocks []string) 
 	must(s.t, err)
 	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
+	if source == root {
+		section = s.withOutput(page, heading, section)
+	}
 	block := regexp.MustCompile("(?s)```" + kind + "\n(?:\\$ (?:N|NODE|QUEUE)=[^\n]*\n)?(.*?)```")
 	for _, found := range block.FindAllStringSubmatch(section, -1) {
+		if showsExactOutput(source) {
+			found[1] = parts.Silent(s.t, found[1])
+		}
 		blocks = append(blocks, found[1])
 	}
 	if blocks == nil {

@@ -85,7 +85,7 @@ type sequence struct {
 func (s *sequence) play(binary string) {
 	page := filepath.Join(s.t.TempDir(), "sequence.md")
 	must(s.t, os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600))
-	runPage(s.t, binary, checkout(s.t), page, time.Duration(2+*rounds)*pageTimeout)
+	runPageOf(s.t, s.manual, binary, checkout(s.t), page, time.Duration(2+*rounds)*pageTimeout)
 }
 
 func (s *sequence) simulate() {
@@ -141,7 +141,7 @@ func (s *sequence) take(steps ...func()) {
 }
 
 func (s *sequence) run(format string, args ...any) {
-	s.script += "$ " + fmt.Sprintf(format, args...) + "\n"
+	s.script += parts.Silent(s.t, "$ "+fmt.Sprintf(format, args...)+"\n")
 }
 
 func (s *sequence) follow(heading, node string) {

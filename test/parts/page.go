@@ -20,6 +20,8 @@ import (
 type step struct {
 	command, want string
 	isCheck       bool // whether the command is hidden, and stands in for nothing that a reader does
+	isHidden      bool // whether the command is in a comment or on a page of the tests
+	isExact       bool // whether the command is run by RunPageExactly
 }
 
 // StandIn begins a hidden comment, or a page of the tests, whose commands do what the reader is told to do.
@@ -54,9 +56,11 @@ func source(t *testing.T, page string) string {
 func steps(t *testing.T, page string) []step {
 	t.Helper()
 	var all []step
+	var inComment bool
 	add := func(areChecks bool, more ...step) {
 		for _, s := range more {
 			s.isCheck = s.isCheck || areChecks
+			s.isHidden = s.isHidden || inComment || areChecks || strings.Contains(page, "/testdata/")
 			all = append(all, s)
 		}
 	}
@@ -79,9 +83,9 @@ func steps(t *testing.T, page string) []step {
 		case other != nil:
 			add(other[1] == "check", steps(t, filepath.Join(filepath.Dir(page), other[2]))...)
 		case strings.Contains(line, "-->"):
-			inCheck = false
+			inComment, inCheck = false, false
 		case strings.HasPrefix(line, "<!--"):
-			inCheck = !strings.HasPrefix(line, "<!-- "+StandIn)
+			inComment, inCheck = true, !strings.HasPrefix(line, "<!-- "+StandIn)
 		}
 	}
 	return all
@@ -130,25 +134,61 @@ func toolsOf(all []step) (tools []testtool.Tool) {
 	return tools
 }
 
-// pattern matches the expected output of a command. Three dots match any text within
-// a line, or any number of lines if they stand alone.
-func pattern(want string) *regexp.Regexp {
+// These comments at the end of a command state its result.
+const printsNothing = " # prints nothing\n"
+
+var exitsWith = regexp.MustCompile(` # exits with (\d+)\n$`)
+
+// Silent returns the content of a console block in which each command without output must print nothing, and may fail.
+func Silent(t *testing.T, block string) string {
+	t.Helper()
 	var b strings.Builder
-	b.WriteString(`\A`)
-	for line := range strings.Lines(want) {
-		if strings.TrimSpace(line) == "..." {
-			b.WriteString(`(?:.*\n)*`)
-			continue
+	for _, s := range consoleSteps(t, block) {
+		if s.want == "" {
+			s.command = strings.TrimSuffix(s.command, "\n") + printsNothing
 		}
-		b.WriteString(strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSuffix(line, "\n")), `\.\.\.`, `.*`) + `\n`)
+		b.WriteString("$ " + s.command + s.want)
 	}
-	return regexp.MustCompile(b.String() + `\z`)
+	return b.String()
+}
+
+// verify compares the output and the exit code of a command with what the page says.
+func (s step) verify(got, code string) error {
+	mustBeSilent := s.isHidden || s.isExact || strings.HasSuffix(s.command, printsNothing)
+	isOmitted := s.want == "" && !mustBeSilent
+	stated := exitsWith.FindStringSubmatch(s.command)
+	match := matches
+	if s.isExact {
+		match = matchesExactly
+	}
+	switch {
+	case stated != nil && code != stated[1], stated == nil && isOmitted && code != "0":
+		return fmt.Errorf("exits with %s, and prints\n%s", code, got)
+	case !isOmitted && !match(s.want, got):
+		return fmt.Errorf("prints\n%s\nthe page says\n%s", got, s.want)
+	}
+	return nil
+}
+
+var (
+	defaultAddress = regexp.MustCompile(`(?:127\.0\.0\.1|localhost):(?:808|900)`)
+	startsDev      = regexp.MustCompile(beforeCommand + `spoolraft dev\b`)
+)
+
+// usesDefaultPort reports whether a command names one of the manual's local ports, or starts a development
+// server on it. A server of the person who runs the test may be there.
+func usesDefaultPort(command string) bool {
+	return defaultAddress.MatchString(command) || startsDev.MatchString(command) && !strings.Contains(command, "--listen")
 }
 
 // RunPage runs the examples of a Markdown page in one shell:
 //
 //   - In a "console" block, a line that starts with "$ " is a command, which a trailing
-//     backslash continues. The lines after it are its expected standard output.
+//     backslash continues. The lines after it are its expected standard output, in which ids, times
+//     and other values that vary are masked.
+//   - A command without such lines may print anything, and must exit with 0. If it is hidden or
+//     ends in "# prints nothing", it must print nothing instead.
+//   - A command that ends in "# exits with N" must exit with that code.
 //   - A block whose language is followed by "file=NAME" is saved under that name.
 //   - The lines "<!-- setup: PAGE -->" and "<!-- check: PAGE -->" run the examples of another page, or of PAGE#SECTION.
 //   - A block inside a comment runs too. It is a check unless the comment begins with [StandIn].
@@ -172,6 +212,19 @@ func RunPageAsTyped(t *testing.T, shell *exec.Cmd, page string, local *strings.R
 	runSteps(t, shell, slices.DeleteFunc(steps(t, page), func(s step) bool { return s.isCheck }), local)
 }
 
+// RunPageExactly is like RunPage, but masks nothing and ignores no output. The manuals up to 0.8.0 were written for it.
+func RunPageExactly(t *testing.T, shell *exec.Cmd, page string, local *strings.Replacer) {
+	t.Helper()
+	all := steps(t, page)
+	if len(all) == 0 {
+		t.Fatal("the page has no commands")
+	}
+	for i := range all {
+		all[i].isExact = true
+	}
+	runSteps(t, shell, all, local)
+}
+
 func runSteps(t *testing.T, shell *exec.Cmd, all []step, local *strings.Replacer) {
 	t.Helper()
 	tools := testtool.Dir(t, toolsOf(all)...)
@@ -185,12 +238,21 @@ func runSteps(t *testing.T, shell *exec.Cmd, all []step, local *strings.Replacer
 	fmt.Fprintln(in, "trap 'kill -9 $(jobs -p) 2>/dev/null' EXIT")
 	fmt.Fprintf(in, "PATH=$PATH:'%s'\n", tools)
 	for _, s := range all {
+		s.command, s.want = local.Replace(s.command), local.Replace(s.want)
+		if usesDefaultPort(s.command) {
+			t.Errorf("$ %suses a port that the test has not replaced with a free one", s.command)
+			break
+		}
 		// Redirect the command's standard input, so that the command cannot consume the shell's input. Echo a mark
 		// after the command to show where its output ends. If the mark never arrives, the shell has exited.
-		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'\n", local.Replace(s.command), mark)
-		got, whole := untilMark(printed)
-		if want := local.Replace(s.want); !whole || !pattern(want).MatchString(got) {
-			t.Errorf("$ %sprints\n%s\nthe page says\n%s", s.command, got, want)
+		fmt.Fprintf(in, "{ %s} </dev/null; echo '%s'$?\n", s.command, mark)
+		got, code, whole := untilMark(printed)
+		if !whole {
+			t.Errorf("$ %sdoes not return, and prints\n%s", s.command, got)
+			break
+		}
+		if err := s.verify(got, code); err != nil {
+			t.Errorf("$ %s%v", s.command, err)
 			break
 		}
 	}
@@ -204,13 +266,13 @@ func runSteps(t *testing.T, shell *exec.Cmd, all []step, local *strings.Replacer
 const mark = "--- end of output ---"
 
 // untilMark reads the output of one command, up to the constant mark, which signals the end of that
-// output. It reports false if reading fails before that.
-func untilMark(r *bufio.Reader) (text string, whole bool) {
+// output and is followed by the exit code. It reports false if reading fails before that.
+func untilMark(r *bufio.Reader) (text, code string, whole bool) {
 	for {
 		line, err := r.ReadString('\n')
-		line, whole = strings.CutSuffix(line, mark+"\n")
+		line, code, whole = strings.Cut(line, mark)
 		if text += line; whole || err != nil {
-			return text, whole
+			return text, strings.TrimSpace(code), whole
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestACommandDoesNotReadThePage(t *testing.T) {
 	// RunPage feeds the shell through its standard input, which the page's "read" command must not be able to
 	// consume. If it does consume a line, it prints the end-of-output marker itself, so that RunPage reports a
 	// failure instead of waiting forever for the marker.
-	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\"\n$ echo next\nnext\n```\n"), 0o600); err != nil {
+	if err := os.WriteFile(page, []byte("```console\n$ read -r line && echo \"read $line"+mark+"\" # prints nothing\n$ echo next\nnext\n```\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	RunPage(t, exec.CommandContext(t.Context(), "bash"), page, 2, strings.NewReplacer())

@@ -30,7 +30,7 @@ func TestManual(t *testing.T) {
 			shell.Env = append(isolated(t), "PATH="+strings.Join(path, ":"), "TMPDIR="+t.TempDir(), "NODE_NO_WARNINGS=1")
 			shell.Env = append(shell.Env, goBuildEnv(t)...)
 			var addresses []string
-			for _, port := range []string{"9005", "9324", "7000", "7946"} {
+			for _, port := range []string{"8080", "9324", "7000", "7946"} {
 				addresses = append(addresses, "127.0.0.1:"+port, parts.FreeAddress(t))
 			}
 			parts.RunPage(t, shell, filepath.Join(root, "docs", page), 5, strings.NewReplacer(addresses...))

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// These are the files that must mention a field of a message. CONTRIBUTING.md explains them under "Add a field to a
-// message".
+// These are the files that must mention a field of a message. See
+// docs/contributing/shared-formats.md#add-a-field-to-a-message.
 var (
 	placesOfASentField = []string{
 		"fsm/command_valid.go", "fsm/wire_options.go", "fsm/version.go", "fsm/version_needs_test.go", "fsm/model/bounds.go",

@@ -79,7 +79,8 @@ def convert(source: str, linked: list[str]) -> str:
     original = (ROOT / source).read_text(encoding="utf-8")
     if not source.endswith(".md"):
         return f"{UNSEARCHED}# {source}\n\n````{Path(source).suffix[1:]}\n{original}````\n"
-    text = "" if source.startswith("docs/") or source == "CHANGELOG.md" else UNSEARCHED
+    for_users = source.startswith("docs/") and not source.startswith("docs/contributing/")
+    text = "" if for_users or source == "CHANGELOG.md" else UNSEARCHED
     blocks: list[str] = []
     for i, part in enumerate(BLOCK.split(original)):
         if i % 2 == 0 and part.strip():

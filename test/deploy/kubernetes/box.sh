@@ -23,7 +23,7 @@ if [ "$1" = --inside ]; then
   exit
 fi
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
-  echo "The test's own Kubernetes needs cgroup v1. Name another cluster, as CONTRIBUTING.md shows." >&2
+  echo "The test's own Kubernetes needs cgroup v1. Name another cluster, as docs/contributing/testing.md shows." >&2
   exit 1
 fi
 groups=()

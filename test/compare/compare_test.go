@@ -67,7 +67,7 @@ func TestMissingSystemsAreNoted(t *testing.T) {
 }
 
 func TestBadSelections(t *testing.T) {
-	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "batches=10", "workload=fill,batch=1,batches=-1", "rate=10", "workload=paced,batch=1", "workload=fill", "workload=drain,batch=10", "workload=jobs", "idle=1", "workload=drain,batch=1001", "workload=fill,batch=65,size=1048576"} {
+	for _, text := range []string{"", "rtt=2", "rtt=-1ms", "size=0", "size=2000000", "clients=0", "workload=sleep", "delay=1ms", "batch=10", "batches=10", "workload=fill,batch=1,batches=-1", "rate=10", "workload=paced,batch=1", "workload=fill", "workload=drain,batch=10", "workload=jobs", "idle=1", "neighbors=1", "workload=fill,batch=1,neighbors=-1", "workload=drain,batch=1001", "workload=fill,batch=65,size=1048576"} {
 		if _, err := parseTrial(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}

@@ -30,10 +30,10 @@ func (m *measurement) runJobs(ctx context.Context) (s sample, err error) {
 		return s, err
 	}
 	tracker := &load.Jobs{Timeout: jobTimeout}
-	if err := m.startWorkers(ctx, empty, m.idle, tracker.Handle, fail); err != nil {
+	if err := m.startWorkers(ctx, empty, m.idle, everyNode, tracker.Handle, fail); err != nil {
 		return s, err
 	}
-	if err := m.startWorkers(ctx, busy, busyWorkers, tracker.Handle, fail); err != nil {
+	if err := m.startWorkers(ctx, busy, busyWorkers, everyNode, tracker.Handle, fail); err != nil {
 		return s, err
 	}
 	for i, send := range senders {
@@ -45,10 +45,10 @@ func (m *measurement) runJobs(ctx context.Context) (s sample, err error) {
 	return s, errors.Join(err, context.Cause(ctx))
 }
 
-// startWorkers spreads workers evenly over the nodes. A worker that stops passes its error to fail.
-func (m *measurement) startWorkers(ctx context.Context, q system.Queue, count int, handle func([]byte), fail func(error)) error {
+// startWorkers connects worker i to node(i), modulo the number of nodes. A worker that stops passes its error to fail.
+func (m *measurement) startWorkers(ctx context.Context, q system.Queue, count int, node func(i int) int, handle func([]byte), fail func(error)) error {
 	for i := range count {
-		run, err := m.cluster.(system.Working).Worker(ctx, q, i%system.Nodes, handle)
+		run, err := m.cluster.(system.Working).Worker(ctx, q, node(i)%system.Nodes, handle)
 		if err != nil {
 			return err
 		}

@@ -93,7 +93,7 @@ func parse(args []string) (*options, error) {
 		return nil
 	})
 	var custom []trial
-	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,batches=5000,memory=1GiB,lazy=true or workload=paced,batch=1,rate=500 or workload=jobs,rate=500,idle=100; repeatable", func(text string) error {
+	f.Func("custom", "measure these `settings` instead of the rows, such as rtt=4ms,fsync=1ms,size=8192,clients=64,tls=true,json=true or workload=drain,batch=100,batches=5000,neighbors=20,memory=1GiB,lazy=true or workload=paced,batch=1,rate=500 or workload=jobs,rate=500,idle=100; repeatable", func(text string) error {
 		t, err := parseTrial(text)
 		custom = append(custom, t)
 		return err
@@ -170,6 +170,8 @@ func parseTrial(text string) (t trial, err error) {
 			t.rate, err = strconv.Atoi(value)
 		case "idle":
 			t.idle, err = strconv.Atoi(value)
+		case "neighbors":
+			t.neighbors, err = strconv.Atoi(value)
 		case "memory":
 			t.Memory = value
 		case "lazy":
@@ -206,6 +208,9 @@ func parseTrial(text string) (t trial, err error) {
 	}
 	if t.idle < 0 || t.idle > 0 && t.workload != jobs {
 		return t, errors.New("idle must not be negative, and only the workload jobs takes it")
+	}
+	if t.neighbors < 0 || t.neighbors > 0 && t.workload != fill && t.workload != drain {
+		return t, errors.New("neighbors must not be negative, and only the workloads fill and drain take it")
 	}
 	if t.size*t.batch > load.PoolSize {
 		return t, fmt.Errorf("a batch must not exceed %d MiB", load.PoolSize>>20)

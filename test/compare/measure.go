@@ -35,6 +35,8 @@ type sample struct {
 	// In the mixed workload, Result describes the small sends, and these two fields describe the large sends:
 	// first one at a time, and then from all clients at once.
 	alone, saturating load.Result
+
+	neighbors [len(places)]load.Result // the small jobs beside a fill or a drain
 }
 
 // cost holds the resources that the nodes used during a measurement and its warm-up.
@@ -45,7 +47,13 @@ type cost struct {
 	snapshots int     // on all nodes together
 }
 
-func (s sample) failures() int { return s.Failures + s.alone.Failures + s.saturating.Failures }
+// failures returns the number of failed operations, and the first error of each kind of operation.
+func (s sample) failures() (count int, first error) {
+	for _, r := range append(s.neighbors[:], s.Result, s.alone, s.saturating) {
+		count, first = count+r.Failures, errors.Join(first, r.Failure)
+	}
+	return count, first
+}
 
 func (s sample) String() string {
 	if s.gap > 0 {
@@ -64,8 +72,13 @@ func (s sample) String() string {
 	if s.saturating.PerSecond > 0 {
 		text += fmt.Sprintf("; large: %.0f/s, %.2f ms alone", s.saturating.PerSecond, ms(s.alone.P50))
 	}
-	if err := errors.Join(s.Failure, s.alone.Failure, s.saturating.Failure); err != nil {
-		text += fmt.Sprintf("; %d failed, first: %v", s.failures(), err)
+	for i, jobs := range s.neighbors {
+		if jobs.Succeeded > 0 {
+			text += fmt.Sprintf("; jobs at the %s: p50 %.1f ms, p99 %.1f ms", places[i].name, ms(jobs.P50), ms(jobs.P99))
+		}
+	}
+	if count, err := s.failures(); err != nil {
+		text += fmt.Sprintf("; %d failed, first: %v", count, err)
 	}
 	return text
 }
@@ -203,11 +216,15 @@ func (m *measurement) runBatches(ctx context.Context, filled sample) (s sample, 
 	} else if _, err := m.cluster.Create(ctx, q); err != nil {
 		return s, err
 	}
-	clients, err := m.connect(ctx, q, m.clients, func(i int) int { return i })
+	clients, err := m.connect(ctx, q, m.clients, everyNode)
 	if err != nil {
 		return s, err
 	}
-	if s, err = m.runWithCost(ctx, clients); m.workload == drain {
+	run := m.runWithCost
+	if m.neighbors > 0 {
+		run = m.runWithNeighbors
+	}
+	if s, err = run(ctx, clients); m.workload == drain {
 		s.cost.written += filled.cost.written
 	}
 	return s, err
@@ -266,6 +283,9 @@ func (m *measurement) newQueue(ctx context.Context, count int) ([]load.Client, e
 		return leader + 1 + i
 	})
 }
+
+// everyNode spreads clients evenly over the nodes.
+func everyNode(client int) int { return client }
 
 // connect connects client i to node(i), modulo the number of nodes.
 func (m *measurement) connect(ctx context.Context, q system.Queue, count int, node func(i int) int) (clients []load.Client, err error) {

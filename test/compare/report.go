@@ -52,6 +52,11 @@ func (r *report) each(of series, figure func(sample) float64) (values []float64)
 
 func perSecond(s sample) float64 { return s.PerSecond }
 
+func failed(s sample) float64 {
+	count, _ := s.failures()
+	return float64(count)
+}
+
 func median(values []float64) float64 {
 	values = slices.Sorted(slices.Values(values))
 	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
@@ -110,6 +115,10 @@ func (r *report) print(w io.Writer) {
 	r.table(w, "Cycles of send, receive and ack", cycle, throughput...)
 	r.table(w, "Filling a queue", fill, throughput...)
 	r.table(w, "Draining it (writes and peak memory include the fill)", drain, throughput...)
+	for _, phase := range []workload{fill, drain} {
+		hasNeighbors := func(t trial) bool { return t.workload == phase && t.neighbors > 0 }
+		r.tableOf(w, fmt.Sprintf("Time from a send to the start of its handler, beside a %s", phase), hasNeighbors, r.neighborColumns()...)
+	}
 	r.table(w, "Open-loop latency at a fixed rate", paced, append([]column{p50, p99}, costs...)...)
 	r.table(w, "Time from a send to the start of its handler", jobs, append([]column{p50, p99}, costs...)...)
 	r.table(w, "Longest gap in sends after SIGKILL of the leader", kill, gap)
@@ -122,21 +131,34 @@ func (r *report) print(w io.Writer) {
 		r.median("p99 ÷ alone", "%.1f", func(s sample) float64 { return ms(s.P99) / ms(s.alone.P50) }))
 	for _, t := range r.trials {
 		for _, name := range r.measured(t) {
-			if failures := r.each(series{t, name}, func(s sample) float64 { return float64(s.failures()) }); slices.Max(failures) > 0 {
+			if failures := r.each(series{t, name}, failed); slices.Max(failures) > 0 {
 				fmt.Fprintf(w, "- %s had failed operations (%s, %s, %d clients). By round: %v.\n", name, t.workload, t.conditions(), t.clients, failures)
 			}
 		}
 	}
 }
 
+func (r *report) neighborColumns() (columns []column) {
+	for i, place := range places {
+		columns = append(columns,
+			r.spread("p50 at the "+place.name+", ms", "%.1f", func(s sample) float64 { return ms(s.neighbors[i].P50) }),
+			r.spread("p99 at the "+place.name+", ms", "%.1f", func(s sample) float64 { return ms(s.neighbors[i].P99) }))
+	}
+	return columns
+}
+
 // table prints a line for each measured trial of one workload and each system, if there are any.
 func (r *report) table(w io.Writer, title string, of workload, columns ...column) {
+	r.tableOf(w, title, func(t trial) bool { return t.workload == of }, columns...)
+}
+
+func (r *report) tableOf(w io.Writer, title string, selects func(trial) bool, columns ...column) {
 	var header, lines strings.Builder
 	for _, c := range columns {
 		fmt.Fprintf(&header, " %s |", c.heading)
 	}
 	for _, t := range r.trials {
-		if t.workload != of {
+		if !selects(t) {
 			continue
 		}
 		for _, name := range r.measured(t) {
@@ -173,6 +195,9 @@ func (t trial) conditions() string {
 	}
 	if t.idle > 0 {
 		text += fmt.Sprintf(", %d idle consumers", t.idle)
+	}
+	if t.neighbors > 0 {
+		text += fmt.Sprintf(", beside %d jobs per second", t.neighbors*len(places))
 	}
 	if t.Memory != "" {
 		text += ", --memory " + t.Memory

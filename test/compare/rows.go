@@ -48,10 +48,13 @@ type trial struct {
 	batches  int  // if not 0, a fill sends this many batches however long it takes, and a drain consumes them all
 	rate     int  // messages per second, if the workload has a fixed rate
 	idle     int  // in the workload jobs, the consumers that wait at another queue
+
+	neighbors int // in a fill or a drain, the small jobs per second at each of the [places]
 }
 
 func (t trial) runsOn(s system.System) bool {
-	return s.Omits == nil || !s.Omits(t.Setting, operations[t.workload])
+	omits := func(o system.Operation) bool { return s.Omits != nil && s.Omits(t.Setting, o) }
+	return !omits(operations[t.workload]) && (t.neighbors == 0 || !omits(system.Job))
 }
 
 // as returns the same trial with another workload.
@@ -89,11 +92,25 @@ var (
 	batch16k = trial{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 10_000}
 )
 
+// imports returns the fills and drains of the rows on neighboring queues.
+func imports(roundTrip time.Duration, neighbors int) []trial {
+	setting := system.Setting{Memory: tight.Memory, RoundTrip: roundTrip}
+	return []trial{
+		{Setting: setting, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighbors},
+		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 800, neighbors: neighbors},
+	}
+}
+
+const neighborRate = 20
+
 var rows = []row{
 	{"batch1k", []trial{batch1k}},
 	{"batch16k", []trial{batch16k}},
 	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 10_000}}},
 	{"jobs", []trial{{Setting: roomy, workload: jobs, size: smallPayload, clients: 64, rate: 500, idle: 2000}}},
+	{"neighbor", imports(0, neighborRate)},
+	{"neighbor-none", imports(0, 0)},
+	{"neighbor-2ms", imports(near.RoundTrip, neighborRate)},
 	// In 30 seconds, this sends about as many incompressible bytes as a node has memory, which forces snapshots and spills.
 	{"paced", []trial{{Setting: tight, workload: paced, size: 16 << 10, clients: 32, batch: 10, rate: 1000}}},
 	{"64k", []trial{{Setting: roomy, workload: send, size: 64 << 10, json: true, clients: 64}}},

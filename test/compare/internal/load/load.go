@@ -27,6 +27,14 @@ type Plan struct {
 	// delays. If Rate is 0, the loop is closed: each client starts its next operation when the previous one
 	// ends.
 	Rate float64
+
+	delay time.Duration // how long after the start the first operation of an open loop is due
+}
+
+// Staggered returns the plan for the nth of several open loops whose operations should not be due at the same moments.
+func (p Plan) Staggered(n, loops int) Plan {
+	p.delay = time.Duration(float64(n) / float64(loops) / p.Rate * float64(time.Second))
+	return p
 }
 
 // Result holds the throughput and latency of the operations that succeeded, and the number of operations
@@ -79,7 +87,7 @@ func (r *run) drive(ctx context.Context, client Client) (samples []sample) {
 	for {
 		n, due := r.next.Add(1)-1, time.Now()
 		if r.Rate > 0 {
-			due = r.start.Add(time.Duration(float64(n) / r.Rate * float64(time.Second)))
+			due = r.start.Add(r.delay + time.Duration(float64(n)/r.Rate*float64(time.Second)))
 		}
 		if due.After(r.from.Add(r.Duration)) {
 			return samples

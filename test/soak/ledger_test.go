@@ -24,6 +24,7 @@ type fate struct {
 	due                bool // whether the cluster has confirmed the send, and must deliver the message
 	received           int
 	sentAt, receivedAt time.Time
+	confirmedAt        time.Time // zero if the send failed
 	repeatedAt         time.Time // of the last delivery after the first
 }
 
@@ -53,7 +54,9 @@ func (l *ledger) note(ids, queues []string, due bool) {
 			if l.fates[d] == nil {
 				l.fates[d] = &fate{sentAt: time.Now()}
 			}
-			l.fates[d].due = due
+			if l.fates[d].due = due; due {
+				l.fates[d].confirmedAt = time.Now()
+			}
 		}
 	}
 }
@@ -87,16 +90,16 @@ func (l *ledger) has(queue string, matches func(*fate) bool) bool {
 	return false
 }
 
-// waits returns the time from the send to the first delivery of each delivered message.
-func (l *ledger) waits(queue string) (waits []period) {
+// delivered returns the fates of the messages that a queue has delivered.
+func (l *ledger) delivered(queue string) (fates []fate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for d, f := range l.fates {
 		if d.queue == queue && f.received > 0 {
-			waits = append(waits, period{f.sentAt, f.receivedAt})
+			fates = append(fates, *f)
 		}
 	}
-	return waits
+	return fates
 }
 
 // audit returns the problems, the number of delivered messages, and the number of repeated deliveries. A lost

@@ -69,18 +69,20 @@ func (y *cycle) checkSurvivors(failures []failure) {
 func (y *cycle) checkLateness() {
 	for _, queue := range timelyQueues {
 		var longest, longestExcused time.Duration
-		var sentAt time.Time
-		for _, p := range y.ledger.waits(queue) {
+		var latest fate
+		for _, f := range y.ledger.delivered(queue) {
+			p := period{f.sentAt, f.receivedAt}
 			if y.isExcused(p) {
 				longestExcused = max(longestExcused, p.to.Sub(p.from))
 			}
 			if wait := y.unexcused(p); wait > longest {
-				longest, sentAt = wait, p.from
+				longest, latest = wait, f
 			}
 		}
-		y.t.Logf("cycle %d: %s: the longest wait was %.1f s, and %.1f s in the freeze or the upgrade", y.number, queue, longest.Seconds(), longestExcused.Seconds())
+		y.t.Logf("cycle %d: %s: the longest wait was %.1f s from %s, with %.1f s for the send, and %.1f s in the freeze or the upgrade",
+			y.number, queue, longest.Seconds(), latest.sentAt.Format(time.TimeOnly), max(latest.confirmedAt.Sub(latest.sentAt), 0).Seconds(), longestExcused.Seconds())
 		if isTimed() && longest > *maxWait {
-			y.t.Errorf("cycle %d: %s: a message that was sent at %s was late", y.number, queue, sentAt.Format(time.TimeOnly))
+			y.t.Errorf("cycle %d: %s: a message that was sent at %s was late", y.number, queue, latest.sentAt.Format(time.TimeOnly))
 		}
 	}
 }

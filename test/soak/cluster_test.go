@@ -219,6 +219,14 @@ func (c *cluster) client(transport *http.Transport) (*client.Client, error) {
 	return client.New(client.Config{Nodes: []string{c.url(apiPort)}, Key: c.key, Transport: transport, RetryFor: 30 * time.Second})
 }
 
+func (c *cluster) directClient(transport *http.Transport) (*client.Client, error) {
+	var urls []string
+	for _, n := range c.steady() {
+		urls = append(urls, "https://"+n.host+apiPort)
+	}
+	return client.New(client.Config{Nodes: urls, Key: c.key, Transport: transport, RetryFor: 30 * time.Second})
+}
+
 // get reads a path over a connection of its own.
 func (c *cluster) get(n *node, path string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "https://"+n.host+apiPort+path, nil)

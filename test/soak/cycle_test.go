@@ -25,6 +25,7 @@ type cycle struct {
 	number      int
 	connections *http.Transport
 	api         *client.Client
+	direct      *client.Client // knows the nodes' own addresses
 	credentials client.SQSCredentials
 	began       time.Time
 	lasted      time.Duration // how long the load ran
@@ -43,6 +44,8 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	var err error
 	y.api, err = c.client(y.connections)
 	must(t, err)
+	y.direct, err = c.directClient(y.connections)
+	must(t, err)
 	y.credentials, err = y.api.SQSCredentials(t.Context())
 	must(t, err)
 	_, err = y.api.PutSchedule(t.Context(), "tick", client.ScheduleSettings{EverySeconds: 1, Queue: "ticks", Missed: "all"})
@@ -59,7 +62,7 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 	consume := func(queue string, handle func(*client.Delivery) error) {
 		consumers.Go(func() { y.consume(consuming, queue, handle) })
 	}
-	for _, queue := range []string{"copy-a", "copy-b", "coalesced", "dead", "webhooks"} {
+	for _, queue := range []string{"copy-a", "copy-b", "coalesced", "dead", "webhooks", directQueue} {
 		consume(queue, y.enter(queue))
 	}
 	consume("poison", func(*client.Delivery) error { return client.Permanent(errors.New("poison")) })

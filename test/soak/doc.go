@@ -3,8 +3,8 @@
 // Docker.
 //
 // The three nodes run in containers with 512 MiB of memory each. The last release prepares them, with outside CAs.
-// Clients have stored API keys, and know only the address of an HAProxy with the shipped rules. A Prometheus
-// evaluates the shipped alerts.
+// Clients have stored API keys, and know only the address of an HAProxy with the shipped rules. Those of one
+// queue bypass it, for comparison. A Prometheus evaluates the shipped alerts.
 //
 // The load repeats in cycles. In each, "spoolraft bench" sends, receives and acknowledges keyed messages at a
 // fixed rate, with groups and tenants. The test adds topics, coalescing, dead letters, a schedule, SQS, short-lived

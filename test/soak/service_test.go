@@ -8,8 +8,11 @@ import (
 	"time"
 )
 
+// directQueue has the only clients that bypass the balancer. Its waits show which delays the nodes cause.
+const directQueue = "direct"
+
 // timelyQueues have a consumer at all times, and no backlog.
-var timelyQueues = append([]string{"webhooks", "copy-a", "copy-b", "sqs"}, workerQueues...)
+var timelyQueues = append([]string{"webhooks", "copy-a", "copy-b", "sqs", directQueue}, workerQueues...)
 
 type period struct{ from, to time.Time }
 

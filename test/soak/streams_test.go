@@ -73,6 +73,7 @@ func (y *cycle) streams(rate float64) []stream {
 		{"webhook", rate / 6, endless, y.sendWebhook},
 		{"record", rate / 6, endless, y.sendRecord},
 		{"visit", 1, endless, y.visit},
+		{directQueue, 2, endless, y.sendTo(directQueue, directQueue)},
 	}
 	for _, queue := range workerQueues {
 		streams = append(streams, stream{queue, 2, endless, y.sendTo(queue, queue)})
@@ -114,6 +115,13 @@ func (y *cycle) produce(load context.Context, s stream) (failures []failure) {
 	return failures
 }
 
+func (y *cycle) clientOf(queue string) *client.Client {
+	if queue == directQueue {
+		return y.direct
+	}
+	return y.api
+}
+
 func message(id string, size int) client.Message {
 	return client.Message{Key: id, Payload: payload(id, size)}
 }
@@ -132,7 +140,7 @@ func (y *cycle) publish(ctx context.Context, id string) error {
 func (y *cycle) sendTo(queue, destination string) func(context.Context, string) error {
 	return func(ctx context.Context, id string) error {
 		return y.ledger.send([]string{id}, []string{destination}, func() error {
-			_, err := y.api.Send(ctx, queue, message(id, messageBytes))
+			_, err := y.clientOf(queue).Send(ctx, queue, message(id, messageBytes))
 			return err
 		})
 	}
@@ -208,7 +216,7 @@ func (y *cycle) consume(ctx context.Context, queue string, handle func(*client.D
 	if queue == "backlog" || queue == "records" {
 		workers = 32
 	}
-	consumer := client.Consumer{Client: y.api, Queue: queue, Workers: workers,
+	consumer := client.Consumer{Client: y.clientOf(queue), Queue: queue, Workers: workers,
 		Handle:  func(_ context.Context, d *client.Delivery) error { return handle(d) },
 		OnError: func(error) {}, // The accounts show whether an error had consequences.
 	}

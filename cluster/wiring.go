@@ -125,10 +125,10 @@ func (n *Node) wireRequests() {
 		Rules:     n.replica.Rules,
 		CopyBytes: func(c *fsm.Command) int { return n.admission.CopyBytes(c) },
 	})
-	n.admission = admission.New(admission.Config{
-		Versions: n.versions, Capacity: n.capacity, Replica: n.replica, Batcher: n.batcher, Confirmer: n.confirmer,
-	})
 	n.waits = waits.New(n.replica.Receivable, t.turnTimeout)
+	n.admission = admission.New(admission.Config{
+		Versions: n.versions, Capacity: n.capacity, Replica: n.replica, Batcher: n.batcher, Confirmer: n.confirmer, Waits: n.waits,
+	})
 	n.router = n.newRouter()
 }
 

@@ -5,7 +5,8 @@
 // waiting, or when the turn times out.
 //
 // The [List] wakes a waiter only if the queue has more receivable messages than waiters with a turn. A
-// message is receivable if it is visible and the queue's rate limit allows a receive.
+// message is receivable if it is visible and the queue's rate limit allows a receive. [List.WakeAhead] also
+// wakes one for a message that is about to be stored.
 //
 // This package is a part of the server. It stays compatible, but applications should use package client.
 package waits
@@ -43,6 +44,7 @@ type waitQueue struct {
 	number uint64    // the queue's numeric id at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
+	ahead  bool      // whether a turn began in [List.WakeAhead], and no receive has claimed that
 	wakeAt time.Time // when the passage of time alone, such as the end of a delay, makes a message receivable; zero if never
 	nextAt time.Time // when the queue is next checked; the sort key of the heap List.events
 	heapAt int       // the index in List.events
@@ -169,6 +171,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		e.Value.(*Waiter).in = nil
 		q.turns.Remove(e)
 	}
+	q.ahead = q.ahead && q.turns.Len() > 0
 	q.wakeAt = time.Time{}
 	if q.fifo.Len() > 0 {
 		p, nowMs := w.receivable(q.key.spool, q.key.queue)
@@ -186,13 +189,18 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 			visible = math.MaxInt // A receive would fail, for example because the queue was deleted. Wake all waiters, so that each gets that error.
 		}
 		for q.turns.Len() < visible && q.fifo.Len() > 0 {
-			x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
-			x.in, x.elem, x.since = &q.turns, q.turns.PushBack(x), now
-			woken = append(woken, x)
+			woken = append(woken, q.giveTurn(now))
 		}
 	}
 	w.schedule(q, now)
 	return woken
+}
+
+// giveTurn gives a turn to the longest waiter, and returns it.
+func (q *waitQueue) giveTurn(now time.Time) *Waiter {
+	x := q.fifo.Remove(q.fifo.Front()).(*Waiter)
+	x.in, x.elem, x.since = &q.turns, q.turns.PushBack(x), now
+	return x
 }
 
 // renumber records a queue's current numeric id, which is 0 if the queue does not exist.

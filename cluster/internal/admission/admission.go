@@ -5,6 +5,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -15,6 +16,7 @@ type Config struct {
 	Replica   *replica.Replica
 	Batcher   *propose.Batcher
 	Confirmer *propose.Confirmer
+	Waits     *waits.List
 }
 
 // Controller decides which of the commands that reach the leader go into the log.
@@ -48,7 +50,7 @@ func (a *Controller) Accept(items ...*propose.Item) {
 		}
 	}
 	if len(batch) > 0 {
-		a.cfg.Batcher.Submit(batch...)
+		a.submitAndWake(batch)
 	}
 }
 
@@ -64,7 +66,7 @@ var wouldFind = fsm.Result{Code: fsm.CodeInvalidCommand}
 // mayFindMessage reports whether a receive may return a message.
 func (a *Controller) mayFindMessage(c *fsm.Command) bool {
 	p, _ := a.cfg.Replica.Receivable(c.Spool, c.Queue)
-	return changes(c, p) || a.replays(c)
+	return changes(c, p) || a.replays(c) || a.followsSend(c)
 }
 
 // changes reports whether a receive may change the state. It may lease messages or, with

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
 	"github.com/spoolraft/spoolraft/cluster/internal/versions"
+	"github.com/spoolraft/spoolraft/cluster/waits"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
@@ -62,7 +63,7 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 	controller := New(Config{
 		Versions:  versions.New(versions.Config{Raft: n.Raft, Identity: n.Identity, Mesh: n.Mesh, Applied: n.Replica.Rules}),
 		Confirmer: propose.NewConfirmer(propose.ConfirmerConfig{Leadership: n.Raft.Leadership, Voters: n.Raft.PeerVoters, Noticed: noticed}),
-		Capacity:  monitor, Replica: n.Replica, Batcher: batcher,
+		Capacity:  monitor, Replica: n.Replica, Batcher: batcher, Waits: waits.New(n.Replica.Receivable, time.Second),
 	})
 	rounds := new(int)
 	dispatcher := propose.NewDispatcher(propose.DispatcherConfig{

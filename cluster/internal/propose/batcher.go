@@ -54,6 +54,8 @@ type Batcher struct {
 	cfg            BatcherConfig
 	maxQueuedBytes int // the queue's capacity in bytes; an empty queue also accepts a command that is larger
 
+	bulk bulkWork
+
 	mu        sync.Mutex
 	running   bool // whether the batcher proposes entries
 	open      bool // whether the batcher accepts commands

@@ -2,8 +2,12 @@ package propose
 
 import "slices"
 
-// smallCommandBytes is the size up to which a command may overtake larger ones.
-const smallCommandBytes = 8 << 10
+// A call is small if its messages have at most smallCommandBytes on average, and it stores at most smallCallBytes.
+// Its commands may then overtake the others.
+const (
+	smallCommandBytes = 8 << 10
+	smallCallBytes    = 32 << 10
+)
 
 // commandQueue holds the commands that wait to be put into a log entry or, on a follower, into a frame
 // that forwards them to the leader. Its owner must synchronize access.
@@ -38,6 +42,12 @@ func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 
 func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
 
+// smallAreDue reports whether the small commands should be passed on, if those in flight are spread over a number of
+// batches. They wait to share a batch only with each other, because a large command takes far longer to end.
+func (q *commandQueue) smallAreDue(smallInFlight, batches int) bool {
+	return q.small > smallInFlight/batches
+}
+
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
 	q.count(i, 1)
@@ -70,8 +80,11 @@ type batch struct {
 	items    []*Item
 	bytes    int
 	commands int // the number of commands, counting each command of a bundle separately
+	small    int // the number of items that could overtake
 	mark     paceMark
 }
+
+func (b *batch) hasLarge() bool { return b.small < len(b.items) }
 
 // add moves an item into the batch, or drops the item if its caller has withdrawn it. It reports false if
 // the item does not fit into the batch.
@@ -90,6 +103,9 @@ func (b *batch) add(from *commandQueue, i *Item, maxBytes int) bool {
 	b.items = append(b.items, i)
 	b.bytes += size
 	b.commands += i.cmd.Len()
+	if i.mayOvertake() {
+		b.small++
+	}
 	return true
 }
 

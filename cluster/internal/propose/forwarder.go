@@ -36,6 +36,7 @@ type Forwarder struct {
 	out         int // the number of frames sent to the leader in which some command has no outcome yet
 	outBytes    int // the total size of those frames, except the ones sent while it was at or above maxForwardedBytes
 	outCommands int
+	outSmall    int           // how many of those commands are small
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
 	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
@@ -96,32 +97,52 @@ func (f *Forwarder) pump() {
 			continue
 		}
 		f.roundTrip = l.RoundTrip()
-		var b batch
-		if f.outBytes < maxForwardedBytes {
-			b = f.queue.take()
-		} else {
-			b = f.queue.takeSmall()
-			b.bytes = 0
-		}
-		if len(b.items) == 0 {
+		frames := f.nextFrames(make([]*sentFrame, 0, 2))
+		if len(frames) == 0 {
 			break
 		}
-		f.out++
-		f.outBytes += b.bytes
-		f.outCommands += len(b.items)
-		fr := &sentFrame{batch: b, left: len(b.items), leaders: f.leaders}
 		f.mu.Unlock()
-		f.send(l, fr)
+		for _, fr := range frames {
+			f.send(l, fr)
+		}
 		f.mu.Lock()
 	}
 	f.pumping = false
 }
 
-// due reports whether the forwarder should send a frame of queued commands to the leader now. That
+// nextFrames appends a frame of small commands, and one of the oldest other commands if there is room for it. They
+// travel apart, because the leader responds to a frame only when all of its commands have ended.
+func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
+	hasRoom := f.outBytes < maxForwardedBytes
+	add := func(b batch) {
+		if len(b.items) == 0 {
+			return
+		}
+		if !hasRoom {
+			b.bytes = 0
+		}
+		f.out++
+		f.outBytes += b.bytes
+		f.outCommands += len(b.items)
+		f.outSmall += b.small
+		frames = append(frames, &sentFrame{batch: b, left: len(b.items), leaders: f.leaders})
+	}
+	if f.queue.hasLarge() || !hasRoom {
+		add(f.queue.takeSmall())
+	}
+	if hasRoom {
+		add(f.queue.take())
+	}
+	return frames
+}
+
+// due reports whether the forwarder should send queued commands to the leader now. That
 // requires enough queued commands, and fewer than maxForwards frames in flight. If due reports false, the
 // next command or response triggers another check.
 func (f *Forwarder) due() bool {
-	return f.out < maxForwards && (len(f.queue.items) > f.outCommands/(minShares+int(f.roundTrip/shareTime)) || f.queue.bytes >= MaxBatchBytes)
+	shares := minShares + int(f.roundTrip/shareTime)
+	enough := f.queue.smallAreDue(f.outSmall, shares) || len(f.queue.items) > f.outCommands/shares || f.queue.bytes >= MaxBatchBytes
+	return enough && f.out < maxForwards
 }
 
 // OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old
@@ -130,7 +151,7 @@ func (f *Forwarder) due() bool {
 func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++
-	f.out, f.outBytes, f.outCommands = 0, 0, 0
+	f.out, f.outBytes, f.outCommands, f.outSmall = 0, 0, 0, 0
 	f.mu.Unlock()
 	f.pump()
 }
@@ -184,6 +205,7 @@ func (f *Forwarder) release(fr *sentFrame) {
 		f.out--
 		f.outBytes -= fr.bytes
 		f.outCommands -= len(fr.items)
+		f.outSmall -= fr.small
 		f.queue.pace.complete(fr.mark, fr.stored)
 	} else {
 		f.queue.pace.abandon(fr.mark)

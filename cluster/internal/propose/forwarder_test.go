@@ -53,7 +53,8 @@ func TestSmallCommandsDoNotStarveALargeOne(t *testing.T) {
 	for len(items)*len(small) < 2*maxForwardedBytes {
 		items = append(items, o.item(len(items), keyed("q", key(len(items)), small)))
 	}
-	f.Submit(items...)
+	f.Submit(items[0])
+	f.Submit(items[1:]...)
 	first, err := peer.ReadFrame(there)
 	if err != nil {
 		t.Fatal(err)
@@ -87,12 +88,12 @@ func TestFramesAtAHungLeaderDoNotHoldBackNewOnes(t *testing.T) {
 	await.Until(t, "all frames have ended and nothing counts as in flight", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return len(f.frames) == 0 && f.out == 0 && f.outCommands == 0 && f.outBytes == 0
+		return len(f.frames) == 0 && f.out == 0 && f.outCommands == 0 && f.outSmall == 0 && f.outBytes == 0
 	})
 }
 
 func TestASlowLinkGetsMoreFrames(t *testing.T) {
-	f := &Forwarder{out: 1, outCommands: 20}
+	f := &Forwarder{out: 1, outCommands: 20, outSmall: 20}
 	f.queue.push(new(outcomes).item(0, keyed("q", "k", "")))
 	if f.due() {
 		t.Error("on a fast link, one of many callers gets a frame of its own")

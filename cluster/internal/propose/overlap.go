@@ -39,7 +39,7 @@ const (
 )
 
 // next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
-// entry. If large commands are backed up in the queue, small commands may overtake them: next then
+// entry. If large commands are in flight or backed up in the queue, small commands may overtake them: next then
 // alternates between entries of small commands and entries in queue order. The overtaking entries do not
 // count toward the limit on the bytes in flight.
 func (b *Batcher) next() *proposal {
@@ -57,13 +57,16 @@ func (b *Batcher) next() *proposal {
 	if blocked && slow || !blocked && b.yields() {
 		return nil
 	}
+	due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry())
+	behindLarge := blocked || full && b.queue.hasLarge() || !slow && b.smallAreDue()
+	turnOfTheOldest := due && b.overtook
 	var commands batch
-	if (blocked || full && b.queue.hasLarge() && !b.overtook) && b.overtaking() < maxOvertaking {
+	if behindLarge && !turnOfTheOldest && b.overtaking() < maxOvertaking {
 		commands = b.queue.takeSmall()
 	}
 	overtakes := len(commands.items) > 0
 	if !overtakes {
-		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry()); !due {
+		if !due {
 			return nil
 		}
 		commands = b.queue.take()
@@ -76,6 +79,7 @@ func (b *Batcher) next() *proposal {
 	}
 	p := &proposal{batch: commands, overtakes: overtakes, begun: time.Now()}
 	b.inFlight = append(b.inFlight, p)
+	b.bulk.note(p)
 	b.proposing, b.storing, b.overtook, b.tick = true, true, overtakes, false
 	return p
 }
@@ -108,6 +112,15 @@ func (b *Batcher) yields() bool {
 // flight.
 func (b *Batcher) overlapsSmallEntries() bool {
 	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
+}
+
+// smallAreDue reports whether small commands are queued that would otherwise wait for a large one in flight.
+func (b *Batcher) smallAreDue() bool {
+	small, hasLarge := 0, false
+	for _, p := range b.inFlight {
+		small, hasLarge = small+p.small, hasLarge || p.hasLarge()
+	}
+	return hasLarge && b.queue.smallAreDue(small, minEntryShares)
 }
 
 func (b *Batcher) overtaking() (entries int) {

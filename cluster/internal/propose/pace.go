@@ -105,7 +105,8 @@ func (p *pace) assign(items []*Item, n int) {
 	}
 	refused := p.refuses()
 	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
-	trickle := first.small() && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
+	small := first.small() && bytes <= smallCallBytes
+	trickle := small && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
 	switch {
 	case bytes == 0, trickle:
 		first.lane = laneExpress

@@ -1,0 +1,41 @@
+package admission
+
+import (
+	"strings"
+
+	"github.com/spoolraft/spoolraft/cluster/internal/propose"
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file lets a long poll's receive follow a send into the log, so that a job waits for bulk work once and not twice.
+
+// submitAndWake submits commands. Beside bulk work, it also wakes a long poll for each job among them.
+func (a *Controller) submitAndWake(items []*propose.Item) {
+	type target struct{ spool, queue string }
+	var targets []target
+	if a.cfg.Batcher.CarriesBulk() {
+		for _, i := range items {
+			if c := i.Command(); i.IsSmallAndAlone() && isPlainSend(c) {
+				// The command's memory may be reused as soon as it is submitted.
+				targets = append(targets, target{strings.Clone(c.Spool), strings.Clone(c.Queue)})
+			}
+		}
+	}
+	a.cfg.Batcher.Submit(items...)
+	for _, t := range targets {
+		a.cfg.Waits.WakeAhead(t.spool, t.queue)
+	}
+}
+
+// isPlainSend reports whether c is a send to a queue, with nothing that may hold its message back.
+func isPlainSend(c *fsm.Command) bool {
+	delayed := c.DelaySeconds > 0 || c.DeliverAtMs > 0
+	mayBeBlocked := c.Envelope.Group() != "" || c.Envelope.Tenant() != ""
+	return c.Op == fsm.OpSend && c.Topic == "" && !delayed && !mayBeBlocked
+}
+
+// followsSend reports whether a receive at an empty queue may enter the log behind a send. While memory is critical, a
+// receive is rationed by the messages that it finds now.
+func (a *Controller) followsSend(c *fsm.Command) bool {
+	return !probes(c) && !a.cfg.Capacity.Critical() && a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
+}

@@ -1,0 +1,32 @@
+package propose
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// bulkCommands is the number of bundled commands from which an entry is bulk work, even if all are small.
+	// The acks of a drain are.
+	bulkCommands = 32
+	// bulkTime is how long after an entry of bulk work the batcher expects more.
+	bulkTime = 100 * time.Millisecond
+)
+
+// bulkWork remembers when the last entry of an import or a drain was proposed.
+type bulkWork struct{ last atomic.Pointer[time.Time] }
+
+func (w *bulkWork) note(p *proposal) {
+	if bundled := p.commands - len(p.items); p.hasLarge() || bundled >= bulkCommands {
+		w.last.Store(new(p.begun))
+	}
+}
+
+// CarriesBulk reports whether the log is busy with bulk work, which lengthens the time of every entry.
+func (b *Batcher) CarriesBulk() bool {
+	last := b.bulk.last.Load()
+	return last != nil && time.Since(*last) < bulkTime
+}
+
+// IsSmallAndAlone reports whether the item is small, and the only command of its call.
+func (i *Item) IsSmallAndAlone() bool { return i.call == (callID{}) && i.small() }

@@ -1,0 +1,85 @@
+package propose
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
+	send := keyed("q", "k", strings.Repeat("x", 1000))
+	for count, want := range map[int]bool{10: true, 100: false} {
+		bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{send}, count), MaxBatchBytes)
+		for _, items := range [][]*Item{{{cmd: &bundle}}, slices.Repeat([]*Item{{cmd: &send, call: callID{number: 1}}}, count)} {
+			if new(pace).assign(items, 0); items[0].mayOvertake() != want {
+				t.Errorf("%d messages in %d commands: overtaking is %t", count, len(items), !want)
+			}
+		}
+	}
+}
+
+func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {
+	p := newPlanner(t, 0)
+	p.add(0, overlapBytes, overlapBytes)
+	p.expect(t, "nothing is in flight", 0, 1)
+	p.add(0, 10)
+	p.expect(t, "a send follows at once", 2)
+	p.add(0, 10)
+	p.expect(t, "so does the next command", 3)
+	p.add(0, 10)
+	p.expect(t, "many small commands share an entry")
+	p.add(0, overlapBytes, 10)
+	p.expect(t, "it is the turn of the oldest", 4, 5, 6)
+}
+
+// Calls of any size arrive while frames end in any order.
+func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
+	payload := strings.Repeat("x", 64<<10)
+	for seed := range uint64(50) {
+		dice, o := rand.New(rand.NewPCG(seed, 0)), new(outcomes)
+		f := &Forwarder{pumping: true} // The test takes the frames itself.
+		var inFlight []*sentFrame
+		nextSlot, unsent := map[callID]int{}, 0
+		for call := uint64(1); call <= 100 || len(inFlight) > 0; call++ {
+			if call <= 100 {
+				items, size := make([]*Item, 1+dice.IntN(2)*dice.IntN(60)), 16<<dice.IntN(13)
+				for slot := range items {
+					items[slot] = o.item(slot, keyed("q", "k", payload[:size]))
+					items[slot].call.number = call
+				}
+				f.Submit(items...)
+				unsent += len(items)
+			}
+			if len(inFlight) > 0 && dice.IntN(2) == 0 {
+				n := dice.IntN(len(inFlight))
+				f.release(inFlight[n])
+				inFlight = slices.Delete(inFlight, n, n+1)
+			}
+			earlier := len(inFlight)
+			for before := -1; f.due() && before < len(inFlight); {
+				before, inFlight = len(inFlight), f.nextFrames(inFlight)
+			}
+			for _, fr := range inFlight[earlier:] {
+				if fr.small > 0 && fr.hasLarge() {
+					t.Fatalf("seed %d: a frame mixes small and large calls", seed)
+				}
+				for _, i := range fr.items {
+					if i.slot != nextSlot[i.call] {
+						t.Fatalf("seed %d: call %d is out of order", seed, i.call.number)
+					}
+					nextSlot[i.call]++
+					unsent--
+				}
+			}
+			if f.queue.small > 0 && f.outSmall == 0 && f.out < maxForwards {
+				t.Fatalf("seed %d: a small call waits for large ones", seed)
+			}
+		}
+		if unsent != 0 || f.outSmall != 0 || f.outBytes != 0 {
+			t.Fatalf("seed %d: %d commands are unsent, and %d small ones and %d bytes count as in flight", seed, unsent, f.outSmall, f.outBytes)
+		}
+	}
+}

@@ -10,11 +10,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // TestManual runs the examples of the SQS and SNS pages, with boto3 and the SDKs for JavaScript and Go installed.
 func TestManual(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs the manual's examples")
 	t.Parallel()
 	for _, page := range []string{"guides/sqs.md", "guides/sns.md", "reference/sqs.md"} {
 		t.Run(page, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 
+	"github.com/spoolraft/spoolraft/internal/testtier"
 	"github.com/spoolraft/spoolraft/internal/testtool"
 )
 
@@ -36,6 +37,7 @@ func TestClientsOfSNS(t *testing.T) {
 }
 
 func TestCeleryBroadcastsToEveryWorker(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs a further Python client")
 	s, _ := connect(t).inNewSpool("")
 	s.start(client{install: pythonScript("topics.py")}).ask("broadcast news", "news news")
 }
@@ -43,6 +45,7 @@ func TestCeleryBroadcastsToEveryWorker(t *testing.T) {
 // This test does not run the frameworks themselves. Instead, boto3 makes the requests that each framework
 // would make.
 func TestRequestsOfOtherFrameworks(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs a further Python client")
 	s, _ := connect(t).inNewSpool("")
 	p := s.start(client{install: pythonScript("frameworks.py")})
 	for _, framework := range []string{"masstransit", "nservicebus", "dapr", "brighter", "watermill"} {
@@ -53,6 +56,7 @@ func TestRequestsOfOtherFrameworks(t *testing.T) {
 var tenantBacklog = flag.Int("tenant-backlog", 1000, "the number of messages that the large tenant has waiting; at least 200")
 
 func TestTenantsShareTenConsumers(t *testing.T) {
+	testtier.Need(t, testtier.All, "runs a further Python client")
 	s := connect(t)
 	p := s.start(client{install: pythonScript("tenants.py")})
 	behind, busy := s.standard(), s.standard()

@@ -13,6 +13,8 @@ from conftest import ROOT, unpack_release
 
 from spoolraft.testing import Spool
 
+pytestmark = pytest.mark.skipif(os.environ.get("TEST_TIER") == "ci", reason="needs TEST_TIER=all: starts Django often")
+
 
 def test_every_tenants_task_runs(
     binary: Path, db: psycopg.Connection, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -71,7 +71,7 @@ func TestSchedules(t *testing.T) {
 // TestSeeds runs one generated schedule for each size of cluster. It tries seeds in order until one yields
 // the next size.
 func TestSeeds(t *testing.T) {
-	for seed, voters := uint64(1), 1; voters <= maxMachines; seed++ {
+	for seed, voters := uint64(1), 1; voters <= testtier.Cases(3, maxMachines); seed++ {
 		if s := Generate(seed); s.Voters == voters {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) { mustPass(t, s) })
 			voters++

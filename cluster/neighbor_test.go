@@ -3,14 +3,14 @@ package cluster
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
 )
 
-// Beside bulk work, a send wakes a long poll before it is applied, so even a duplicate does.
 func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
@@ -30,22 +30,39 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 				t.Fatalf("%s received %+v, want %s", name(n), r, key)
 			}
 
-			woken := make(chan struct{}, 1)
-			leave := n.Await(fsm.DefaultSpool, "q", sync.OnceFunc(func() { close(woken) }))
+			var woken atomic.Bool
+			leave := n.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })
 			besideBulk(n, key)
-			select {
-			case <-woken:
-			case <-time.After(time.Minute):
-				t.Fatalf("%s: the send woke no poll", name(n))
-			}
-			before := leader.replica.AppliedIndex()
-			if r, err := n.Receive(t.Context(), fsm.DefaultSpool, "q"); err != nil || r.Code != fsm.CodeEmpty {
-				t.Fatalf("%s: after a duplicate, a receive got %+v, %v", name(n), r, err)
-			}
-			if n == leader && leader.replica.AppliedIndex() == before {
-				t.Error("the receive did not follow the send into the log")
+			if synctest.Wait(); woken.Load() {
+				t.Errorf("%s: a duplicate woke a poll", name(n))
 			}
 			leave()
+			waiting(t, fixed(leader), "q", 0)
 		}
 	})
+}
+
+// The leader is cut off, so it cannot apply the send.
+func TestASendBesideBulkWorkWakesAPollBeforeItIsApplied(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newCluster(t, 3, nil)
+				leader := c.leader()
+				makeQueue(t, leader, "import")
+				makeQueue(t, leader, "q")
+				mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: paused}}})
+				var woken atomic.Bool
+				defer leader.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })()
+				mustDo(t, leader, keyed("import", "k", filler.Pad("", 64<<10)))
+				c.net.Isolate(name(leader), c.otherNames(name(leader))...)
+				var sending sync.WaitGroup
+				defer sending.Wait()
+				sending.Go(func() { _, _ = leader.Do(t.Context(), new(keyed("q", "k", "job"))) })
+				if synctest.Wait(); woken.Load() == paused || leader.ExpectsMessage(fsm.DefaultSpool, "q") {
+					t.Errorf("paused: %t, woken: %t", paused, woken.Load())
+				}
+			})
+		})
+	}
 }

@@ -15,7 +15,7 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 	var targets []target
 	if a.cfg.Batcher.CarriesBulk() {
 		for _, i := range items {
-			if c := i.Command(); i.IsSmallAndAlone() && isPlainSend(c) {
+			if c := i.Command(); i.IsSmallAndAlone() && isPlainSend(c) && a.isAwaited(c) {
 				// The command's memory may be reused as soon as it is submitted.
 				targets = append(targets, target{strings.Clone(c.Spool), strings.Clone(c.Queue)})
 			}
@@ -32,6 +32,15 @@ func isPlainSend(c *fsm.Command) bool {
 	delayed := c.DelaySeconds > 0 || c.DeliverAtMs > 0
 	mayBeBlocked := c.Envelope.Group() != "" || c.Envelope.Tenant() != ""
 	return c.Op == fsm.OpSend && c.Topic == "" && !delayed && !mayBeBlocked
+}
+
+// isAwaited reports whether a send has a new message for a queue that has long polls and is not paused.
+func (a *Controller) isAwaited(c *fsm.Command) bool {
+	if a.cfg.Waits.Count(c.Spool, c.Queue) == 0 || !a.cfg.Replica.Grows(c) {
+		return false
+	}
+	found := a.cfg.Replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues
+	return len(found) == 1 && !found[0].Settings.Paused
 }
 
 // followsSend reports whether a receive at an empty queue may enter the log behind a send. While memory is critical, a

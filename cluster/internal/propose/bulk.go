@@ -13,11 +13,14 @@ const (
 	bulkTime = 100 * time.Millisecond
 )
 
+// storesBulk reports whether a batch has large commands, and more bytes than a small call may have.
+func (b *batch) storesBulk() bool { return b.hasLarge() && b.bytes > smallCallBytes }
+
 // bulkWork remembers when the last entry of an import or a drain was proposed.
 type bulkWork struct{ last atomic.Pointer[time.Time] }
 
 func (w *bulkWork) note(p *proposal) {
-	if bundled := p.commands - len(p.items); p.hasLarge() || bundled >= bulkCommands {
+	if bundled := p.commands - len(p.items); p.storesBulk() || bundled >= bulkCommands {
 		w.last.Store(new(p.begun))
 	}
 }

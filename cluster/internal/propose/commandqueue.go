@@ -2,11 +2,12 @@ package propose
 
 import "slices"
 
-// A call is small if its messages have at most smallCommandBytes on average, and it stores at most smallCallBytes.
-// Its commands may then overtake the others.
+// A call is small if its messages have at most smallCommandBytes on average, and it stores at most smallCallBytes, or
+// 1/smallCallPart of the large call before it. Its commands may then overtake the others.
 const (
 	smallCommandBytes = 8 << 10
 	smallCallBytes    = 32 << 10
+	smallCallPart     = 4
 )
 
 // commandQueue holds the commands that wait to be put into a log entry or, on a follower, into a frame

@@ -21,6 +21,22 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 	}
 }
 
+func TestABatchOvertakesOnlyFarLargerCalls(t *testing.T) {
+	bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{keyed("q", "k", strings.Repeat("x", 1000))}, 100), MaxBatchBytes)
+	var p pace
+	overtakes := func(c fsm.Command) bool {
+		i := &Item{cmd: &c}
+		p.offer(i, 1)
+		return i.mayOvertake()
+	}
+	if first, second := overtakes(bundle), overtakes(bundle); first || second {
+		t.Error("a batch overtakes its equals")
+	}
+	if overtakes(keyed("q", "k", strings.Repeat("x", MaxBatchBytes))); !overtakes(bundle) {
+		t.Error("a batch waits behind a call of ten times its size")
+	}
+}
+
 func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {
 	p := newPlanner(t, 0)
 	p.add(0, overlapBytes, overlapBytes)

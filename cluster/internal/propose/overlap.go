@@ -79,7 +79,9 @@ func (b *Batcher) next() *proposal {
 	}
 	p := &proposal{batch: commands, overtakes: overtakes, begun: time.Now()}
 	b.inFlight = append(b.inFlight, p)
-	b.bulk.note(p)
+	if !slow { // Slow hardware may refuse a send or let a receive overtake it, so no poll should be woken ahead.
+		b.bulk.note(p)
+	}
 	b.proposing, b.storing, b.overtook, b.tick = true, true, overtakes, false
 	return p
 }
@@ -118,7 +120,7 @@ func (b *Batcher) overlapsSmallEntries() bool {
 func (b *Batcher) smallAreDue() bool {
 	small, hasLarge := 0, false
 	for _, p := range b.inFlight {
-		small, hasLarge = small+p.small, hasLarge || p.hasLarge()
+		small, hasLarge = small+p.small, hasLarge || p.storesBulk()
 	}
 	return hasLarge && b.queue.smallAreDue(small, minEntryShares)
 }

@@ -25,6 +25,7 @@ const (
 type pace struct {
 	open       int     // the bytes that are queued or in flight
 	express    int     // the part of them that may overtake
+	lastLarge  int     // the bytes of the latest call that was not small
 	completed  int     // the bytes that have had a result so far
 	rate       float64 // in bytes per second
 	measured   time.Time
@@ -105,7 +106,10 @@ func (p *pace) assign(items []*Item, n int) {
 	}
 	refused := p.refuses()
 	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
-	small := first.small() && bytes <= smallCallBytes
+	small := first.small() && bytes <= p.smallBytes()
+	if !small && bytes > 0 {
+		p.lastLarge = bytes
+	}
 	trickle := small && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
 	switch {
 	case bytes == 0, trickle:
@@ -115,6 +119,14 @@ func (p *pace) assign(items []*Item, n int) {
 	default:
 		first.lane = laneClosed
 	}
+}
+
+// smallBytes returns how much a small call may store. Beside far larger calls, a batch is small too.
+func (p *pace) smallBytes() int {
+	if largeAreOpen := p.open > p.express; largeAreOpen {
+		return max(smallCallBytes, p.lastLarge/smallCallPart)
+	}
+	return smallCallBytes
 }
 
 func (p *pace) enter(i *Item) paceMark {

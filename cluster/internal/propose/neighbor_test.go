@@ -35,6 +35,9 @@ func TestABatchOvertakesOnlyFarLargerCalls(t *testing.T) {
 	if overtakes(keyed("q", "k", strings.Repeat("x", MaxBatchBytes))); !overtakes(bundle) {
 		t.Error("a batch waits behind a call of ten times its size")
 	}
+	if overtakes(keyed("q", "k", strings.Repeat("x", MaxPartBytes))); p.smallBytes() > MaxBatchBytes/2 {
+		t.Errorf("after a very large call, one of %d bytes is small", p.smallBytes())
+	}
 }
 
 func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {

@@ -124,7 +124,7 @@ func (p *pace) assign(items []*Item, n int) {
 // smallBytes returns how much a small call may store. Beside far larger calls, a batch is small too.
 func (p *pace) smallBytes() int {
 	if largeAreOpen := p.open > p.express; largeAreOpen {
-		return max(smallCallBytes, p.lastLarge/smallCallPart)
+		return max(smallCallBytes, min(p.lastLarge, MaxBatchBytes)/smallCallPart)
 	}
 	return smallCallBytes
 }

@@ -58,5 +58,10 @@ func (m *measurement) runWithNeighbors(ctx context.Context, bulk []load.Client) 
 	end()
 	running.Wait()
 	s.neighbors = results
+	for i, jobs := range results {
+		if jobs.PerSecond == 0 {
+			fail(fmt.Errorf("no job at the %s was measured: the jobs stalled, or the bulk work ended within the warm-up", places[i].name))
+		}
+	}
 	return s, errors.Join(err, context.Cause(ctx))
 }

@@ -78,15 +78,19 @@ func matches(want, got string) bool {
 		}
 		for i, cell := range cells {
 			cells[i] = masked(cell, masks)
-			if value, varies := varyingColumns[header[i]]; varies && regexp.MustCompile(`^`+value+`$`).MatchString(cell) {
+			value, columnVaries := varyingColumns[header[i]]
+			showsValue := regexp.MustCompile(`^` + value + `$`).MatchString(cell) // Anything else, such as "-", must match.
+			if columnVaries && showsValue {
 				cells[i] = value
 			}
 		}
 		return strings.Join(cells, padding.String())
 	})
-	// Any node may lead, but the number of leaders must be right. An ellipsis may hide one.
+	// Any node may lead, but the number of leaders must be right.
 	shown, printed := len(leaderRow.FindAllString(want, -1)), len(leaderRow.FindAllString(got, -1))
-	return linesMatch && (shown == printed || shown < printed && strings.Contains(want, "..."))
+	ellipsisHidesLeader := shown < printed && strings.Contains(want, "...")
+	leadersMatch := shown == printed || ellipsisHidesLeader
+	return linesMatch && leadersMatch
 }
 
 // matchesExactly is like matches, but masks nothing except an ellipsis.

@@ -57,10 +57,12 @@ func steps(t *testing.T, page string) []step {
 	t.Helper()
 	var all []step
 	var inComment bool
+	isTestPage := strings.Contains(page, "/testdata/")
 	add := func(areChecks bool, more ...step) {
+		areHidden := inComment || areChecks || isTestPage
 		for _, s := range more {
 			s.isCheck = s.isCheck || areChecks
-			s.isHidden = s.isHidden || inComment || areChecks || strings.Contains(page, "/testdata/")
+			s.isHidden = s.isHidden || areHidden
 			all = append(all, s)
 		}
 	}
@@ -154,15 +156,21 @@ func Silent(t *testing.T, block string) string {
 
 // verify compares the output and the exit code of a command with what the page says.
 func (s step) verify(got, code string) error {
-	mustBeSilent := s.isHidden || s.isExact || strings.HasSuffix(s.command, printsNothing)
-	isOmitted := s.want == "" && !mustBeSilent
-	stated := exitsWith.FindStringSubmatch(s.command)
+	// Masks and omitted output serve the reader, so a hidden command gets neither.
+	isLiteral := s.isHidden || s.isExact
 	match := matches
-	if s.isExact {
+	if isLiteral {
 		match = matchesExactly
 	}
+	mustBeSilent := isLiteral || strings.HasSuffix(s.command, printsNothing)
+	isOmitted := s.want == "" && !mustBeSilent
+
+	stated := exitsWith.FindStringSubmatch(s.command)
+	contradictsStatedCode := stated != nil && code != stated[1]
+	mustSucceed := stated == nil && isOmitted
+	failsUnexpectedly := mustSucceed && code != "0"
 	switch {
-	case stated != nil && code != stated[1], stated == nil && isOmitted && code != "0":
+	case contradictsStatedCode, failsUnexpectedly:
 		return fmt.Errorf("exits with %s, and prints\n%s", code, got)
 	case !isOmitted && !match(s.want, got):
 		return fmt.Errorf("prints\n%s\nthe page says\n%s", got, s.want)
@@ -178,14 +186,16 @@ var (
 // usesDefaultPort reports whether a command names one of the manual's local ports, or starts a development
 // server on it. A server of the person who runs the test may be there.
 func usesDefaultPort(command string) bool {
-	return defaultAddress.MatchString(command) || startsDev.MatchString(command) && !strings.Contains(command, "--listen")
+	namesPort := defaultAddress.MatchString(command)
+	listensByDefault := startsDev.MatchString(command) && !strings.Contains(command, "--listen")
+	return namesPort || listensByDefault
 }
 
 // RunPage runs the examples of a Markdown page in one shell:
 //
 //   - In a "console" block, a line that starts with "$ " is a command, which a trailing
 //     backslash continues. The lines after it are its expected standard output, in which ids, times
-//     and other values that vary are masked.
+//     and other values that vary are masked, unless the command is hidden.
 //   - A command without such lines may print anything, and must exit with 0. If it is hidden or
 //     ends in "# prints nothing", it must print nothing instead.
 //   - A command that ends in "# exits with N" must exit with that code.

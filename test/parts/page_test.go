@@ -35,6 +35,36 @@ func TestAPageCanIncludeSetupSaveFilesAndContinueLines(t *testing.T) {
 	RunPage(t, shell, filepath.Join(dir, "page.md"), 3, strings.NewReplacer())
 }
 
+func TestHiddenOutputIsNotMasked(t *testing.T) {
+	dir := t.TempDir()
+	const shown = "NODE  LAG  VERSION\nn1    0    0.9.0\ndigest c825a830ccd2d5ee\n"
+	const block = "```console\n$ status\n" + shown + "```\n"
+	for _, c := range []struct {
+		name, text string
+		isMasked   bool
+	}{
+		{"visible.md", block, true},
+		{"setup.md", "<!-- setup: visible.md -->\n", true},
+		{"check.md", "<!-- check: visible.md -->\n", false},
+		{"comment.md", "<!--\n" + block + "-->\n", false},
+		{"stand-in.md", "<!-- " + StandIn + "a step.\n" + block + "-->\n", false},
+	} {
+		page := filepath.Join(dir, c.name)
+		if err := os.WriteFile(page, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		status := steps(t, page)[0]
+		if err := status.verify(shown, "0"); err != nil {
+			t.Errorf("%s: %v", c.name, err)
+		}
+		for from, to := range map[string]string{"0.9.0": "0.8.0", " 0 ": " 7 ", "c825": "0f0f"} {
+			if err := status.verify(strings.Replace(shown, from, to, 1), "0"); (err == nil) != c.isMasked {
+				t.Errorf("%s with %q in place of %q: %v", c.name, to, from, err)
+			}
+		}
+	}
+}
+
 func TestAReaderTypesNoCheck(t *testing.T) {
 	dir := t.TempDir()
 	block := func(command string) string { return "```console\n$ " + command + "\n```\n" }

@@ -106,21 +106,6 @@ func runPage(t *testing.T, binary, repo, page string, timeout time.Duration) {
 	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPage(t, shell, page, 1, local) })
 }
 
-// runPageOf runs a page by the rules for which the manual in the source tree was written.
-func runPageOf(t *testing.T, source, binary, repo, page string, timeout time.Duration) {
-	if !showsExactOutput(source) {
-		runPage(t, binary, repo, page, timeout)
-		return
-	}
-	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPageExactly(t, shell, page, local) })
-}
-
-// showsExactOutput reports whether a source tree is from before the tests masked any output.
-func showsExactOutput(source string) bool {
-	_, err := os.Stat(filepath.Join(source, "test/parts/output.go"))
-	return err != nil
-}
-
 // inShell gives run a shell in an empty directory, with repo as $REPO, and free ports in place of the manual's.
 func inShell(t *testing.T, binary, repo string, timeout time.Duration, run func(shell *exec.Cmd, local *strings.Replacer)) {
 	goEnv, err := exec.Command("go", "env", "GOENV").Output() // The shell below gets its own XDG_CONFIG_HOME, so it needs GOENV to find the user's Go settings.

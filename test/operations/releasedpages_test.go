@@ -4,11 +4,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/internal/testtier"
@@ -16,6 +18,34 @@ import (
 )
 
 const installationPage = "operations/systemd.md"
+
+// lastExactRelease is 0.8.0, the last release whose manual was written for tests that mask and ignore no output.
+const lastExactRelease = "a6e5315b"
+
+// showsExactOutput reports whether r is lastExactRelease or an earlier release.
+func showsExactOutput(r releases.Release) bool {
+	all := releases.All()
+	last := slices.IndexFunc(all, func(other releases.Release) bool { return other.Name == lastExactRelease })
+	return slices.Contains(all[:last+1], r)
+}
+
+func TestOnlyEarlyManualsShowExactOutput(t *testing.T) {
+	const early = 8 // 0.1.0 to 0.8.0
+	for i, r := range append(releases.All(), releases.Release{Name: "next"}) {
+		if got, want := showsExactOutput(r), i < early; got != want {
+			t.Errorf("%s: got %v, want %v", r.Name, got, want)
+		}
+	}
+}
+
+// runPageOf runs a page by the rules for which the manual of a release was written.
+func runPageOf(t *testing.T, r releases.Release, binary, repo, page string, timeout time.Duration) {
+	if !showsExactOutput(r) {
+		runPage(t, binary, repo, page, timeout)
+		return
+	}
+	inShell(t, binary, repo, timeout, func(shell *exec.Cmd, local *strings.Replacer) { parts.RunPageExactly(t, shell, page, local) })
+}
 
 // TestReleasedPages runs the manual of each release with today's binary, clients and scripts.
 func TestReleasedPages(t *testing.T) {
@@ -46,7 +76,7 @@ func TestReleasedPages(t *testing.T) {
 					testtier.Need(t, testtier.Nightly, "runs the whole manual of each release")
 				}
 				t.Parallel()
-				runPageOf(t, source, binary, checkout(t), path, pageTimeout)
+				runPageOf(t, r, binary, checkout(t), path, pageTimeout)
 			})
 		}
 	})
@@ -62,7 +92,7 @@ func TestReleasedInstallers(t *testing.T) {
 		source := unpack(t, r)
 		page := filepath.Join(source, "docs", installationPage)
 		if hasInstaller := len(matching(t, source, "deploy/install.sh")) > 0; hasInstaller {
-			runPageOf(t, source, binary, source, page, pageTimeout)
+			runPageOf(t, r, binary, source, page, pageTimeout)
 		}
 	})
 }

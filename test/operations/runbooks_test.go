@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/internal/releases"
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
@@ -119,7 +120,7 @@ func (s *sequence) blocks(source, page, heading, kind string) (blocks []string) 
 	}
 	block := regexp.MustCompile("(?s)```" + kind + "\n(?:\\$ (?:N|NODE|QUEUE)=[^\n]*\n)?(.*?)```")
 	for _, found := range block.FindAllStringSubmatch(section, -1) {
-		if showsExactOutput(source) {
+		if source == s.release && showsExactOutput(releases.Latest()) {
 			found[1] = parts.Silent(s.t, found[1])
 		}
 		blocks = append(blocks, found[1])

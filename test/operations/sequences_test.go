@@ -85,7 +85,12 @@ type sequence struct {
 func (s *sequence) play(binary string) {
 	page := filepath.Join(s.t.TempDir(), "sequence.md")
 	must(s.t, os.WriteFile(page, []byte("```console\n"+s.script+"```\n"), 0o600))
-	runPageOf(s.t, s.manual, binary, checkout(s.t), page, time.Duration(2+*rounds)*pageTimeout)
+	timeout := time.Duration(2+*rounds) * pageTimeout
+	if s.manual == root {
+		runPage(s.t, binary, checkout(s.t), page, timeout)
+		return
+	}
+	runPageOf(s.t, releases.Latest(), binary, checkout(s.t), page, timeout)
 }
 
 func (s *sequence) simulate() {

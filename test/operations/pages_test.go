@@ -30,14 +30,14 @@ var pagePorts = []string{"127.0.0.1:808", "127.0.0.1:700", "127.0.0.1:794", "127
 // machines, where the nodes use their default ports. The test replaces it with a loopback prefix.
 const pageMachines = "10.0.1."
 
-// TestPages runs every page under docs/ that has a console block or a setup. It skips a page whose "run by"
+// TestPages runs every page under docs/ that has a console block, a setup or a check. It skips a page whose "run by"
 // comment names another test.
 func TestPages(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts processes")
 	t.Parallel()
 	binary := parts.Build(t)
 	for _, path := range pages(t, "docs") {
-		if !runsByItself(read(t, path)) {
+		if text := read(t, path); !runsByItself(text) && !hasOwnChecks(text) {
 			continue
 		}
 		t.Run(strings.TrimPrefix(path, "docs/"), func(t *testing.T) {
@@ -85,6 +85,12 @@ func TestHiddenSetupsAreStandIns(t *testing.T) {
 func runsByItself(page string) bool {
 	hasExamples := strings.Contains(page, "\n```console\n") || strings.Contains(page, "\n<!-- setup: ")
 	return hasExamples && !strings.Contains(page, "\n<!-- run by: ")
+}
+
+// hasOwnChecks reports whether a page includes a check that no other test runs. The releases up to 0.8.0 never ran a
+// page with nothing else, so this does not apply to their manuals.
+func hasOwnChecks(page string) bool {
+	return strings.Contains(page, "\n<!-- check: ") && !strings.Contains(page, "\n<!-- run by: ")
 }
 
 // Every command that a runbook mentions in its text must also appear in one of its examples. The tests run

@@ -5,13 +5,8 @@ import (
 	"time"
 )
 
-const (
-	// bulkCommands is the number of bundled commands from which an entry is bulk work, even if all are small.
-	// The acks of a drain are.
-	bulkCommands = 32
-	// bulkTime is how long after an entry of bulk work the batcher expects more.
-	bulkTime = 100 * time.Millisecond
-)
+// bulkTime is how long after an entry of bulk work the batcher expects more.
+const bulkTime = 100 * time.Millisecond
 
 // storesBulk reports whether a batch has large commands, and more bytes than a small call may have.
 func (b *batch) storesBulk() bool { return b.hasLarge() && b.bytes > smallCallBytes }

@@ -2,12 +2,11 @@ package propose
 
 import "slices"
 
-// A call is small if its messages have at most smallCommandBytes on average, and it stores at most smallCallBytes, or
-// 1/smallCallPart of the large call before it. Its commands may then overtake the others.
+// These sizes divide calls into kinds, of which the smaller overtake the larger. DESIGN.md has their order.
 const (
-	smallCommandBytes = 8 << 10
-	smallCallBytes    = 32 << 10
-	smallCallPart     = 4
+	smallCommandBytes = 8 << 10  // A call is large if its messages have more on average.
+	smallCallBytes    = 32 << 10 // Any other call is a batch if it stores more.
+	bulkCommands      = 32       // A receive or an ack is a batch if it is for at least this many messages.
 )
 
 // commandQueue holds the commands that wait to be put into a log entry or, on a follower, into a frame

@@ -13,6 +13,8 @@ const (
 	// maxForwards limits the number of frames that a follower has sent to the leader and that have no response
 	// yet. A frame is one request that carries one or more forwarded commands.
 	maxForwards = 64
+	// framesAtOnce is how many frames [Forwarder.nextFrames] can add.
+	framesAtOnce = 2
 	// maxForwardedBytes limits the total size of the requests that a follower has forwarded to the leader and
 	// that have no response yet. Once the limit is reached, the follower forwards only small commands, and
 	// does not add them to the total. If it did, a steady stream of small commands could keep the total at the
@@ -97,7 +99,7 @@ func (f *Forwarder) pump() {
 			continue
 		}
 		f.roundTrip = l.RoundTrip()
-		frames := f.nextFrames(make([]*sentFrame, 0, 2))
+		frames := f.nextFrames(make([]*sentFrame, 0, framesAtOnce))
 		if len(frames) == 0 {
 			break
 		}
@@ -137,12 +139,12 @@ func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
 }
 
 // due reports whether the forwarder should send queued commands to the leader now. That
-// requires enough queued commands, and fewer than maxForwards frames in flight. If due reports false, the
+// requires enough queued commands, and room for their frames within maxForwards. If due reports false, the
 // next command or response triggers another check.
 func (f *Forwarder) due() bool {
 	shares := minShares + int(f.roundTrip/shareTime)
 	enough := f.queue.smallAreDue(f.outSmall, shares) || len(f.queue.items) > f.outCommands/shares || f.queue.bytes >= MaxBatchBytes
-	return enough && f.out < maxForwards
+	return enough && f.out+framesAtOnce <= maxForwards
 }
 
 // OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old

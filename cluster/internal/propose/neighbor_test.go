@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -21,22 +22,45 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 	}
 }
 
-func TestABatchOvertakesOnlyFarLargerCalls(t *testing.T) {
+// Calls of all kinds arrive and end in any order.
+func TestACallOvertakesEveryLargerKind(t *testing.T) {
+	const small, receives, batch, large = 0, 1, 2, 3
+	send := keyed("q", "k", strings.Repeat("x", 1000))
+	for seed := range uint64(50) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		var p pace
+		var open [large + 1][]paceMark
+		for range 100 {
+			kind := dice.IntN(len(open))
+			if len(open[kind]) > 0 && dice.IntN(3) > 0 {
+				p.abandon(open[kind][0])
+				open[kind] = open[kind][1:]
+				continue
+			}
+			c := send
+			switch kind {
+			case receives:
+				c = fsm.Command{Op: fsm.OpReceiveMany, Count: bulkCommands + dice.Uint32N(100)}
+			case batch:
+				c, _ = fsm.Bundled(slices.Repeat([]fsm.Command{send}, 40+dice.IntN(500)), MaxBatchBytes)
+			case large:
+				c.Payload = strings.Repeat("x", smallCommandBytes<<dice.IntN(6))
+			}
+			i := &Item{cmd: &c}
+			waitsItsTurn := func(m paceMark) bool { return m.express == 0 }
+			want := kind == small || slices.ContainsFunc(slices.Concat(open[kind+1:]...), waitsItsTurn)
+			if open[kind] = append(open[kind], p.offer(i, 1)...); i.mayOvertake() != want {
+				t.Fatalf("seed %d: beside %d large calls, overtaking is %t for kind %d", seed, len(open[large]), !want, kind)
+			}
+		}
+	}
+}
+
+func TestABatchHasTheExpressShareDuringOverload(t *testing.T) {
 	bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{keyed("q", "k", strings.Repeat("x", 1000))}, 100), MaxBatchBytes)
-	var p pace
-	overtakes := func(c fsm.Command) bool {
-		i := &Item{cmd: &c}
-		p.offer(i, 1)
-		return i.mayOvertake()
-	}
-	if first, second := overtakes(bundle), overtakes(bundle); first || second {
-		t.Error("a batch overtakes its equals")
-	}
-	if overtakes(keyed("q", "k", strings.Repeat("x", MaxBatchBytes))); !overtakes(bundle) {
-		t.Error("a batch waits behind a call of ten times its size")
-	}
-	if overtakes(keyed("q", "k", strings.Repeat("x", MaxPartBytes))); p.smallBytes() > MaxBatchBytes/2 {
-		t.Errorf("after a very large call, one of %d bytes is small", p.smallBytes())
+	p := pace{open: 10 << 20, rate: 1 << 20, measured: time.Now(), slowSince: paceMark{at: time.Now().Add(-time.Minute)}}
+	if admitted := p.offer(&Item{cmd: &bundle}, 10); len(admitted) != 1 {
+		t.Errorf("%d batches were admitted, want the one that fits into the share", len(admitted))
 	}
 }
 
@@ -93,7 +117,7 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 					unsent--
 				}
 			}
-			if f.queue.small > 0 && f.outSmall == 0 && f.out < maxForwards {
+			if f.queue.small > 0 && f.outSmall == 0 && f.out+framesAtOnce <= maxForwards {
 				t.Fatalf("seed %d: a small call waits for large ones", seed)
 			}
 		}

@@ -57,8 +57,12 @@ func (b *Batcher) next() *proposal {
 	if blocked && slow || !blocked && b.yields() {
 		return nil
 	}
-	due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry())
-	behindLarge := blocked || full && b.queue.hasLarge() || !slow && b.smallAreDue()
+	callersAreBack := idle && len(b.queue.items) >= b.wanted
+	worthOverlapping := !idle && b.worthAnEntry()
+	due := !blocked && (full || callersAreBack || worthOverlapping)
+	behindQueued := full && b.queue.hasLarge()
+	behindInFlight := !slow && b.smallAreDue()
+	behindLarge := blocked || behindQueued || behindInFlight
 	turnOfTheOldest := due && b.overtook
 	var commands batch
 	if behindLarge && !turnOfTheOldest && b.overtaking() < maxOvertaking {

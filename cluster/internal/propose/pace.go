@@ -3,6 +3,8 @@ package propose
 import (
 	"math"
 	"time"
+
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 type pace struct {
 	open       int     // the bytes that are queued or in flight
 	express    int     // the part of them that may overtake
-	lastLarge  int     // the bytes of the latest call that was not small
+	large      int     // the part of them in large messages
 	completed  int     // the bytes that have had a result so far
 	rate       float64 // in bytes per second
 	measured   time.Time
@@ -44,9 +46,9 @@ const (
 
 // paceMark records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
 type paceMark struct {
-	bytes, express int
-	at             time.Time
-	completed      int
+	bytes, express, large int
+	at                    time.Time
+	completed             int
 }
 
 // pacedBytes returns how much an item counts toward the limit. Commands that store nothing are exempt,
@@ -106,13 +108,9 @@ func (p *pace) assign(items []*Item, n int) {
 	}
 	refused := p.refuses()
 	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
-	small := first.small() && bytes <= p.smallBytes()
-	if !small && bytes > 0 {
-		p.lastLarge = bytes
-	}
-	trickle := small && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
+	trickle := first.small() && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
 	switch {
-	case bytes == 0, trickle:
+	case (bytes == 0 || trickle) && !p.givesWay(first.cmd, bytes):
 		first.lane = laneExpress
 	case !refused:
 		first.lane = laneOrdinary
@@ -121,12 +119,18 @@ func (p *pace) assign(items []*Item, n int) {
 	}
 }
 
-// smallBytes returns how much a small call may store. Beside far larger calls, a batch is small too.
-func (p *pace) smallBytes() int {
-	if largeAreOpen := p.open > p.express; largeAreOpen {
-		return max(smallCallBytes, min(p.lastLarge, MaxBatchBytes)/smallCallPart)
+// givesWay reports whether a call is a batch that leaves the express lane to small calls. It does unless it needs that
+// lane to pass a larger kind of call, or an overload.
+func (p *pace) givesWay(first *fsm.Command, storedBytes int) bool {
+	if p.overloaded {
+		return false
 	}
-	return smallCallBytes
+	if storedBytes > 0 {
+		return storedBytes > smallCallBytes && p.large == 0
+	}
+	isBatch := first.Len() >= bulkCommands || first.Op == fsm.OpReceiveMany && first.Count >= bulkCommands
+	onlySmallSends := p.open == p.express
+	return isBatch && onlySmallSends
 }
 
 func (p *pace) enter(i *Item) paceMark {
@@ -137,9 +141,12 @@ func (p *pace) enter(i *Item) paceMark {
 	m := paceMark{bytes: bytes, at: time.Now(), completed: p.completed}
 	if i.mayOvertake() {
 		m.express = bytes
+	} else if !i.small() {
+		m.large = bytes
 	}
 	p.open += m.bytes
 	p.express += m.express
+	p.large += m.large
 	return m
 }
 
@@ -149,12 +156,14 @@ func (m *paceMark) add(next paceMark) {
 	}
 	m.bytes += next.bytes
 	m.express += next.express
+	m.large += next.large
 }
 
 // abandon removes commands whose time says nothing about the hardware.
 func (p *pace) abandon(m paceMark) {
 	p.open -= m.bytes
 	p.express -= m.express
+	p.large -= m.large
 }
 
 // complete removes commands that have their outcomes, and measures the rate since their arrival. Only the stored

@@ -1,0 +1,24 @@
+package admission
+
+import (
+	"testing"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+func TestOneReceiveEntersTheLogAfterAnEarlyWakeup(t *testing.T) {
+	l := newLeader(t)
+	l.waits.Serve(true)
+	l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
+	l.waits.WakeAhead(fsm.DefaultSpool, "q")
+	probe := receive
+	probe.Op = fsm.OpReceiveMany
+	for n, step := range []struct {
+		command fsm.Command
+		logged  bool
+	}{{probe, false}, {receive, true}, {receive, false}} {
+		if out, logged := l.do(step.command); out.Result.Code != fsm.CodeEmpty || logged != step.logged {
+			t.Errorf("command %d got %+v, and entered the log: %t", n, out, logged)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
+	"github.com/spoolraft/spoolraft/fsm"
 )
 
 func clusterFinishUpgradeCommand() *cobra.Command {
@@ -35,12 +37,31 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 				return exit.Failure{Err: fmt.Errorf("nothing was changed. Every member must be up and run 0.8.0 or later. Check them and the --api addresses, and then retry: %s", versionsAndStates(o))}
 			}
 		}
+		if answeredByOldNode := err == nil && version < int(fsm.LastVersion); answeredByOldNode {
+			if o, mixed := r.mixesReleases(c.Context(), api); mixed {
+				return exit.Failure{Err: fmt.Errorf("the upgrade is not finished, and the cluster uses log version %d. Upgrade every member, and then retry: %s", version, versionsAndStates(o))}
+			}
+		}
 		if err != nil || r.json {
 			return r.printResponse(c, advise(err, "Do not roll back. Start any member that is down, and run this command again."))
 		}
 		_, err = fmt.Fprintf(c.OutOrStdout(), "The upgrade is finished. The cluster uses log version %d permanently, and cannot return to a release with an earlier one.\n", version)
 		return exit.OutputError(err)
 	})
+}
+
+// mixesReleases reports whether the members are known to run different releases. An old node cannot tell that an
+// upgrade is under way, so it reports success for its own log version.
+func (r *remote) mixesReleases(ctx context.Context, api *client.Client) (client.Cluster, bool) {
+	defer r.answer.body.Store(r.answer.body.Load()) // --json prints the earlier response.
+	o, err := api.Cluster(ctx)
+	releases := map[string]bool{}
+	for _, n := range o.Nodes {
+		if n.Version != "" {
+			releases[n.Version] = true
+		}
+	}
+	return o, err == nil && len(releases) > 1
 }
 
 // metStoppedOrOldNode reports whether a request changed nothing, and ended at a node that could not explain why.

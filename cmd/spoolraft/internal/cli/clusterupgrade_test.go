@@ -27,3 +27,18 @@ func TestFinishUpgradeNamesTheMemberAtTheLastAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOldNodeCannotFinishAnUpgradeToANewerRelease(t *testing.T) {
+	for other, want := range map[string]struct {
+		code int
+		text string
+	}{"v1.0.0": {0, `"logVersion"`}, "v2.0.0": {exit.Failed, "n2 is up, with version v2.0.0"}} {
+		status := clusterReply(true, 2, 2, nodeJSON(1, "leader", true), strings.Replace(nodeJSON(2, "voter", true), "v1.0.0", other, 1))
+		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: `{"logVersion":31}`}, status}})
+		t.Cleanup(server.Close)
+		got := runAlone("", []string{"cluster", "finish-upgrade", "--json", "--key", "secret", "--api", server.URL})
+		if got.code != want.code || !strings.Contains(got.stdout+got.stderr, want.text) {
+			t.Errorf("beside %s: got %+v, want %+v", other, got, want)
+		}
+	}
+}

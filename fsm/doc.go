@@ -59,8 +59,8 @@
 //
 // Every command enters at [Machine.Apply] in machine.go. From there:
 //
-//   - A send is checked and stored in send.go. A new option needs a row in command_options.go. CONTRIBUTING.md
-//     has the other steps, under "Add a field to a message".
+//   - A send is checked and stored in send.go. A new option needs a row in command_options.go.
+//     docs/contributing/shared-formats.md has the other steps, under "Add a field to a message".
 //   - A receive chooses, isolates and leases each message in receive.go, which asks tenant_scheduler.go if the queue
 //     has tenants. Its lease ends in settle.go, or expires in machine_sweep.go.
 //   - A snapshot reads an [Image] (snapshot_image.go) as the records of snapshot_record.go, from which a

@@ -24,7 +24,8 @@ const (
 // follows a pause of five seconds, and times out after another five.
 const dropTime = 30 * time.Second
 
-// tcpRules prefer one node, so that its freeze affects all workers.
+// tcpRules prefer one node, so that its freeze affects all workers. The others are not backups, because HAProxy
+// passes a refused connection to a backup only after the checks have failed, so each restart would stop the workers.
 const tcpRules = `
 defaults
     mode tcp
@@ -35,10 +36,10 @@ defaults
 
 listen passthrough
     bind *:8444
+    balance first
     server n3 10.0.1.3:8443 track api/n3
-    server n1 10.0.1.1:8443 track api/n1 backup
-    server n2 10.0.1.2:8443 track api/n2 backup
-    option allbackups
+    server n1 10.0.1.1:8443 track api/n1
+    server n2 10.0.1.2:8443 track api/n2
 `
 
 func (c *cluster) url(port string) string { return "https://" + c.balancer + port }

@@ -67,6 +67,7 @@ type jetStream struct{ site *Site }
 
 const (
 	consumerName = "workers"
+	wrongStream  = 10060   // the error code of a publish that expects another stream
 	mostWorkers  = 1 << 16 // By default, a consumer refuses more than 512 waiting requests.
 	// NATS never responds to a publish that went to a dead leader, so the client can retry only after a
 	// timeout. resendTimeout is short, so that the client retries soon.
@@ -131,6 +132,19 @@ func (c jetStream) Connect(ctx context.Context, q Queue, node int) (load.Client,
 		return nil, err
 	}
 	client := natsClient{js: js, q: q}
+	// A node that has just started may lack a route to the stream's leader, and would fail the first requests.
+	err = eventually(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_, err := js.Publish(ctx, q.Name, nil, jetstream.WithExpectStream("another"))
+		if refusal, ok := errors.AsType[*jetstream.APIError](err); ok && refusal.ErrorCode == wrongStream {
+			return nil
+		}
+		return fmt.Errorf("the stream did not refuse a probe: %w", err)
+	})
+	if err != nil {
+		return nil, err
+	}
 	if q.Operation == Cycle || q.Operation == Drain {
 		if client.consumer, err = js.Consumer(ctx, q.Name, consumerName); err != nil {
 			return nil, err

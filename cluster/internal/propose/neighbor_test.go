@@ -64,6 +64,17 @@ func TestABatchHasTheExpressShareDuringOverload(t *testing.T) {
 	}
 }
 
+func TestNoBatchGivesWayOnSlowHardware(t *testing.T) {
+	sends, _ := fsm.Bundled(slices.Repeat([]fsm.Command{keyed("q", "k", strings.Repeat("x", 1000))}, 100), MaxBatchBytes)
+	for _, c := range []fsm.Command{sends, {Op: fsm.OpReceiveMany, Count: 100}} {
+		p := pace{rate: 1 << 20, measured: time.Now(), slowSince: paceMark{at: time.Now().Add(-time.Minute)}}
+		i := &Item{cmd: &c}
+		if p.offer(i, 1); p.overloaded || !i.mayOvertake() {
+			t.Errorf("%v: overloaded is %t, and overtaking %t", c.Op, p.overloaded, i.mayOvertake())
+		}
+	}
+}
+
 func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {
 	p := newPlanner(t, 0)
 	p.add(0, overlapBytes, overlapBytes)

@@ -120,9 +120,9 @@ func (p *pace) assign(items []*Item, n int) {
 }
 
 // givesWay reports whether a call is a batch that leaves the express lane to small calls. It does unless it needs that
-// lane to pass a larger kind of call, or an overload.
+// lane to pass a larger kind of call, or to keep its share of the few entries that slow hardware completes.
 func (p *pace) givesWay(first *fsm.Command, storedBytes int) bool {
-	if p.overloaded {
+	if p.overloaded || p.limits() {
 		return false
 	}
 	if storedBytes > 0 {

@@ -41,6 +41,7 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 			if o, mixed := r.mixesReleases(c.Context(), api); mixed {
 				return exit.Failure{Err: fmt.Errorf("the upgrade is not finished, and the cluster uses log version %d. Upgrade every member, and then retry: %s", version, versionsAndStates(o))}
 			}
+			c.PrintErrf("Warning: a node of an older release answered. To adopt log version %d, start every member with this release, and run this command again.\n", fsm.LastVersion)
 		}
 		if err != nil || r.json {
 			return r.printResponse(c, advise(err, "Do not roll back. Start any member that is down, and run this command again."))

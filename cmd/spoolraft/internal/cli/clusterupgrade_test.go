@@ -40,5 +40,8 @@ func TestAnOldNodeCannotFinishAnUpgradeToANewerRelease(t *testing.T) {
 		if got.code != want.code || !strings.Contains(got.stdout+got.stderr, want.text) {
 			t.Errorf("beside %s: got %+v, want %+v", other, got, want)
 		}
+		if got.code == 0 && !strings.Contains(got.stderr, "older release answered") {
+			t.Errorf("the success has no warning: %+v", got)
+		}
 	}
 }

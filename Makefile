@@ -19,7 +19,7 @@ SHORTHANDS = simulate faults planted elections fuzz faults-delayed faults-backlo
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev up down image release clean test test-all nightly $(SHORTHANDS) lint fmt cover docs manifest pictures \
-        bench compare bench-sqs measure-recovery compare-bullmq compare-celery python-env typescript
+        bench benchmarks compare bench-sqs measure-recovery compare-bullmq compare-celery python-env typescript
 
 help:
 	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { sub("%", "SUITE", $$1); printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -83,6 +83,9 @@ cover: ## Print the share of the server's statements that the quick tests run, a
 bench: ## Run the Go benchmarks, BENCHTIME (1s) each
 	$(GO) test -run '^$$' -bench . -benchmem -benchtime $(BENCHTIME) ./...
 
+benchmarks: ## Repeat the manual's benchmarks, beside the binary in BASELINE if that is set; needs Linux
+	tools/benchmarks.sh $(BASELINE)
+
 compare: ## Compare with NATS JetStream, RabbitMQ and Kafka; ARGS=-help lists the options; needs Linux
 	@TEST_TIER=all $(GO) test -count=1 -v -run TestKafkaIsInstalled ./channel/kafka/kafkatest >&2 # downloads Kafka, or says why it cannot
 	@$(STATIC) -o out/compare/spoolraft ./cmd/spoolraft
@@ -112,7 +115,7 @@ release: ## Build the binaries, images, chart and packages in dist/; VERSION che
 clean: ## Remove what was built here
 	rm -rf bin out dist $(TS)/dist $(TS)/node_modules test/compare/bullmq/node_modules tools/site/node_modules
 
-# docs/reference/benchmarks.md describes these measurements.
+# docs/contributing/performance.md describes these measurements.
 
 bench-sqs:
 	$(GO) -C test/sqs test -run '^$$' -bench . -benchtime 1x -timeout 0 . $(ARGS)

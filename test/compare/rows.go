@@ -93,12 +93,23 @@ var (
 )
 
 // imports returns the fills and drains of the rows on neighboring queues.
-func imports(roundTrip time.Duration, neighbors int) []trial {
+func imports(roundTrip time.Duration) []trial {
 	setting := system.Setting{Memory: tight.Memory, RoundTrip: roundTrip}
 	return []trial{
-		{Setting: setting, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighbors},
-		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 800, neighbors: neighbors},
+		{Setting: setting, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighborRate},
+		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 800, neighbors: neighborRate},
 	}
+}
+
+// longImports returns each import with and without small jobs, and with a backlog that forces snapshots.
+func longImports() (all []trial) {
+	for _, beside := range imports(0) {
+		beside.batches = (1 << 30) / (beside.size * beside.batch)
+		alone := beside
+		alone.neighbors = 0
+		all = append(all, beside, alone)
+	}
+	return all
 }
 
 const neighborRate = 20
@@ -108,9 +119,9 @@ var rows = []row{
 	{"batch16k", []trial{batch16k}},
 	{"batch1k-random", []trial{{Setting: tight, workload: drain, size: 1 << 10, clients: 16, batch: 100, batches: 10_000}}},
 	{"jobs", []trial{{Setting: roomy, workload: jobs, size: smallPayload, clients: 64, rate: 500, idle: 2000}}},
-	{"neighbor", imports(0, neighborRate)},
-	{"neighbor-none", imports(0, 0)},
-	{"neighbor-2ms", imports(near.RoundTrip, neighborRate)},
+	{"neighbor", imports(0)},
+	{"neighbor-cost", longImports()},
+	{"neighbor-2ms", imports(near.RoundTrip)},
 	// In 30 seconds, this sends about as many incompressible bytes as a node has memory, which forces snapshots and spills.
 	{"paced", []trial{{Setting: tight, workload: paced, size: 16 << 10, clients: 32, batch: 10, rate: 1000}}},
 	{"64k", []trial{{Setting: roomy, workload: send, size: 64 << 10, json: true, clients: 64}}},

@@ -1,0 +1,50 @@
+#!/usr/bin/env bash
+# Usage: benchmarks.sh [BINARY]
+# Repeats the measurements of docs/reference/benchmarks.md, and writes them to out/benchmarks. BINARY is an earlier
+# release to compare with. SECTIONS selects some of the sections below.
+set -euo pipefail
+baseline=${1:+$(realpath "$1")}
+cd "$(dirname "$0")/.."
+out=$PWD/out/benchmarks
+mkdir -p "$out"
+go build -o "$out/" ./cmd/spoolraft
+go -C test/compare build -o "$out/" . github.com/nats-io/nats-server/v2
+rabbitmq=$(go run ./internal/testtool/need rabbitmq-server)
+ours=spoolraft${baseline:+,baseline}
+others=nats${rabbitmq:+,rabbitmq}
+
+compare() {
+  "$out/compare" -spoolraft "$out/spoolraft" -nats "$out/nats-server" -rabbitmq "$rabbitmq" -baseline "$baseline" \
+    -rounds 3 -duration 10s -systems "$@"
+}
+
+measure() {
+  case $1 in
+  batches) compare "$ours,$others" -rows batch1k,batch16k -chart "$out/throughput.svg" ;;
+  singles)
+    compare "$ours,nats" -rows loopback
+    compare spoolraft,nats -rows lazy
+    ;;
+  latency) compare "spoolraft,$others" -rows jobs ;;
+  neighbor) compare "$ours,$others" -rows neighbor,neighbor-2ms ;;
+  neighbor-cost) compare spoolraft -rows neighbor-cost ;;
+  failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
+  workers) go test ./test/workers -run '^$' -bench Drain -benchtime 1x -count 3 ;;
+  restarts)
+    for kind in keyed group; do
+      rm -rf "$out/data"
+      test/restart/restart.py "$out/spoolraft" "$out/data" --memory 2GiB --messages 1000000 --kind $kind
+    done
+    rm -r "$out/data"
+    make -s measure-recovery
+    ;;
+  *)
+    echo "There is no section \"$1\". tools/benchmarks.sh lists them." >&2
+    return 2
+    ;;
+  esac
+}
+
+for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost failover workers restarts}; do
+  measure "$section" | tee "$out/$section.txt"
+done

@@ -127,15 +127,15 @@ typescript) ## The TypeScript package
 sqs) ## The SQS and SNS APIs, with the AWS SDKs for Go, Python and JavaScript
   # One case of Go CDK's suite needs two subscriptions, which a plain queue cannot have. It runs on the topics.
   go_test test/sqs -count=1 -parallel 8 -skip '^TestGoCDKConformance$/^queue$/^TestSendReceiveTwo$' . "$@" ;;
-lint) ## The same as make lint
-  need python3 node npm shellcheck -- make --no-print-directory lint ;;
-
-## The samples that only .ci/run takes
 race-short) ## The Go client, the channels and a sample of a node's and its API's quick tests, with the race detector
   export TEST_TIER=quick
   go_test . -race -p 3 ./client ./backlog ./channel ./channel/host ./cluster/waits "$@"
   go_test . -race ./cluster ./httpapi -run 'Leader|Forward|Concurren|Dedup|Poll|Transfer' "$@"
   ;;
+lint) ## The same as make lint
+  need python3 node npm shellcheck -- make --no-print-directory lint ;;
+
+## The samples that only .ci/run takes
 browser-short) ## One tour of the console in Chromium
   go_test . -tags browser ./test/console -run '^TestConsole$' "$@" ;;
 compose-short) ## The Compose cluster, through the loss of its leader
@@ -144,13 +144,6 @@ compose-short) ## The Compose cluster, through the loss of its leader
 ## The suites that make test-all adds
 packages) ## All tests of the product's packages, including the slow ones
   packages_of packages | test_packages "$@" ;;
-race) ## The quick tests of the server and the Go client, with the race detector; race-slow adds the rest
-  concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference|releases|mutant|test.*))(/|$)' |
-    TEST_TIER=quick test_packages ./cluster/internal/{peer,propose,replica} -race -p 3 "$@"
-  go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
-  ;;
-model) ## The state machine's planted bugs, and the bounds on its work
-  packages_of model | test_packages "$@" ;;
 scenarios) ## Example applications, proxies and full nodes, under faults
   packages_of scenarios | test_packages "$@" ;;
 disks) ## Failed fsyncs, bad blocks, full volumes and late mounts, on real ext4, XFS and Btrfs
@@ -171,6 +164,13 @@ docs) ## The manual's site, whose build fails on a broken link
   need python3 node npm -- make --no-print-directory docs ;;
 
 ## The suites of make nightly
+race) ## The quick tests of the server and the Go client, with the race detector; race-slow adds the rest
+  concurrent_packages | grep -vE '/(jepsen|cluster/internal|internal/(cli|push|reference|releases|mutant|test.*))(/|$)' |
+    TEST_TIER=quick test_packages ./cluster/internal/{peer,propose,replica} -race -p 3 "$@"
+  go_test . -race -run 'LikeTheModel$' ./fsm -rapid.checks=10 # These read images beside a running machine.
+  ;;
+model) ## The state machine's planted bugs, and the bounds on its work
+  packages_of model | test_packages "$@" ;;
 vulncheck) ## Go's vulnerability database
   go run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/spoolraft ;;
 platforms) ## Builds for macOS and Windows

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,7 +39,7 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 			}
 		}
 		if answeredByOldNode := err == nil && version < int(fsm.LastVersion); answeredByOldNode {
-			if o, mixed := r.mixesReleases(c.Context(), api); mixed {
+			if o, begun := r.upgradeHasBegun(c.Context(), api); begun {
 				return exit.Failure{Err: fmt.Errorf("the upgrade is not finished, and the cluster uses log version %d. Upgrade every member, and then retry: %s", version, versionsAndStates(o))}
 			}
 			c.PrintErrf("Warning: a node of an older release answered. To adopt log version %d, start every member with this release, and run this command again.\n", fsm.LastVersion)
@@ -51,18 +52,12 @@ next upgrade is held again. See docs/operations/upgrades.md.`,
 	})
 }
 
-// mixesReleases reports whether the members are known to run different releases. An old node cannot tell that an
+// upgradeHasBegun reports whether a member is known to run this release already. An old node cannot tell that an
 // upgrade is under way, so it reports success for its own log version.
-func (r *remote) mixesReleases(ctx context.Context, api *client.Client) (client.Cluster, bool) {
+func (r *remote) upgradeHasBegun(ctx context.Context, api *client.Client) (client.Cluster, bool) {
 	defer r.answer.body.Store(r.answer.body.Load()) // --json prints the earlier response.
 	o, err := api.Cluster(ctx)
-	releases := map[string]bool{}
-	for _, n := range o.Nodes {
-		if n.Version != "" {
-			releases[n.Version] = true
-		}
-	}
-	return o, err == nil && len(releases) > 1
+	return o, err == nil && slices.ContainsFunc(o.Nodes, func(n client.Node) bool { return n.Version == Version })
 }
 
 // metStoppedOrOldNode reports whether a request changed nothing, and ended at a node that could not explain why.

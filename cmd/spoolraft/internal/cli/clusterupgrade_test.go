@@ -32,7 +32,7 @@ func TestAnOldNodeCannotFinishAnUpgradeToANewerRelease(t *testing.T) {
 	for other, want := range map[string]struct {
 		code int
 		text string
-	}{"v1.0.0": {0, `"logVersion"`}, "v2.0.0": {exit.Failed, "n2 is up, with version v2.0.0"}} {
+	}{"v1.0.0": {0, `"logVersion"`}, "0.8.0": {0, `"logVersion"`}, Version: {exit.Failed, "n2 is up, with version " + Version}} {
 		status := clusterReply(true, 2, 2, nodeJSON(1, "leader", true), strings.Replace(nodeJSON(2, "voter", true), "v1.0.0", other, 1))
 		server := httptest.NewServer(&fake{t: t, replies: []reply{{status: 200, body: `{"logVersion":31}`}, status}})
 		t.Cleanup(server.Close)

@@ -48,7 +48,6 @@ func main() {
 	stop()
 	r.print(os.Stdout)
 	if o.chart != "" && r.measured(batch1k.as(fill)) != nil && r.measured(batch16k.as(fill)) != nil {
-		r.systems = slices.DeleteFunc(r.systems, func(s system.System) bool { return s.Name == "baseline" })
 		err = errors.Join(err, os.WriteFile(o.chart, r.chart(), 0o644))
 	}
 	if err != nil {
@@ -81,7 +80,7 @@ func parse(args []string) (*options, error) {
 	f.DurationVar(&o.plan.Duration, "duration", 30*time.Second, "length of each measurement, unless it fills and drains a fixed backlog or the disk is nearly full")
 	f.DurationVar(&o.plan.Warmup, "warmup", time.Second, "time under load before each measurement")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "`directory` for the nodes' data, which should be on a real disk")
-	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the rows batch1k and batch16k, without the baseline")
+	f.StringVar(&o.chart, "chart", "", "SVG `file` for a bar chart of the rows batch1k and batch16k")
 	var clients []int
 	f.Func("clients", "`numbers` of clients for single sends and cycles, such as 1,16,256 (default each row's own)", func(text string) error {
 		for number := range strings.SplitSeq(text, ",") {

@@ -89,6 +89,20 @@ func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {
 	p.expect(t, "it is the turn of the oldest", 4, 5, 6)
 }
 
+func TestFramesInFlightStayWithinTheirLimit(t *testing.T) {
+	for inFlight := range maxForwards + 1 {
+		f, o := &Forwarder{pumping: true, out: inFlight}, new(outcomes)
+		f.Submit(o.item(0, keyed("q", "large", strings.Repeat("x", 64<<10))), o.item(1, keyed("q", "small", "x")))
+		if f.due() {
+			f.nextFrames(nil)
+		}
+		bothFit := inFlight+2 <= maxForwards
+		if f.out > maxForwards || bothFit && f.out != inFlight+2 {
+			t.Errorf("%d frames in flight became %d", inFlight, f.out)
+		}
+	}
+}
+
 // Calls of any size arrive while frames end in any order.
 func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 	payload := strings.Repeat("x", 64<<10)

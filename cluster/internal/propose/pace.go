@@ -27,7 +27,7 @@ const (
 type pace struct {
 	open       int     // the bytes that are queued or in flight
 	express    int     // the part of them that may overtake
-	large      int     // the part of them in large messages
+	large      int     // the part of open in large messages
 	completed  int     // the bytes that have had a result so far
 	rate       float64 // in bytes per second
 	measured   time.Time

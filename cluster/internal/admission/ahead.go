@@ -46,5 +46,6 @@ func (a *Controller) isAwaited(c *fsm.Command) bool {
 // followsSend reports whether a receive at an empty queue may enter the log behind a send. While memory is critical, a
 // receive is rationed by the messages that it finds now.
 func (a *Controller) followsSend(c *fsm.Command) bool {
-	return !probes(c) && !a.cfg.Capacity.Critical() && a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
+	repeatable := c.ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
+	return repeatable && !probes(c) && !a.cfg.Capacity.Critical() && a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
 }

@@ -11,12 +11,14 @@ func TestOneReceiveEntersTheLogAfterAnEarlyWakeup(t *testing.T) {
 	l.waits.Serve(true)
 	l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
 	l.waits.WakeAhead(fsm.DefaultSpool, "q")
-	probe := receive
+	keyed := receive
+	keyed.ReceiveKey = fsm.FingerprintOf("k")
+	probe := keyed
 	probe.Op = fsm.OpReceiveMany
 	for n, step := range []struct {
 		command fsm.Command
 		logged  bool
-	}{{probe, false}, {receive, true}, {receive, false}} {
+	}{{probe, false}, {receive, false}, {keyed, true}, {keyed, false}} {
 		if out, logged := l.do(step.command); out.Result.Code != fsm.CodeEmpty || logged != step.logged {
 			t.Errorf("command %d got %+v, and entered the log: %t", n, out, logged)
 		}

@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -113,10 +114,10 @@ func (c *spoolraft) Connect(_ context.Context, q Queue, node int) (load.Client, 
 
 func (c *spoolraft) Worker(ctx context.Context, q Queue, node int, handle func([]byte)) (func() error, error) {
 	s := c.session()
-	poll := fmt.Sprint(c.queueURL(node, q), "/recv-batch?waitSeconds=20&max=", WorkerSlots)
+	poll := fmt.Sprint(c.queueURL(node, q), "/recv-batch?waitSeconds=20&max=", WorkerSlots, "&receiveKey=")
 	return func() error {
 		for ctx.Err() == nil {
-			if _, err := s.consume(poll, c.urls[node]+spoolPath, handle); err != nil {
+			if _, err := s.consume(poll+rand.Text(), c.urls[node]+spoolPath, handle); err != nil {
 				return err
 			}
 		}

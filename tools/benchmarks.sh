@@ -28,9 +28,6 @@ measure() {
   latency) compare "spoolraft,$others" -rows jobs ;;
   neighbor) compare "$ours,$others" -rows neighbor,neighbor-2ms ;;
   neighbor-cost) compare spoolraft -rows neighbor-cost ;;
-  neighbor-tail)
-    compare "$ours,nats" -rounds 7 -custom workload=drain,batch=50,batches=1310,size=16384,clients=16,neighbors=20,memory=512MiB
-    ;;
   failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
   workers) go test ./test/workers -run '^$' -bench Drain -benchtime 1x -count 3 ;;
   restarts)
@@ -48,6 +45,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost neighbor-tail failover workers restarts}; do
+for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost failover workers restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -92,12 +92,13 @@ var (
 	batch16k = trial{Setting: tight, workload: drain, size: 16 << 10, json: true, clients: 16, batch: 10, batches: 10_000}
 )
 
-// imports returns the fills and drains of the rows on neighboring queues.
+// imports returns the fills and drains of the rows on neighboring queues. Large messages drain so quickly that they need
+// a backlog of 1 GiB, or too few jobs would run beside them.
 func imports(roundTrip time.Duration) []trial {
 	setting := system.Setting{Memory: tight.Memory, RoundTrip: roundTrip}
 	return []trial{
 		{Setting: setting, workload: drain, size: 1 << 10, json: true, clients: 16, batch: 100, batches: 3000, neighbors: neighborRate},
-		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 800, neighbors: neighborRate},
+		{Setting: setting, workload: drain, size: 16 << 10, clients: 16, batch: 50, batches: 1310, neighbors: neighborRate},
 	}
 }
 

@@ -18,8 +18,10 @@ type Lifecycle struct {
 	requests Requests
 	tasks    Tasks
 
-	startMu sync.Mutex
-	ended   bool // whether End was called, after which Raft must not start
+	// starting is held while Raft starts, and guards ended. It is a channel because a start waits for the disk, and
+	// virtual time stands still while a goroutine waits for a mutex.
+	starting chan struct{}
+	ended    bool // whether End was called, after which Raft must not start
 
 	suspendRaft func()
 	hasFailed   atomic.Bool
@@ -29,7 +31,7 @@ type Lifecycle struct {
 // New returns the lifecycle of a node that is starting. suspendRaft must stop all Raft traffic.
 func New(log *slog.Logger, suspendRaft func()) *Lifecycle {
 	return &Lifecycle{
-		log: log, suspendRaft: suspendRaft, failed: make(chan error, 1),
+		log: log, suspendRaft: suspendRaft, failed: make(chan error, 1), starting: make(chan struct{}, 1),
 		requests: Requests{closing: make(chan struct{}), drained: make(chan struct{})},
 		tasks:    Tasks{stop: make(chan struct{})},
 	}
@@ -51,8 +53,8 @@ func (l *Lifecycle) HasFailed() bool { return l.hasFailed.Load() }
 // [ErrClosing] without calling start. The node starts Raft this way, so that Raft cannot start after a
 // shutdown has begun.
 func (l *Lifecycle) UnlessEnded(start func() error) error {
-	l.startMu.Lock()
-	defer l.startMu.Unlock()
+	l.starting <- struct{}{}
+	defer func() { <-l.starting }()
 	if l.ended {
 		return ErrClosing
 	}
@@ -61,8 +63,8 @@ func (l *Lifecycle) UnlessEnded(start func() error) error {
 
 // End waits for a call of [Lifecycle.UnlessEnded] that is in progress, and makes all later calls fail.
 func (l *Lifecycle) End() {
-	l.startMu.Lock()
-	defer l.startMu.Unlock()
+	l.starting <- struct{}{}
+	defer func() { <-l.starting }()
 	l.ended = true
 }
 

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 )
 
 func closed(ch <-chan struct{}) bool {
@@ -48,6 +49,27 @@ func TestNothingStartsDuringAShutdown(t *testing.T) {
 	if l.Tasks().Wait(); !returned {
 		t.Error("Wait returned before the task")
 	}
+}
+
+// With a mutex in End, synctest.Wait would never return, and the simulator would hang likewise.
+func TestAShutdownWaitsForAStartInVirtualTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(slog.New(slog.DiscardHandler), nil)
+		disk, ended := make(chan error), make(chan struct{})
+		go l.UnlessEnded(func() error { return <-disk })
+		synctest.Wait()
+		go func() {
+			l.End()
+			close(ended)
+		}()
+		if synctest.Wait(); closed(ended) {
+			t.Error("End returned during a start")
+		}
+		disk <- nil
+		if synctest.Wait(); !closed(ended) {
+			t.Error("End still waits after the start")
+		}
+	})
 }
 
 func TestTheFirstFatalErrorHaltsTheNode(t *testing.T) {

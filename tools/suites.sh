@@ -102,7 +102,7 @@ connectors) ## The channels' use of Kafka and Redis
   packages_of connectors | test_packages "$@" ;;
 parts) ## Each part of a node or of the command line by itself
   packages_of parts | test_packages "$@" ;;
-simulator) ## The simulator's saved schedules, and a generated one for each size of cluster
+simulator) ## The simulator's saved schedules, and generated ones for several sizes of cluster
   packages_of simulator | test_packages "$@" ;;
 harness) ## The fault harness, its short runs on real processes, and the planted bugs that it finds quickly
   packages_of harness | test_packages "$@" ;;

@@ -60,7 +60,7 @@ export -f run_suite
 # slowest_tests prints a suite's five slowest tests, from Go's events or from the JUnit report of pytest or Node.
 slowest_tests() {
   {
-    grep -hs '"Test":.*"Elapsed":' "out/test/$1.json" |
+    grep -hsE '"Action":"(pass|fail)".*"Test":.*"Elapsed":' "out/test/$1.json" |
       sed -E 's|.*"Package":"github.com/spoolraft/spoolraft/([^"]*)","Test":"(.*)","Elapsed":([0-9.]+).*|\3 \1 \2|' || true
     grep -hso '<testcase [^>]*' "out/test/$1.xml" | sed -E 's/.* name="([^"]*)".* time="([0-9.]+)".*/\2 \1/' || true
   } | LC_ALL=C sort -rn | LC_ALL=C awk 'NR <= 5 { seconds = $1; $1 = ""; printf "  %6.1f s %s\n", seconds, $0 }'

@@ -70,12 +70,14 @@ var (
 	// tmpfs in it.
 	Unshare = Tool{Name: "unshare", advice: "run on Linux with user namespaces enabled",
 		check: succeeds("--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "tmpfs", os.TempDir())}
+	// CgroupV1 is the unshare program, on a machine with the control groups that the tests' own Kubernetes needs.
+	CgroupV1 = Tool{Name: "cgroup-v1", elsewhere: []string{"unshare"}, check: onCgroupV1, advice: "name another cluster, as docs/contributing/testing.md shows"}
 )
 
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
-	CNIPlugins, Containerd, CoreDNS, CurrentCompose, IPTables, Kubelet,
+	CgroupV1, CNIPlugins, Containerd, CoreDNS, CurrentCompose, IPTables, Kubelet,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
@@ -115,6 +117,13 @@ func besideErlang(path string) (string, error) {
 func besideProviders(path string) (string, error) {
 	_, err := os.Stat(filepath.Join(filepath.Dir(path), "../plugins"))
 	return path, err
+}
+
+func onCgroupV1(path string) (string, error) {
+	if _, err := os.Stat("/sys/fs/cgroup/memory/tasks"); err != nil {
+		return "", fmt.Errorf("this machine lacks cgroup v1 (%w)", err)
+	}
+	return path, nil
 }
 
 func opensFUSE(path string) (string, error) {

@@ -3,7 +3,7 @@
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 root=$(git rev-parse --show-toplevel)
-for tool in containerd coredns etcd helm host-local iptables kube-apiserver kubectl kubelet; do
+for tool in cgroup-v1 containerd coredns etcd helm host-local iptables kube-apiserver kubectl kubelet; do
   found=$(go -C "$root" run ./internal/testtool/need $tool)
   [ -n "$found" ] || exit 0 # The suite names the missing tool.
   PATH=$PATH:$(dirname "$found")

@@ -22,6 +22,10 @@ if [ "$1" = --inside ]; then
   wait $! # As the first process, this shell also reaps orphans.
   exit
 fi
+if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
+  echo "The test's own Kubernetes needs cgroup v1. Name another cluster, as docs/contributing/testing.md shows." >&2
+  exit 1
+fi
 groups=()
 while IFS=: read -r _ c path; do
   [ -n "$c" ] || continue

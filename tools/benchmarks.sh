@@ -28,15 +28,23 @@ measure() {
   latency) compare "spoolraft,$others" -rows jobs ;;
   neighbor) compare "$ours,$others" -rows neighbor,neighbor-2ms ;;
   neighbor-cost) compare spoolraft -rows neighbor-cost ;;
+  short-rounds)
+    small=workload=drain,batch=100,batches=2000,size=1024,json=true,clients=16,memory=512MiB
+    large=workload=drain,batch=50,batches=1310,size=16384,clients=16,memory=512MiB
+    compare "$ours" -rounds 10 -duration 3s -rows loopback
+    compare "$ours" -rounds 10 -warmup 500ms -custom "$small" -custom "$small,neighbors=20"
+    compare "$ours" -rounds 5 -warmup 500ms -custom "$small,neighbors=20,rtt=2ms" -custom "$large,neighbors=20"
+    ;;
   failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
   workers) go test ./test/workers -run '^$' -bench Drain -benchtime 1x -count 3 ;;
   restarts)
-    for kind in keyed group; do
+    for kind in keyed plain priority time group; do
+      echo "$kind:"
       rm -rf "$out/data"
       test/restart/restart.py "$out/spoolraft" "$out/data" --memory 2GiB --messages 1000000 --kind $kind
     done
     rm -r "$out/data"
-    make -s measure-recovery
+    make -s measure-recovery ARGS='-count 3'
     ;;
   *)
     echo "There is no section \"$1\". tools/benchmarks.sh lists them." >&2
@@ -45,6 +53,6 @@ measure() {
   esac
 }
 
-for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost failover workers restarts}; do
+for section in ${SECTIONS:-batches singles latency neighbor neighbor-cost short-rounds failover workers restarts}; do
   measure "$section" | tee "$out/$section.txt"
 done

@@ -33,7 +33,8 @@ measure() {
     large=workload=drain,batch=50,batches=1310,size=16384,clients=16,memory=512MiB
     compare "$ours" -rounds 10 -duration 3s -rows loopback
     compare "$ours" -rounds 10 -warmup 500ms -custom "$small" -custom "$small,neighbors=20"
-    compare "$ours" -rounds 5 -warmup 500ms -custom "$small,neighbors=20,rtt=2ms" -custom "$large,neighbors=20"
+    compare "$ours" -rounds 5 -warmup 500ms -custom "$small,rtt=2ms" -custom "$small,neighbors=20,rtt=2ms"
+    compare "$ours" -rounds 5 -custom "$large,neighbors=20"
     ;;
   failover) compare spoolraft,nats -rows kill,freeze -duration 30s ;;
   workers) go test ./test/workers -run '^$' -bench Drain -benchtime 1x -count 3 ;;

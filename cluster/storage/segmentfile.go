@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// After a write of less than smallWriteBytes, the next zeroAheadBytes of the file are filled with zeros,
-	// unless the write ended within the range that was already zeroed. This makes fsyncs cheaper; see
-	// [segmentFile].
+	// If a write and the average of about recentWrites writes have less than smallWriteBytes, the next
+	// zeroAheadBytes of the file are filled with zeros, unless the write ended within the range that was already
+	// zeroed. This makes fsyncs cheaper; see [segmentFile].
+	recentWrites    = 8
 	smallWriteBytes = 32 << 10
 	zeroAheadBytes  = 256 << 10
 	// dropStepBytes is the unit in which fsynced data is dropped from the page cache. It is a multiple of the
@@ -47,7 +48,7 @@ type osFile interface {
 //
 //   - It writes zeros ahead of small entries. The first write to a preallocated block changes the file's
 //     metadata, which the fsync must then write too. With the zeros, one fsync writes that metadata for
-//     many entries.
+//     many entries. A small entry among large ones gets no zeros, because the next would overwrite them.
 //   - It drops fsynced data from the kernel's page cache, because only a follower that is far behind needs
 //     that data. The kernel then reuses a few pages, which on a virtual machine is much cheaper than
 //     allocating new pages. The data is dropped in small steps, because dropping a whole segment at once
@@ -60,6 +61,8 @@ type segmentFile struct {
 	end     int64 // the end of the last write
 	zeroed  int64 // the end of the zeros that were written ahead of the entries
 	dropped int64
+
+	meanWrite int // a moving average of the writes' sizes
 }
 
 func newSegmentFile(f types.WritableFile, err error) (types.WritableFile, error) {
@@ -88,7 +91,9 @@ func (f *segmentFile) WriteAt(b []byte, off int64) (int, error) {
 		return n, errors.Join(err, erase(f.osFile, off))
 	}
 	f.end = off + int64(n)
-	if err == nil && n < smallWriteBytes && f.end > f.zeroed {
+	f.meanWrite += (n - f.meanWrite) / recentWrites
+	writesAreSmall := max(n, f.meanWrite) < smallWriteBytes
+	if err == nil && writesAreSmall && f.end > f.zeroed {
 		f.zeroAhead()
 	}
 	return n, err

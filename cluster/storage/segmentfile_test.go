@@ -60,6 +60,41 @@ func TestOnlySmallWritesAreFollowedByZeros(t *testing.T) {
 	}
 }
 
+// zeroCounter is a file that only counts the zeros that are written to it.
+type zeroCounter struct {
+	osFile
+	zeros int
+}
+
+func (f *zeroCounter) WriteAt(b []byte, _ int64) (int, error) {
+	f.zeros += bytes.Count(b, []byte{0})
+	return len(b), nil
+}
+
+func TestSmallWritesGetZerosOnlyAfterAnImport(t *testing.T) {
+	ones := bytes.Repeat([]byte{1}, 1<<20)
+	for seed := range uint64(20) {
+		dice, file := rand.New(rand.NewPCG(seed, 0)), new(zeroCounter)
+		f := &segmentFile{osFile: file, size: 1 << 40}
+		write := func(count, least, most int) {
+			for range count {
+				if _, err := f.WriteAt(ones[:least+dice.IntN(most-least)], f.end); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		write(recentWrites, zeroAheadBytes, len(ones))
+		for range 50 {
+			write(1, zeroAheadBytes, len(ones))
+			write(dice.IntN(4), 1, 1000)
+		}
+		duringImport := file.zeros
+		if write(4*recentWrites, 1, 1000); duringImport != 0 || file.zeros != zeroAheadBytes {
+			t.Errorf("seed %d: %d zeros were written during the import, and %d in all", seed, duringImport, file.zeros)
+		}
+	}
+}
+
 func mustAppend(t *testing.T, f types.WritableFile, entry []byte, at int) {
 	t.Helper()
 	if _, err := f.WriteAt(entry, int64(at)); err != nil {

@@ -42,12 +42,6 @@ func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 
 func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
 
-// smallAreDue reports whether the small commands should be passed on, if those in flight are spread over a number of
-// batches. They wait to share a batch only with each other, because a large command takes far longer to end.
-func (q *commandQueue) smallAreDue(smallInFlight, batches int) bool {
-	return q.small > smallInFlight/batches
-}
-
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
 	q.count(i, 1)

@@ -143,8 +143,9 @@ func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
 // next command or response triggers another check.
 func (f *Forwarder) due() bool {
 	shares := minShares + int(f.roundTrip/shareTime)
-	enough := f.queue.smallAreDue(f.outSmall, shares) || len(f.queue.items) > f.outCommands/shares || f.queue.bytes >= MaxBatchBytes
-	return enough && f.out+framesAtOnce <= maxForwards
+	fewSmallCallers := f.queue.small > 0 && f.outSmall < shares // They must not wait until a batch arrives or ends.
+	fillsFrame := len(f.queue.items) > f.outCommands/shares || f.queue.bytes >= MaxBatchBytes
+	return (fewSmallCallers || fillsFrame) && f.out+framesAtOnce <= maxForwards
 }
 
 // OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old

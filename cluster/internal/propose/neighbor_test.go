@@ -75,18 +75,33 @@ func TestNoBatchGivesWayOnSlowHardware(t *testing.T) {
 	}
 }
 
-func TestASmallCommandDoesNotWaitForLargeOnesInFlight(t *testing.T) {
-	p := newPlanner(t, 0)
-	p.add(0, overlapBytes, overlapBytes)
-	p.expect(t, "nothing is in flight", 0, 1)
-	p.add(0, 10)
-	p.expect(t, "a send follows at once", 2)
-	p.add(0, 10)
-	p.expect(t, "so does the next command", 3)
-	p.add(0, 10)
-	p.expect(t, "many small commands share an entry")
-	p.add(0, overlapBytes, 10)
-	p.expect(t, "it is the turn of the oldest", 4, 5, 6)
+// A command in the log has an unknown outcome if the quorum is lost, whereas a queued one is refused.
+func TestSmallCommandsStayQueuedBehindABatchThatLeavesRoomInTheWindow(t *testing.T) {
+	for seed := range uint64(50) {
+		dice, p := rand.New(rand.NewPCG(seed, 0)), newPlanner(t, 0)
+		p.add(0, smallCallBytes+dice.IntN(baseWindowBytes/2))
+		p.expect(t, "nothing is in flight", 0)
+		var burst []int
+		for range 1 + dice.IntN(64) {
+			burst = append(burst, p.slots)
+			p.add(0, dice.IntN(1000))
+			p.expect(t, "the batch has not been committed")
+		}
+		p.inFlight = nil
+		p.expect(t, "the burst shares the next entry", burst...)
+	}
+}
+
+func TestOnlyAFewSmallCommandsFollowABatchToASilentLeader(t *testing.T) {
+	f, o := &Forwarder{pumping: true, out: 1, outCommands: 1000}, new(outcomes)
+	for slot := range 100 {
+		if f.Submit(o.item(slot, keyed("q", key(slot), "x"))); f.due() {
+			f.nextFrames(nil)
+		}
+		if want := min(slot+1, minShares); f.outSmall != want {
+			t.Fatalf("%d of %d commands were forwarded, want %d", f.outSmall, slot+1, want)
+		}
+	}
 }
 
 func TestFramesInFlightStayWithinTheirLimit(t *testing.T) {

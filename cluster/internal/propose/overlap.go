@@ -39,7 +39,7 @@ const (
 )
 
 // next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
-// entry. If large commands are in flight or backed up in the queue, small commands may overtake them: next then
+// entry. If large commands are backed up in the queue, small commands may overtake them: next then
 // alternates between entries of small commands and entries in queue order. The overtaking entries do not
 // count toward the limit on the bytes in flight.
 func (b *Batcher) next() *proposal {
@@ -57,20 +57,13 @@ func (b *Batcher) next() *proposal {
 	if blocked && slow || !blocked && b.yields() {
 		return nil
 	}
-	callersAreBack := idle && len(b.queue.items) >= b.wanted
-	worthOverlapping := !idle && b.worthAnEntry()
-	due := !blocked && (full || callersAreBack || worthOverlapping)
-	behindQueued := full && b.queue.hasLarge()
-	behindInFlight := !slow && b.smallAreDue()
-	behindLarge := blocked || behindQueued || behindInFlight
-	turnOfTheOldest := due && b.overtook
 	var commands batch
-	if behindLarge && !turnOfTheOldest && b.overtaking() < maxOvertaking {
+	if (blocked || full && b.queue.hasLarge() && !b.overtook) && b.overtaking() < maxOvertaking {
 		commands = b.queue.takeSmall()
 	}
 	overtakes := len(commands.items) > 0
 	if !overtakes {
-		if !due {
+		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry()); !due {
 			return nil
 		}
 		commands = b.queue.take()
@@ -118,15 +111,6 @@ func (b *Batcher) yields() bool {
 // flight.
 func (b *Batcher) overlapsSmallEntries() bool {
 	return b.networkDelay >= slowRoundTrip && b.cfg.MayOverlap()
-}
-
-// smallAreDue reports whether small commands are queued that would otherwise wait for a large one in flight.
-func (b *Batcher) smallAreDue() bool {
-	small, hasLarge := 0, false
-	for _, p := range b.inFlight {
-		small, hasLarge = small+p.small, hasLarge || p.storesBulk()
-	}
-	return hasLarge && b.queue.smallAreDue(small, minEntryShares)
 }
 
 func (b *Batcher) overtaking() (entries int) {

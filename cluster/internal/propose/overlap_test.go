@@ -63,7 +63,7 @@ func TestOnlyLargeEntriesOverlapOnAFastNetwork(t *testing.T) {
 	p.add(0, MaxBatchBytes/3, MaxBatchBytes/3, MaxBatchBytes/3)
 	p.expect(t, "a full entry does not wait", 2, 3)
 	p.expect(t, "the rest waits")
-	p.add(0, 2*smallCommandBytes)
+	p.add(0, 10)
 	p.expect(t, "a fair share does not wait if it is large enough", 4, 5)
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -61,6 +62,36 @@ func TestASendBesideBulkWorkWakesAPollBeforeItIsApplied(t *testing.T) {
 				sending.Go(func() { _, _ = leader.Do(t.Context(), new(keyed("q", "k", "job"))) })
 				if synctest.Wait(); woken.Load() == paused || leader.ExpectsMessage(fsm.DefaultSpool, "q") {
 					t.Errorf("paused: %t, woken: %t", paused, woken.Load())
+				}
+			})
+		})
+	}
+}
+
+// A batch that fills the window lets small commands into the log, so only the leadership check keeps the receive out.
+func TestAPollThatIsWokenWithoutAQuorumIsRefused(t *testing.T) {
+	for _, batchBytes := range []int{64 << 10, 1 << 20} {
+		t.Run(fmt.Sprint(batchBytes), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newCluster(t, 3, nil)
+				leader := c.leader()
+				makeQueue(t, leader, "import")
+				makeQueue(t, leader, "q")
+				var woken atomic.Bool
+				defer leader.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })()
+				c.net.Isolate(name(leader), c.otherNames(name(leader))...)
+				var sending sync.WaitGroup
+				defer sending.Wait()
+				for _, send := range []fsm.Command{keyed("import", "k", filler.Pad("", batchBytes)), keyed("q", "k", "job")} {
+					sending.Go(func() { _, _ = leader.Do(t.Context(), &send) })
+					synctest.Wait()
+				}
+				if !woken.Load() {
+					t.Fatal("the send woke no poll")
+				}
+				receive := fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: fsm.FingerprintOf("r")}
+				if r, err := leader.ReceiveWith(t.Context(), receive); !errors.Is(err, fsm.ErrNotApplied) {
+					t.Errorf("the receive got %v and the error %v", r.Code, err)
 				}
 			})
 		})

@@ -7,28 +7,32 @@ import (
 )
 
 // WakeAhead wakes a waiter of an empty queue for a send that is on its way into the log, so that its receive can
-// follow right behind. It does nothing if another waiter has a turn. If the receive finds nothing, the waiter waits again.
-func (w *List) WakeAhead(spool, queue string) {
+// follow right behind. If the receive finds nothing, the waiter waits again.
+//
+// It reports whether it woke a waiter, which it does not while another has a turn. If it did, the caller must
+// say on mayFollow whether the receive may enter the log.
+func (w *List) WakeAhead(spool, queue string, mayFollow <-chan bool) bool {
 	var woken []*Waiter
 	w.mu.Lock()
 	if q := w.queues[queueKey{spool, queue}]; q != nil && q.fifo.Len() > 0 && q.turns.Len() == 0 {
 		if p, _ := w.receivable(spool, queue); p.Code == fsm.CodeEmpty {
 			now := time.Now()
-			woken, q.ahead = append(woken, q.giveTurn(now)), true
+			woken, q.mayFollow = append(woken, q.giveTurn(now)), mayFollow
 			w.schedule(q, now)
 		}
 	}
 	w.mu.Unlock()
 	wakeAll(woken)
+	return len(woken) > 0
 }
 
-// ClaimAhead reports whether a receive should enter the log although its queue is still empty. It reports true at most
-// once for each waiter that [List.WakeAhead] has woken.
-func (w *List) ClaimAhead(spool, queue string) (claimed bool) {
+// ClaimAhead returns the channel with which [List.WakeAhead] began a queue's current turn. It returns nil if there is
+// no such turn, or if another receive has claimed it.
+func (w *List) ClaimAhead(spool, queue string) (mayFollow <-chan bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if q := w.queues[queueKey{spool, queue}]; q != nil {
-		claimed, q.ahead = q.ahead, false
+		mayFollow, q.mayFollow = q.mayFollow, nil
 	}
-	return claimed
+	return mayFollow
 }

@@ -44,10 +44,11 @@ type waitQueue struct {
 	number uint64    // the queue's numeric id at the last check
 	fifo   list.List // waiters that have not been woken
 	turns  list.List // woken waiters, oldest first
-	ahead  bool      // whether a turn began in [List.WakeAhead], and no receive has claimed that
 	wakeAt time.Time // when the passage of time alone, such as the end of a delay, makes a message receivable; zero if never
 	nextAt time.Time // when the queue is next checked; the sort key of the heap List.events
 	heapAt int       // the index in List.events
+
+	mayFollow <-chan bool // set while no receive has claimed a turn that began in [List.WakeAhead]
 }
 
 // Waiter is a long poll. Either it is still waiting for a message, or it has been woken and is about to
@@ -171,7 +172,9 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		e.Value.(*Waiter).in = nil
 		q.turns.Remove(e)
 	}
-	q.ahead = q.ahead && q.turns.Len() > 0
+	if q.turns.Len() == 0 {
+		q.mayFollow = nil
+	}
 	q.wakeAt = time.Time{}
 	if q.fifo.Len() > 0 {
 		p, nowMs := w.receivable(q.key.spool, q.key.queue)

@@ -40,7 +40,7 @@ func (a *Controller) Accept(items ...*propose.Item) {
 		switch {
 		case !a.admit(i):
 		case receives(i.Command()) && !a.mayFindMessage(i.Command()):
-			a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
+			a.acceptEmptyReceive(i)
 		case probes(i.Command()):
 			i.Resolve(wouldFind)
 		case !a.ration(i):
@@ -66,7 +66,7 @@ var wouldFind = fsm.Result{Code: fsm.CodeInvalidCommand}
 // mayFindMessage reports whether a receive may return a message.
 func (a *Controller) mayFindMessage(c *fsm.Command) bool {
 	p, _ := a.cfg.Replica.Receivable(c.Spool, c.Queue)
-	return changes(c, p) || a.replays(c) || a.followsSend(c)
+	return changes(c, p) || a.replays(c)
 }
 
 // changes reports whether a receive may change the state. It may lease messages or, with
@@ -81,6 +81,15 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 // known yet at the first check, and the messages would be gone at the second.
 func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
+}
+
+// acceptEmptyReceive makes a receive that would find no message wait for a leadership check.
+func (a *Controller) acceptEmptyReceive(i *propose.Item) {
+	if check := a.claimAhead(i.Command()); check != nil {
+		go a.followSend(i, check)
+		return
+	}
+	a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
 }
 
 // settleEmptyReceive completes a receive that found no message, once a leadership check has finished.

@@ -23,7 +23,15 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 	}
 	a.cfg.Batcher.Submit(items...)
 	for _, t := range targets {
-		a.cfg.Waits.WakeAhead(t.spool, t.queue)
+		a.wakeAhead(t.spool, t.queue)
+	}
+}
+
+// wakeAhead wakes a long poll, and checks the leadership while the poll's receive is on its way.
+func (a *Controller) wakeAhead(spool, queue string) {
+	check := make(chan bool, 1)
+	if a.cfg.Waits.WakeAhead(spool, queue, check) {
+		a.cfg.Confirmer.Confirm(func(leads bool) { check <- leads })
 	}
 }
 
@@ -43,9 +51,22 @@ func (a *Controller) isAwaited(c *fsm.Command) bool {
 	return len(found) == 1 && !found[0].Settings.Paused
 }
 
-// followsSend reports whether a receive at an empty queue may enter the log behind a send. While memory is critical, a
-// receive is rationed by the messages that it finds now.
-func (a *Controller) followsSend(c *fsm.Command) bool {
+// claimAhead returns the leadership check after which a receive at an empty queue may enter the log behind a send, or
+// nil if it may not. While memory is critical, a receive is rationed by the messages that it finds now.
+func (a *Controller) claimAhead(c *fsm.Command) <-chan bool {
 	repeatable := c.ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
-	return repeatable && !probes(c) && !a.cfg.Capacity.Critical() && a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
+	if !repeatable || probes(c) || a.cfg.Capacity.Critical() {
+		return nil
+	}
+	return a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
+}
+
+// followSend submits a receive once a quorum has responded since its send arrived. Without a quorum, the receive
+// stays out of the log, so that its poll can wait for the next leader.
+func (a *Controller) followSend(i *propose.Item, check <-chan bool) {
+	if leads := <-check; leads {
+		a.cfg.Batcher.Submit(i)
+	} else {
+		i.Refuse(fsm.ErrNoLeader)
+	}
 }

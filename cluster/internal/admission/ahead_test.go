@@ -10,7 +10,9 @@ func TestOneReceiveEntersTheLogAfterAnEarlyWakeup(t *testing.T) {
 	l := newLeader(t)
 	l.waits.Serve(true)
 	l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
-	l.waits.WakeAhead(fsm.DefaultSpool, "q")
+	leads := make(chan bool, 1)
+	leads <- true
+	l.waits.WakeAhead(fsm.DefaultSpool, "q", leads)
 	keyed := receive
 	keyed.ReceiveKey = fsm.FingerprintOf("k")
 	probe := keyed

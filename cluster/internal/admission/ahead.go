@@ -66,6 +66,7 @@ func (a *Controller) claimAhead(c *fsm.Command) <-chan bool {
 func (a *Controller) followSend(i *propose.Item, check <-chan bool) {
 	if leads := <-check; leads {
 		a.cfg.Batcher.Submit(i)
+		a.cfg.Batcher.Expedite()
 	} else {
 		i.Refuse(fsm.ErrNoLeader)
 	}

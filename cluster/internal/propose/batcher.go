@@ -66,6 +66,7 @@ type Batcher struct {
 	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one at a time may do so
 	storing   bool        // whether the newest entry may still need its fsync
 	overtook  bool        // whether the newest entry holds small commands that may have overtaken larger ones
+	expedited bool        // whether [Batcher.Expedite] has found small commands queued since the newest entry
 	lastMs    int64       // the timestamp of the newest entry
 	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 

@@ -26,5 +26,14 @@ func (b *Batcher) CarriesBulk() bool {
 	return last != nil && time.Since(*last) < bulkTime
 }
 
+// Expedite gives the queued small commands an entry of their own, if they would otherwise wait for an import's entry
+// to end. Call it only when a quorum has just responded: without one, their outcome becomes unknown.
+func (b *Batcher) Expedite() {
+	b.mu.Lock()
+	b.expedited = b.queue.small > 0
+	b.mu.Unlock()
+	b.step()
+}
+
 // IsSmallAndAlone reports whether the item is small, and the only command of its call.
 func (i *Item) IsSmallAndAlone() bool { return i.call == (callID{}) && i.small() }

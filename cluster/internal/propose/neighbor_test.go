@@ -92,6 +92,34 @@ func TestSmallCommandsStayQueuedBehindABatchThatLeavesRoomInTheWindow(t *testing
 	}
 }
 
+func TestExpeditedCommandsTakeTurnsWithAnImport(t *testing.T) {
+	p := newPlanner(t, 0)
+	expedite := func() {
+		p.proposing = true // The test takes the entry itself.
+		p.Expedite()
+		p.proposing = false
+	}
+	p.add(0, overlapBytes)
+	p.expect(t, "nothing is in flight", 0)
+	expedite()
+	p.add(0, 10, 2*smallCommandBytes, 10)
+	p.expect(t, "these commands came after the quorum's response")
+	expedite()
+	p.expect(t, "the small commands get an entry", 1, 3)
+	p.add(0, 10)
+	expedite()
+	p.expect(t, "they get no second one in a row")
+	p.add(0, overlapBytes)
+	p.expect(t, "it is the turn of the oldest", 2, 4, 5)
+	p.add(0, 10)
+	p.expect(t, "that entry has served the request")
+	p.inFlight = nil
+	p.expect(t, "nothing is in flight", 6)
+	p.add(0, 10)
+	expedite()
+	p.expect(t, "a small entry ends soon enough")
+}
+
 func TestOnlyAFewSmallCommandsFollowABatchToASilentLeader(t *testing.T) {
 	f, o := &Forwarder{pumping: true, out: 1, outCommands: 1000}, new(outcomes)
 	for slot := range 100 {

@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -41,7 +42,7 @@ const (
 // next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
 // entry. If large commands are backed up in the queue, small commands may overtake them: next then
 // alternates between entries of small commands and entries in queue order. The overtaking entries do not
-// count toward the limit on the bytes in flight.
+// count toward the limit on the bytes in flight. [Batcher.Expedite] can request such an entry too.
 func (b *Batcher) next() *proposal {
 	if !b.running || b.proposing {
 		return nil
@@ -57,8 +58,11 @@ func (b *Batcher) next() *proposal {
 	if blocked && slow || !blocked && b.yields() {
 		return nil
 	}
+	behindQueued := full && b.queue.hasLarge()
+	behindInFlight := b.expedited && slices.ContainsFunc(b.inFlight, (*proposal).storesBulk)
+	turnOfTheSmall := (behindQueued || behindInFlight) && !b.overtook
 	var commands batch
-	if (blocked || full && b.queue.hasLarge() && !b.overtook) && b.overtaking() < maxOvertaking {
+	if (blocked || turnOfTheSmall) && b.overtaking() < maxOvertaking {
 		commands = b.queue.takeSmall()
 	}
 	overtakes := len(commands.items) > 0
@@ -79,7 +83,8 @@ func (b *Batcher) next() *proposal {
 	if !slow { // Slow hardware may refuse a send or let a receive overtake it, so no poll should be woken ahead.
 		b.bulk.note(p)
 	}
-	b.proposing, b.storing, b.overtook, b.tick = true, true, overtakes, false
+	b.proposing, b.storing, b.overtook = true, true, overtakes
+	b.tick, b.expedited = false, false
 	return p
 }
 

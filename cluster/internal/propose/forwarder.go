@@ -42,6 +42,8 @@ type Forwarder struct {
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
 	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
+	asking      bool // whether [Forwarder.askLeader] awaits a response
+	expedited   bool // whether that response has found small commands queued, and no frame has left since
 
 	leaders int                   // the number of leader changes seen; each change restarts the count of frames that await a response
 	frames  map[uint64]*sentFrame // the forwarded frames whose commands still await results, by request id
@@ -66,7 +68,7 @@ func (f *Forwarder) Submit(items ...*Item) {
 			refused = append(refused, i)
 		}
 	}
-	first := !f.yielding && f.due()
+	first := !f.yielding && (f.due() || f.shouldAskLeader())
 	f.yielding = f.yielding || first
 	f.mu.Unlock()
 	RefuseAll(refused, ErrBusy)
@@ -79,9 +81,9 @@ func (f *Forwarder) Submit(items ...*Item) {
 	}
 }
 
-// pump sends frames for as long as [Forwarder.due] reports true. Only one goroutine sends at a time. If
-// another goroutine is already sending, pump returns at once, and that goroutine sends the queued
-// commands.
+// pump sends frames for as long as [Forwarder.due] reports true, and calls [Forwarder.askLeader] for the small
+// commands that remain. Only one goroutine sends at a time. If another goroutine is already sending, pump
+// returns at once, and that goroutine sends the queued commands.
 func (f *Forwarder) pump() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -89,16 +91,24 @@ func (f *Forwarder) pump() {
 		return
 	}
 	f.pumping = true
-	for f.due() {
+	for f.due() || f.shouldAskLeader() {
 		l := f.leader()
 		if l == nil {
 			items := f.queue.drain()
+			f.expedited = false
 			f.mu.Unlock()
 			RefuseAll(items, fsm.ErrNoLeader)
 			f.mu.Lock()
 			continue
 		}
-		f.roundTrip = l.RoundTrip()
+		if f.shouldAskLeader() {
+			f.asking = true
+			f.mu.Unlock()
+			f.askLeader(l)
+			f.mu.Lock()
+			continue
+		}
+		f.roundTrip, f.expedited = l.RoundTrip(), false
 		frames := f.nextFrames(make([]*sentFrame, 0, framesAtOnce))
 		if len(frames) == 0 {
 			break
@@ -139,13 +149,36 @@ func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
 }
 
 // due reports whether the forwarder should send queued commands to the leader now. That
-// requires enough queued commands, and room for their frames within maxForwards. If due reports false, the
-// next command or response triggers another check.
+// requires enough queued commands or expedited ones, and room for their frames within maxForwards. If due
+// reports false, the next command or response triggers another check.
 func (f *Forwarder) due() bool {
-	shares := minShares + int(f.roundTrip/shareTime)
-	fewSmallCallers := f.queue.small > 0 && f.outSmall < shares // They must not wait until a batch arrives or ends.
-	fillsFrame := len(f.queue.items) > f.outCommands/shares || f.queue.bytes >= MaxBatchBytes
-	return (fewSmallCallers || fillsFrame) && f.out+framesAtOnce <= maxForwards
+	return (f.fillsFrame() || f.expedited) && f.out+framesAtOnce <= maxForwards
+}
+
+func (f *Forwarder) shares() int { return minShares + int(f.roundTrip/shareTime) }
+
+func (f *Forwarder) fillsFrame() bool {
+	return len(f.queue.items) > f.outCommands/f.shares() || f.queue.bytes >= MaxBatchBytes
+}
+
+// shouldAskLeader reports whether small commands wait only because larger ones are in flight.
+func (f *Forwarder) shouldAskLeader() bool {
+	dueAmongTheSmall := f.queue.small > f.outSmall/f.shares()
+	return dueAmongTheSmall && !f.fillsFrame() && !f.asking && !f.expedited
+}
+
+// askLeader makes the queued small commands due once the leader has responded. At a silent leader, their outcome would
+// become unknown, whereas the queue keeps them for the next one. A broken link makes them due too, because it
+// refuses them unsent.
+func (f *Forwarder) askLeader(l *peer.Link) {
+	var noTerm [8]byte // The leader responds whatever term the request has.
+	l.Request(peer.FrameConfirm, noTerm[:], func(peer.Frame, error) (last bool) {
+		f.mu.Lock()
+		f.asking, f.expedited = false, f.queue.small > 0
+		f.mu.Unlock()
+		f.pump()
+		return true
+	})
 }
 
 // OnLeaderChanged resets the counts that limit how much the forwarder may have in flight. If the old
@@ -155,6 +188,7 @@ func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++
 	f.out, f.outBytes, f.outCommands, f.outSmall = 0, 0, 0, 0
+	f.asking = false
 	f.mu.Unlock()
 	f.pump()
 }

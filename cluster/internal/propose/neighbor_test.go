@@ -2,11 +2,13 @@ package propose
 
 import (
 	"math/rand/v2"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -120,14 +122,33 @@ func TestExpeditedCommandsTakeTurnsWithAnImport(t *testing.T) {
 	p.expect(t, "a small entry ends soon enough")
 }
 
-func TestOnlyAFewSmallCommandsFollowABatchToASilentLeader(t *testing.T) {
-	f, o := &Forwarder{pumping: true, out: 1, outCommands: 1000}, new(outcomes)
-	for slot := range 100 {
-		if f.Submit(o.item(slot, keyed("q", key(slot), "x"))); f.due() {
-			f.nextFrames(nil)
+func TestSmallCommandsFollowABatchOnlyToALeaderThatResponds(t *testing.T) {
+	here, there := net.Pipe()
+	l := peer.NewLink("leader", here)
+	defer l.Close()
+	f := NewForwarder(func() *peer.Link { return l }, func(int) {})
+	f.out, f.outCommands = 1, 1000 // A batch with groups is in flight.
+	expect := func(typ peer.FrameType) peer.Frame {
+		t.Helper()
+		fr, err := peer.ReadFrame(there)
+		if err != nil || fr.Type != typ {
+			t.Fatalf("a frame of type %d, want %d: %v", fr.Type, typ, err)
 		}
-		if want := min(slot+1, minShares); f.outSmall != want {
-			t.Fatalf("%d of %d commands were forwarded, want %d", f.outSmall, slot+1, want)
+		return fr
+	}
+	for _, burst := range []int{1, 32} {
+		for slot := range burst {
+			i := new(outcomes).item(slot, keyed("q", key(slot), "x"))
+			if f.Submit(i); i.state.Load() != itemQueued {
+				t.Fatalf("command %d went to a silent leader", slot)
+			}
+		}
+		response := peer.Frame{Type: peer.FrameTerm, ID: expect(peer.FrameConfirm).ID}
+		if _, err := there.Write(response.Append(nil)); err != nil {
+			t.Fatal(err)
+		}
+		if _, cmds, err := proposalOf(expect(peer.FramePropose).Payload); err != nil || len(cmds) != burst {
+			t.Fatalf("%d of %d commands followed the response: %v", len(cmds), burst, err)
 		}
 	}
 }
@@ -151,7 +172,7 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 	payload := strings.Repeat("x", 64<<10)
 	for seed := range uint64(50) {
 		dice, o := rand.New(rand.NewPCG(seed, 0)), new(outcomes)
-		f := &Forwarder{pumping: true} // The test takes the frames itself.
+		f := &Forwarder{pumping: true} // The test takes the frames itself, as if the leader responded at once.
 		var inFlight []*sentFrame
 		nextSlot, unsent := map[callID]int{}, 0
 		for call := uint64(1); call <= 100 || len(inFlight) > 0; call++ {
@@ -170,7 +191,7 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 				inFlight = slices.Delete(inFlight, n, n+1)
 			}
 			earlier := len(inFlight)
-			for before := -1; f.due() && before < len(inFlight); {
+			for before := -1; (f.due() || f.shouldAskLeader()) && before < len(inFlight); {
 				before, inFlight = len(inFlight), f.nextFrames(inFlight)
 			}
 			for _, fr := range inFlight[earlier:] {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/sleep"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -72,17 +73,23 @@ func runCycle(c *cluster, r *recorder, number int, rate float64) {
 		consumers.Go(func() { y.consumeSQS(consuming) })
 	}
 
+	// The producers start one by one. On a busy machine, the TLS handshakes of all would hold up the balancer for
+	// seconds, because each delayed send makes the next one open a further connection.
+	startProducer := func(run func()) {
+		sleep.For(t.Context(), *cycleTime/300)
+		producers.Go(run)
+	}
 	var results sync.Map // a benchResult for each queue
 	for queue := range benchFlags {
-		producers.Go(func() { results.Store(queue, y.runBench(r, queue, rate*benchShare/float64(len(benchFlags)))) })
+		startProducer(func() { results.Store(queue, y.runBench(r, queue, rate*benchShare/float64(len(benchFlags)))) })
 	}
 	load, endLoad := context.WithCancel(t.Context())
 	defer endLoad()
 	var failures sync.Map // those of each stream
 	for _, s := range y.streams(rate * (1 - benchShare)) {
-		producers.Go(func() { failures.Store(s.name, y.produce(load, s)) })
+		startProducer(func() { failures.Store(s.name, y.produce(load, s)) })
 	}
-	producers.Go(func() {
+	startProducer(func() {
 		failures.Store("backlog", y.produce(load, y.fill()))
 		y.checkBacklogOnDisk(r)
 		consume("backlog", y.enter("backlog"))

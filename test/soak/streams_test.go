@@ -54,7 +54,7 @@ func createQueues(c *cluster) {
 	}
 }
 
-// stream is an operation that runs at a fixed rate from the start of a cycle. Each call gets a new id.
+// stream is an operation that runs at a fixed rate during a cycle. Each call gets a new id.
 type stream struct {
 	name      string
 	perSecond float64
@@ -92,10 +92,11 @@ func (y *cycle) produce(load context.Context, s stream) (failures []failure) {
 	var started, succeeded atomic.Int64
 	var workers sync.WaitGroup
 	var mu sync.Mutex
+	streamBegan := time.Now()
 	for range 16 {
 		workers.Go(func() {
 			for i := started.Add(1); i <= int64(s.limit); i = started.Add(1) {
-				sleep.For(load, time.Until(y.began.Add(time.Duration(float64(i)/s.perSecond*float64(time.Second)))))
+				sleep.For(load, time.Until(streamBegan.Add(time.Duration(float64(i)/s.perSecond*float64(time.Second)))))
 				if load.Err() != nil {
 					return
 				}
@@ -111,7 +112,7 @@ func (y *cycle) produce(load context.Context, s stream) (failures []failure) {
 		})
 	}
 	workers.Wait()
-	y.checkCarried(s.name, succeeded.Load(), min(float64(s.limit), s.perSecond*time.Since(y.began).Seconds()))
+	y.checkCarried(s.name, succeeded.Load(), min(float64(s.limit), s.perSecond*time.Since(streamBegan).Seconds()))
 	return failures
 }
 

@@ -81,7 +81,7 @@ func (y *cycle) streams(rate float64) []stream {
 	return streams
 }
 
-// fill returns the stream that builds the backlog in the first half of a cycle.
+// fill returns the stream that builds the backlog within half a cycle.
 func (y *cycle) fill() stream {
 	batches := *backlogMiB * mib / (backlogBytes * backlogBatch)
 	return stream{"backlog", float64(batches) / (*cycleTime / 2).Seconds(), batches, y.sendBacklog}

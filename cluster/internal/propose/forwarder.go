@@ -168,8 +168,8 @@ func (f *Forwarder) shouldAskLeader() bool {
 }
 
 // askLeader makes the queued small commands due once the leader has responded. At a silent leader, their outcome would
-// become unknown, whereas the queue keeps them for the next one. A broken link makes them due too, because it
-// refuses them unsent.
+// become unknown, whereas the queue keeps them for the next one. A broken link makes them due too, so that they
+// are refused or take a new link.
 func (f *Forwarder) askLeader(l *peer.Link) {
 	var noTerm [8]byte // The leader responds whatever term the request has.
 	l.Request(peer.FrameConfirm, noTerm[:], func(peer.Frame, error) (last bool) {

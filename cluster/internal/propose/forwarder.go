@@ -164,7 +164,8 @@ func (f *Forwarder) fillsFrame() bool {
 // shouldAskLeader reports whether small commands wait only because larger ones are in flight.
 func (f *Forwarder) shouldAskLeader() bool {
 	dueAmongTheSmall := f.queue.small > f.outSmall/f.shares()
-	return dueAmongTheSmall && !f.fillsFrame() && !f.asking && !f.expedited
+	alreadyAsked := f.asking || f.expedited
+	return dueAmongTheSmall && !f.fillsFrame() && !alreadyAsked
 }
 
 // askLeader makes the queued small commands due once the leader has responded. At a silent leader, their outcome would

@@ -67,7 +67,9 @@ func (b *Batcher) next() *proposal {
 	}
 	overtakes := len(commands.items) > 0
 	if !overtakes {
-		if due := !blocked && (full || idle && len(b.queue.items) >= b.wanted || !idle && b.worthAnEntry()); !due {
+		callersAreBack := idle && len(b.queue.items) >= b.wanted
+		worthOverlapping := !idle && b.worthAnEntry()
+		if due := full || callersAreBack || worthOverlapping; blocked || !due {
 			return nil
 		}
 		commands = b.queue.take()

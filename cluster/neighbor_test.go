@@ -97,8 +97,7 @@ func wakeBehindImport(t *testing.T, c *testCluster, importBytes int, fault func(
 	return poll
 }
 
-// The followers respond, but the import's entry does not reach them yet. With three voters, the leadership check would
-// wait for that entry, because of its commit notice.
+// The followers respond, but the import's entry does not reach them yet.
 func TestAJobAndItsWokenReceiveShareAnEntryBehindAnImport(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)

@@ -103,8 +103,9 @@ func (f *Forwarder) pump() {
 		}
 		if f.shouldAskLeader() {
 			f.asking = true
+			leaders := f.leaders
 			f.mu.Unlock()
-			f.askLeader(l)
+			f.askLeader(l, leaders)
 			f.mu.Lock()
 			continue
 		}
@@ -170,12 +171,14 @@ func (f *Forwarder) shouldAskLeader() bool {
 
 // askLeader makes the queued small commands due once the leader has responded. At a silent leader, their outcome would
 // become unknown, whereas the queue keeps them for the next one. A broken link makes them due too, so that they
-// are refused or take a new link.
-func (f *Forwarder) askLeader(l *peer.Link) {
+// are refused or take a new link. The response counts only while f.leaders has the given value.
+func (f *Forwarder) askLeader(l *peer.Link, leaders int) {
 	var noTerm [8]byte // The leader responds whatever term the request has.
 	l.Request(peer.FrameConfirm, noTerm[:], func(peer.Frame, error) (last bool) {
 		f.mu.Lock()
-		f.asking, f.expedited = false, f.queue.small > 0
+		if f.leaders == leaders {
+			f.asking, f.expedited = false, f.queue.small > 0
+		}
 		f.mu.Unlock()
 		f.pump()
 		return true

@@ -3,14 +3,17 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
-	"github.com/spoolraft/spoolraft/test/await"
 )
 
 func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
@@ -44,16 +47,20 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 	})
 }
 
-// The leader is cut off, so it cannot apply the send.
+// The leader is cut off, so it cannot apply the send. A poll stays asleep if a setting may hold the message back.
 func TestASendBesideBulkWorkWakesAPollBeforeItIsApplied(t *testing.T) {
-	for _, paused := range []bool{false, true} {
-		t.Run(fmt.Sprint("paused=", paused), func(t *testing.T) {
+	for setting, patch := range map[string]fsm.Patch{
+		"none":       {Set: fsm.FieldPaused},
+		"paused":     {Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}},
+		"rate limit": {Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 1}}},
+	} {
+		t.Run(setting, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				c := newCluster(t, 3, nil)
 				leader := c.leader()
 				makeQueue(t, leader, "import")
 				makeQueue(t, leader, "q")
-				mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: paused}}})
+				mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: patch})
 				var woken atomic.Bool
 				defer leader.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })()
 				mustDo(t, leader, keyed("import", "k", filler.Pad("", 64<<10)))
@@ -61,84 +68,160 @@ func TestASendBesideBulkWorkWakesAPollBeforeItIsApplied(t *testing.T) {
 				var sending sync.WaitGroup
 				defer sending.Wait()
 				sending.Go(func() { _, _ = leader.Do(t.Context(), new(keyed("q", "k", "job"))) })
-				if synctest.Wait(); woken.Load() == paused || leader.ExpectsMessage(fsm.DefaultSpool, "q") {
-					t.Errorf("paused: %t, woken: %t", paused, woken.Load())
+				if synctest.Wait(); woken.Load() != (setting == "none") || leader.ExpectsMessage(fsm.DefaultSpool, "q") {
+					t.Errorf("woken: %t", woken.Load())
 				}
 			})
 		})
 	}
 }
 
-// wakeBehindImport starts a fault on the links to all followers, and then sends a large message and a job to the leader.
-// It returns the outcome of the keyed receive with which a long poll follows the job.
-func wakeBehindImport(t *testing.T, c *testCluster, importBytes int, fault func(leader, follower string)) <-chan received {
-	t.Helper()
-	leader := c.leader()
-	var woken atomic.Bool
-	t.Cleanup(leader.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) }))
-	for _, follower := range c.otherNames(name(leader)) {
-		fault(name(leader), follower)
+// stalledImport is a cluster whose leader, node "a", has an import's entry in flight that no follower has stored.
+type stalledImport struct {
+	*testCluster
+	t        *testing.T
+	logs     map[string]*refusingLog
+	entry    uint64 // the index of that entry
+	requests sync.WaitGroup
+}
+
+func newStalledImport(t *testing.T) *stalledImport {
+	c := &stalledImport{t: t, logs: map[string]*refusingLog{"a": {}, "b": {}, "c": {}}}
+	c.testCluster = newCluster(t, 3, func(name string, cfg *Config) {
+		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
+			c.logs[name].LogStore = s
+			return c.logs[name]
+		}
+	})
+	t.Cleanup(c.requests.Wait)
+	lead(t, c.testCluster, "a")
+	makeQueue(t, c.nodes["a"], "import")
+	makeQueue(t, c.nodes["a"], "q")
+	return c
+}
+
+// stall starts a fault at both followers, and then sends the leader a message of each size.
+func (c *stalledImport) stall(fault func(c *stalledImport, follower string), sizes []int) {
+	c.settled()
+	fault(c, "b")
+	fault(c, "c")
+	c.entry = c.nodes["a"].raft.Instance().LastIndex() + 1
+	for number, size := range sizes {
+		c.start(keyed("import", fmt.Sprint(number), filler.Pad("", size)))
 	}
-	var requests sync.WaitGroup
-	t.Cleanup(requests.Wait)
-	for _, send := range []fsm.Command{keyed("import", "k", filler.Pad("", importBytes)), keyed("q", "k", "job")} {
-		requests.Go(func() { _, _ = leader.Do(t.Context(), &send) })
-		synctest.Wait()
-	}
-	if !woken.Load() {
-		t.Fatal("the send woke no poll")
-	}
-	poll := make(chan received, 1)
-	requests.Go(func() {
-		r, err := leader.ReceiveWith(t.Context(), fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: fsm.FingerprintOf("r")})
-		poll <- received{r, err}
+}
+
+// start gives the leader a command, and returns once nothing more happens without the passage of time.
+func (c *stalledImport) start(cmd fsm.Command) <-chan received {
+	outcome := make(chan received, 1)
+	c.requests.Go(func() {
+		r, err := c.nodes["a"].Do(within(c.t), &cmd)
+		outcome <- received{r, err}
 	})
 	synctest.Wait()
-	return poll
+	return outcome
 }
 
-// The followers respond, but the import's entry does not reach them yet.
+// startJob sends a message for which a long poll waits, and makes that poll's receive.
+func (c *stalledImport) startJob(key string, receiveKey fsm.Fingerprint) (send, poll <-chan received) {
+	var woken atomic.Bool
+	c.t.Cleanup(c.nodes["a"].Await(fsm.DefaultSpool, "q", func() { woken.Store(true) }))
+	if send = c.start(keyed("q", key, key)); !woken.Load() {
+		c.t.Fatal("the send woke no poll")
+	}
+	return send, c.start(fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: receiveKey})
+}
+
+// jobEntries returns the operations on the queue q in each entry that has any, from the import's entry on.
+func (c *stalledImport) jobEntries() (entries [][]fsm.Op) {
+	for index := c.entry; index <= c.nodes["a"].raft.Instance().LastIndex(); index++ {
+		var entry raft.Log
+		if err := c.logs["a"].GetLog(index, &entry); err != nil {
+			c.t.Fatal(err)
+		}
+		batch, err := fsm.DecodeBatch(entry.Data)
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		var ops []fsm.Op
+		for _, cmd := range batch.Commands {
+			if cmd.Queue == "q" {
+				ops = append(ops, cmd.Op)
+			}
+		}
+		if ops != nil {
+			entries = append(entries, ops)
+		}
+	}
+	return entries
+}
+
+// These are the sizes of the messages of three imports. The first leaves room in the window, the second fills it, and the
+// third also has messages queued.
+var importSizes = [][]int{{64 << 10}, {1 << 20, 1 << 20}, {1 << 20, 1 << 20, 1 << 20, 1 << 20}}
+
 func TestAJobAndItsWokenReceiveShareAnEntryBehindAnImport(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		c := newCluster(t, 5, nil)
-		leader := c.leader()
-		makeQueue(t, leader, "import")
-		makeQueue(t, leader, "q")
-		before := leader.raft.Instance().LastIndex()
-		poll := wakeBehindImport(t, c, 64<<10, c.net.LoseLarge)
-		await.Until(t, "the job has an entry", func() bool { return leader.raft.Instance().LastIndex() >= before+2 })
-		if leader.replica.AppliedIndex() > before {
-			t.Fatal("the job waited for the import's entry")
-		}
-		c.net.Heal()
-		if r := mustReceive(t, poll); r.Payload != "job" {
-			t.Errorf("the poll got %+v", r)
-		}
-	})
+	for _, sizes := range [][]int{importSizes[0], importSizes[2]} {
+		t.Run(fmt.Sprint(sizes), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newStalledImport(t)
+				c.stall(func(c *stalledImport, follower string) { c.logs[follower].full.Store(true) }, sizes)
+				_, poll := c.startJob("job", fsm.FingerprintOf("r"))
+				c.logs["b"].full.Store(false)
+				if r := mustReceive(t, poll); r.Payload != "job" {
+					t.Errorf("the poll got %+v", r)
+				}
+				if got := c.jobEntries(); len(got) != 1 || !slices.Equal(got[0], []fsm.Op{fsm.OpSend, fsm.OpReceive}) {
+					t.Errorf("the entries have the operations %v", got)
+				}
+			})
+		})
+	}
 }
 
-// An import that fills the window lets small commands into the log, so only the leadership check keeps the receive out.
-func TestAPollThatIsWokenWithoutAQuorumIsRefused(t *testing.T) {
-	for _, importBytes := range []int{64 << 10, 1 << 20} {
-		for _, silent := range []bool{false, true} {
-			t.Run(fmt.Sprint(importBytes, ",silent=", silent), func(t *testing.T) {
-				virtual(t, func(t *testing.T) {
-					c := newCluster(t, 3, nil)
-					makeQueue(t, c.leader(), "import")
-					makeQueue(t, c.leader(), "q")
-					got := <-wakeBehindImport(t, c, importBytes, func(leader, follower string) {
-						if silent {
-							c.net.Isolate(leader, follower)
-						} else {
-							c.net.Refuse(leader, follower)
-							c.net.Refuse(follower, leader)
+// In the last three faults, the followers still respond to a leadership check.
+var stalls = map[string]func(c *stalledImport, follower string){
+	"silence": func(c *stalledImport, follower string) { c.net.Isolate("a", follower) },
+	"refused connections": func(c *stalledImport, follower string) {
+		c.net.Refuse("a", follower)
+		c.net.Refuse(follower, "a")
+	},
+	"lost large packets": func(c *stalledImport, follower string) { c.net.LoseLarge("a", follower) },
+	"full disks":         func(c *stalledImport, follower string) { c.logs[follower].full.Store(true) },
+	"hung disks": func(c *stalledImport, follower string) {
+		c.logs[follower].pause.hold(c.t)
+		c.logs[follower].full.Store(true)
+	},
+}
+
+// The queue may have a message that an earlier poll has yet to receive. A send enters the log only as any small command
+// does: behind a full window, and then only if it does not wait for its receive.
+func TestAnEarlyWakeupPutsNothingIntoALogThatStandsStill(t *testing.T) {
+	for stall, fault := range stalls {
+		for _, sizes := range importSizes {
+			for _, hasMessage := range []bool{false, true} {
+				t.Run(fmt.Sprint(stall, sizes, hasMessage), func(t *testing.T) {
+					virtual(t, func(t *testing.T) {
+						c := newStalledImport(t)
+						if hasMessage {
+							t.Cleanup(c.nodes["a"].Await(fsm.DefaultSpool, "q", func() {}))
+							mustDo(t, c.nodes["a"], keyed("q", "earlier", "earlier"))
+						}
+						c.stall(fault, sizes)
+						send, keyedPoll := c.startJob("first", fsm.FingerprintOf("r"))
+						_, plainPoll := c.startJob("second", fsm.Fingerprint{})
+						for _, got := range []received{<-keyedPoll, <-plainPoll} {
+							if errors.Is(got.err, fsm.ErrUnknown) {
+								t.Errorf("a receive got the error %v", got.err)
+							}
+						}
+						overtakes := slices.Equal(sizes, importSizes[1])
+						if got := <-send; errors.Is(got.err, fsm.ErrUnknown) && !overtakes {
+							t.Errorf("the send got the error %v", got.err)
 						}
 					})
-					if !errors.Is(got.err, fsm.ErrNotApplied) {
-						t.Errorf("the receive got %v and the error %v", got.r.Code, got.err)
-					}
 				})
-			})
+			}
 		}
 	}
 }

@@ -1,33 +1,59 @@
 package waits
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestASendOnItsWayWakesOneWaiterAndAdmitsOneReceive(t *testing.T) {
+func TestAMessageThatWokeAWaiterAheadWakesNoSecondOne(t *testing.T) {
 	q := new(fakeQueue)
 	w, add, woken := openWaits(q)
 	ws := add(4)
-	mayFollow := make(chan bool)
-	if !w.WakeAhead("s", "q", mayFollow) || w.WakeAhead("s", "q", make(chan bool)) {
-		t.Fatal("only the first send should report a wakeup")
+	w.WakeAhead("s", "q", 0)
+	w.WakeAhead("s", "q", 0)
+	q.visible = 2
+	if w.Applied(&fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpSend, Spool: "s", Queue: "q"}}}, nil); woken.Load() != 2 {
+		t.Fatalf("two messages woke %d waiters", woken.Load())
 	}
-	if first, second := w.ClaimAhead("s", "q"), w.ClaimAhead("s", "q"); woken.Load() != 1 || first != mayFollow || second != nil {
-		t.Fatalf("%d woken, and the claims got %v and %v", woken.Load(), first, second)
-	}
-	q.visible = 1
-	if w.Applied(&fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpSend, Spool: "s", Queue: "q"}}}, nil); woken.Load() != 1 {
-		t.Fatal("the stored message woke a second waiter")
-	}
-	if w.End(ws[0]); woken.Load() != 2 {
+	if w.End(ws[0]); woken.Load() != 3 {
 		t.Fatal("nobody was woken for the message that the first waiter missed")
 	}
-	q.visible = 0
-	w.End(ws[1])
-	w.WakeAhead("s", "q", mayFollow)
-	if w.End(ws[2]); w.ClaimAhead("s", "q") != nil {
-		t.Error("a claim outlived its waiter")
+}
+
+// Sends arrive, receives claim, and woken waiters leave, in any order.
+func TestEachEarlyWakeupHasOneClaimThatEndsWithTheTurns(t *testing.T) {
+	for seed := range uint64(50) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		w, add, woken := openWaits(new(fakeQueue))
+		asleep, sends := add(20), 0
+		var awake []*Waiter
+		var unclaimed []uint64
+		for step := range uint64(100) {
+			switch action := dice.IntN(3); {
+			case action == 0:
+				if w.WakeAhead("s", "q", step); len(asleep) > 0 {
+					asleep, awake, unclaimed = asleep[1:], append(awake, asleep[0]), append(unclaimed, step)
+					sends++
+				}
+			case action == 1:
+				mark, ok := w.ClaimAhead("s", "q")
+				if ok != (len(unclaimed) > 0) || ok && mark != unclaimed[0] {
+					t.Fatalf("seed %d: the claim got %d and %t, with %v unclaimed", seed, mark, ok, unclaimed)
+				}
+				unclaimed = unclaimed[min(len(unclaimed), 1):]
+			case len(awake) > 0:
+				n := dice.IntN(len(awake))
+				w.End(awake[n])
+				if awake = slices.Delete(awake, n, n+1); len(unclaimed) > len(awake) {
+					unclaimed = unclaimed[1:]
+				}
+			}
+			if woken.Load() != int64(sends) {
+				t.Fatalf("seed %d: %d sends woke %d waiters", seed, sends, woken.Load())
+			}
+		}
 	}
 }

@@ -48,7 +48,7 @@ type waitQueue struct {
 	nextAt time.Time // when the queue is next checked; the sort key of the heap List.events
 	heapAt int       // the index in List.events
 
-	mayFollow <-chan bool // set while no receive has claimed a turn that began in [List.WakeAhead]
+	marks []uint64 // those of [List.WakeAhead] that no receive has claimed, oldest first, and at most one for each turn
 }
 
 // Waiter is a long poll. Either it is still waiting for a message, or it has been woken and is about to
@@ -172,9 +172,7 @@ func (w *List) check(q *waitQueue) (woken []*Waiter) {
 		e.Value.(*Waiter).in = nil
 		q.turns.Remove(e)
 	}
-	if q.turns.Len() == 0 {
-		q.mayFollow = nil
-	}
+	q.marks = q.marks[max(len(q.marks)-q.turns.Len(), 0):]
 	q.wakeAt = time.Time{}
 	if q.fifo.Len() > 0 {
 		p, nowMs := w.receivable(q.key.spool, q.key.queue)

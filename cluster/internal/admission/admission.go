@@ -37,21 +37,31 @@ func (a *Controller) Accept(items ...*propose.Item) {
 	}
 	batch := items[:0]
 	for _, i := range items {
-		switch {
-		case !a.admit(i):
-		case receives(i.Command()) && !a.mayFindMessage(i.Command()):
-			a.acceptEmptyReceive(i)
-		case probes(i.Command()):
-			i.Resolve(wouldFind)
-		case !a.ration(i):
-			i.Refuse(propose.ErrCritical)
-		default:
+		if commits, claimed := a.claimAhead(i); claimed {
+			a.followSend(i, commits)
+		} else if a.screen(i) {
 			batch = append(batch, i)
 		}
 	}
 	if len(batch) > 0 {
 		a.submitAndWake(batch)
 	}
+}
+
+// screen reports whether a command should go to the batcher now. If not, screen has arranged for its outcome.
+func (a *Controller) screen(i *propose.Item) (submit bool) {
+	switch {
+	case !a.admit(i):
+	case receives(i.Command()) && !a.mayFindMessage(i.Command()):
+		a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
+	case probes(i.Command()):
+		i.Resolve(wouldFind)
+	case !a.ration(i):
+		i.Refuse(propose.ErrCritical)
+	default:
+		return true
+	}
+	return false
 }
 
 func receives(c *fsm.Command) bool { return c.Op == fsm.OpReceive || c.Op == fsm.OpReceiveMany }
@@ -81,15 +91,6 @@ func changes(c *fsm.Command, p fsm.Prospect) bool {
 // known yet at the first check, and the messages would be gone at the second.
 func (a *Controller) replays(c *fsm.Command) bool {
 	return a.cfg.Replica.KnowsReceiveKey(c.Spool, c.Queue, c.ReceiveKey)
-}
-
-// acceptEmptyReceive makes a receive that would find no message wait for a leadership check.
-func (a *Controller) acceptEmptyReceive(i *propose.Item) {
-	if check := a.claimAhead(i.Command()); check != nil {
-		go a.followSend(i, check)
-		return
-	}
-	a.cfg.Confirmer.Confirm(func(leads bool) { a.settleEmptyReceive(i, leads) })
 }
 
 // settleEmptyReceive completes a receive that found no message, once a leadership check has finished.

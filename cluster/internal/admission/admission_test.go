@@ -25,6 +25,7 @@ type leader struct {
 	*parttest.Node
 	t          *testing.T
 	dispatcher *propose.Dispatcher
+	batcher    *propose.Batcher
 	waits      *waits.List
 	fill       func() // makes the node report low disk space
 	rounds     *int   // how often the dispatcher has passed commands to the admission controller
@@ -76,7 +77,7 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 		CopyBytes: controller.CopyBytes,
 		Rules:     func() fsm.Version { return fsm.Bundles },
 	})
-	return &leader{n, t, dispatcher, controller.cfg.Waits, func() {
+	return &leader{n, t, dispatcher, batcher, controller.cfg.Waits, func() {
 		free = 1 << 20
 		disk.Check()
 		monitor.Update()

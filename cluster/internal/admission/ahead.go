@@ -2,12 +2,17 @@ package admission
 
 import (
 	"strings"
+	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/propose"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
 // This file lets a long poll's receive follow a send into the log, so that a job waits for bulk work once and not twice.
+
+// commitTimeout is how long a receive behind its send waits for a commit. It exceeds [fsm.MaxOverlapMs], after which
+// the batcher adds no entry to a log that stands still.
+const commitTimeout = (fsm.MaxOverlapMs + 50) * time.Millisecond
 
 // submitAndWake submits commands. Beside bulk work, it also wakes a long poll for each job among them.
 func (a *Controller) submitAndWake(items []*propose.Item) {
@@ -21,17 +26,13 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 			}
 		}
 	}
+	var commits uint64
+	if len(targets) > 0 {
+		commits = a.cfg.Batcher.ExpectJob()
+	}
 	a.cfg.Batcher.Submit(items...)
 	for _, t := range targets {
-		a.wakeAhead(t.spool, t.queue)
-	}
-}
-
-// wakeAhead wakes a long poll, and checks the leadership while the poll's receive is on its way.
-func (a *Controller) wakeAhead(spool, queue string) {
-	check := make(chan bool, 1)
-	if a.cfg.Waits.WakeAhead(spool, queue, check) {
-		a.cfg.Confirmer.Confirm(func(leads bool) { check <- leads })
+		a.cfg.Waits.WakeAhead(t.spool, t.queue, commits)
 	}
 }
 
@@ -42,32 +43,38 @@ func isPlainSend(c *fsm.Command) bool {
 	return c.Op == fsm.OpSend && c.Topic == "" && !delayed && !mayBeBlocked
 }
 
-// isAwaited reports whether a send has a new message for a queue that has long polls and is not paused.
+// isAwaited reports whether a send has a new message for a queue that has long polls, and lets them receive it at once.
 func (a *Controller) isAwaited(c *fsm.Command) bool {
 	if a.cfg.Waits.Count(c.Spool, c.Queue) == 0 || !a.cfg.Replica.Grows(c) {
 		return false
 	}
 	found := a.cfg.Replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues
-	return len(found) == 1 && !found[0].Settings.Paused
+	return len(found) == 1 && !found[0].Settings.Paused && found[0].Settings.RecvRateLimit == fsm.RateLimit{}
 }
 
-// claimAhead returns the leadership check after which a receive at an empty queue may enter the log behind a send, or
-// nil if it may not. While memory is critical, a receive is rationed by the messages that it finds now.
-func (a *Controller) claimAhead(c *fsm.Command) <-chan bool {
-	repeatable := c.ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
-	if !repeatable || probes(c) || a.cfg.Capacity.Critical() {
-		return nil
+// claimAhead reports whether a command is a receive that may have been woken for a send on its way. If so, it returns
+// the number of commits before that send arrived.
+func (a *Controller) claimAhead(i *propose.Item) (commits uint64, claimed bool) {
+	c := i.Command()
+	if !receives(c) || probes(c) || !i.IsSmallAndAlone() {
+		return 0, false
 	}
 	return a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
 }
 
-// followSend submits a receive once a quorum has responded since its send arrived. Without a quorum, the receive
-// stays out of the log, so that its poll can wait for the next leader.
-func (a *Controller) followSend(i *propose.Item, check <-chan bool) {
-	if leads := <-check; leads {
-		a.cfg.Batcher.Submit(i)
-		a.cfg.Batcher.Expedite()
-	} else {
-		i.Refuse(fsm.ErrNoLeader)
-	}
+// followSend holds a receive until any entry has been committed since its send arrived, because its outcome would become
+// unknown in a log that stands still. It may then enter the log although the queue is still empty. If it may not,
+// or if no entry is committed in time, it is screened like any other receive.
+func (a *Controller) followSend(i *propose.Item, commits uint64) {
+	a.cfg.Batcher.AfterCommit(commits, commitTimeout, func(committed bool) {
+		repeatable := i.Command().ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
+		rationed := a.cfg.Capacity.Critical()                     // A ration depends on the messages that the receive finds now.
+		switch {
+		case committed && repeatable && !rationed:
+			a.cfg.Batcher.Submit(i)
+			a.cfg.Batcher.Expedite()
+		case a.screen(i):
+			a.cfg.Batcher.Submit(i)
+		}
+	})
 }

@@ -6,23 +6,34 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestOneReceiveEntersTheLogAfterAnEarlyWakeup(t *testing.T) {
+func TestOnlyAKeyedReceiveAfterACommitEntersTheLogAtAnEmptyQueue(t *testing.T) {
 	l := newLeader(t)
 	l.waits.Serve(true)
-	l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
-	leads := make(chan bool, 1)
-	leads <- true
-	l.waits.WakeAhead(fsm.DefaultSpool, "q", leads)
 	keyed := receive
 	keyed.ReceiveKey = fsm.FingerprintOf("k")
 	probe := keyed
 	probe.Op = fsm.OpReceiveMany
-	for n, step := range []struct {
-		command fsm.Command
-		logged  bool
-	}{{probe, false}, {receive, false}, {keyed, true}, {keyed, false}} {
-		if out, logged := l.do(step.command); out.Result.Code != fsm.CodeEmpty || logged != step.logged {
-			t.Errorf("command %d got %+v, and entered the log: %t", n, out, logged)
+	for _, step := range []struct {
+		name         string
+		wake, commit bool
+		command      fsm.Command
+		logged       bool
+	}{
+		{"a probe", true, true, probe, false},
+		{"the keyed receive after that probe", false, false, keyed, true},
+		{"a second receive", false, true, keyed, false},
+		{"a receive without a key", true, true, receive, false},
+		{"a receive without a commit", true, false, keyed, false},
+	} {
+		if step.wake {
+			l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
+			l.waits.WakeAhead(fsm.DefaultSpool, "q", l.batcher.ExpectJob())
+		}
+		if step.commit {
+			l.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})
+		}
+		if out, logged := l.do(step.command); out.Err != nil || out.Result.Code != fsm.CodeEmpty || logged != step.logged {
+			t.Errorf("%s got %+v, and entered the log: %t", step.name, out, logged)
 		}
 	}
 }

@@ -66,9 +66,13 @@ type Batcher struct {
 	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one at a time may do so
 	storing   bool        // whether the newest entry may still need its fsync
 	overtook  bool        // whether the newest entry holds small commands that may have overtaken larger ones
-	expedited bool        // whether [Batcher.Expedite] has found small commands queued since the newest entry
+	expedited bool        // whether [Batcher.Expedite] has requested an entry since the newest one
+	jobWaits  bool        // whether a job waits for the next commit; see [Batcher.ExpectJob]
 	lastMs    int64       // the timestamp of the newest entry
 	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
+
+	commits     uint64       // the number of entries that have been committed and applied
+	commitWaits []commitWait // see [Batcher.AfterCommit]
 
 	wanted       int // the number of queued commands that the batcher briefly waits for before it proposes the next entry
 	timer        *time.Timer
@@ -353,6 +357,9 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		} else {
 			i.settle(a.Results[n], nil)
 		}
+	}
+	if err == nil {
+		b.countCommit() // The entry still takes its room in the window, so the commands that waited precede the next batch.
 	}
 	b.mu.Lock()
 	if err == nil && b.cfg.NowMs()-p.stampMs > lateCommit.Milliseconds() {

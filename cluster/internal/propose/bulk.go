@@ -1,6 +1,7 @@
 package propose
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -26,11 +27,20 @@ func (b *Batcher) CarriesBulk() bool {
 	return last != nil && time.Since(*last) < bulkTime
 }
 
-// Expedite gives the queued small commands an entry of their own, if they would otherwise wait for an import's entry
-// to end. Call it only when a quorum has just responded: without one, their outcome becomes unknown.
+// ExpectJob announces a send whose receive will follow after the next commit, so that they can share an entry.
+// It returns the number of commits so far, for [Batcher.AfterCommit].
+func (b *Batcher) ExpectJob() (commits uint64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.jobWaits = len(b.inFlight) > 0
+	return b.commits
+}
+
+// Expedite gives the queued small commands an entry of their own, if an import has an entry in flight.
+// Call it only after a recent commit: if no quorum can store them, their outcome becomes unknown.
 func (b *Batcher) Expedite() {
 	b.mu.Lock()
-	b.expedited = b.queue.small > 0
+	b.expedited = b.queue.small > 0 && slices.ContainsFunc(b.inFlight, (*proposal).storesBulk)
 	b.mu.Unlock()
 	b.step()
 }

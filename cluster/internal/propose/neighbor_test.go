@@ -1,11 +1,13 @@
 package propose
 
 import (
+	"errors"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
@@ -94,63 +96,163 @@ func TestSmallCommandsStayQueuedBehindABatchThatLeavesRoomInTheWindow(t *testing
 	}
 }
 
-func TestExpeditedCommandsTakeTurnsWithAnImport(t *testing.T) {
+func (p *planner) expedite() {
+	p.proposing = true // The test takes the entry itself.
+	p.Expedite()
+	p.proposing = false
+}
+
+func TestExpeditedCommandsGetAnEntryOnlyBehindAnImport(t *testing.T) {
 	p := newPlanner(t, 0)
-	expedite := func() {
-		p.proposing = true // The test takes the entry itself.
-		p.Expedite()
-		p.proposing = false
-	}
 	p.add(0, overlapBytes)
 	p.expect(t, "nothing is in flight", 0)
-	expedite()
+	p.expedite()
 	p.add(0, 10, 2*smallCommandBytes, 10)
-	p.expect(t, "these commands came after the quorum's response")
-	expedite()
+	p.expect(t, "these commands came after the request")
+	p.expedite()
 	p.expect(t, "the small commands get an entry", 1, 3)
 	p.add(0, 10)
-	expedite()
-	p.expect(t, "they get no second one in a row")
-	p.add(0, overlapBytes)
-	p.expect(t, "it is the turn of the oldest", 2, 4, 5)
-	p.add(0, 10)
 	p.expect(t, "that entry has served the request")
-	p.inFlight = nil
-	p.expect(t, "nothing is in flight", 6)
-	p.add(0, 10)
-	expedite()
-	p.expect(t, "a small entry ends soon enough")
+	p.expedite()
+	p.expect(t, "another request gets another entry", 4)
+	p.inFlight = p.inFlight[1:]
+	p.add(0, 10, overlapBytes)
+	p.expedite()
+	p.expect(t, "the import has nothing in flight, so it is the turn of the oldest", 2, 5, 6)
+}
+
+func TestAJobsSendWaitsForItsReceiveUntilTheNextCommit(t *testing.T) {
+	const large = MaxBatchBytes * 3 / 4
+	for _, roundTrip := range []time.Duration{0, distantRoundTrip} {
+		p := newPlanner(t, roundTrip)
+		p.add(0, large, large, large)
+		p.expect(t, "nothing is in flight", 0)
+		p.ExpectJob()
+		p.add(0, 10)
+		if roundTrip == distantRoundTrip {
+			p.expect(t, "on a slow network it does not wait", 3)
+			continue
+		}
+		p.expect(t, "the send waits, and no batch passes it")
+		p.add(0, 10)
+		p.inFlight = nil
+		p.onEntryEnded(1)
+		p.expect(t, "it shares an entry with what has arrived since", 3, 4)
+		p.ExpectJob()
+		p.add(0, 10)
+		p.expect(t, "the next job does not take the import's turn", 1)
+	}
+}
+
+// Jobs, commits and fsyncs come in any order, but a job arrives before each decision.
+func TestAFloodOfJobsLeavesTheImportAnEntryInFlight(t *testing.T) {
+	for seed := range uint64(50) {
+		dice, p := rand.New(rand.NewPCG(seed, 0)), newPlanner(t, 0)
+		p.add(0, slices.Repeat([]int{MaxBatchBytes / 4}, 12)...)
+		withoutImport := 0 // the entries since the import last had one in flight
+		for step := 0; p.queue.bytes >= MaxBatchBytes; step++ {
+			if len(p.inFlight) > 0 && dice.IntN(2) == 0 {
+				p.inFlight = p.inFlight[1:]
+				p.onEntryEnded(1)
+			}
+			p.ExpectJob()
+			p.add(0, 10)
+			p.expedite()
+			if next := p.next(); next != nil {
+				next.stampMs, p.proposing, p.storing = p.stamp(), false, false
+				withoutImport++
+			}
+			if slices.ContainsFunc(p.inFlight, (*proposal).storesBulk) {
+				withoutImport = 0
+			}
+			if withoutImport > 1 || step > 200 {
+				t.Fatalf("seed %d: the import still waits at step %d", seed, step)
+			}
+		}
+	}
+}
+
+// silentLeader is the other end of a forwarder's link. The forwarder has a batch with groups in flight.
+type silentLeader struct {
+	*Forwarder
+	t    *testing.T
+	conn net.Conn
+}
+
+func newSilentLeader(t *testing.T) *silentLeader {
+	here, there := net.Pipe()
+	l := peer.NewLink("leader", here)
+	t.Cleanup(l.Close)
+	f := NewForwarder(func() *peer.Link { return l }, func(int) {})
+	f.out, f.outCommands = 1, 1000
+	return &silentLeader{f, t, there}
+}
+
+// submitSmall submits a small send, which must stay queued.
+func (l *silentLeader) submitSmall(slot int) *Item {
+	l.t.Helper()
+	i := new(outcomes).item(slot, keyed("q", key(slot), "x"))
+	if l.Submit(i); i.state.Load() != itemQueued {
+		l.t.Fatalf("command %d went to a silent leader", slot)
+	}
+	return i
+}
+
+func (l *silentLeader) expect(typ peer.FrameType) peer.Frame {
+	l.t.Helper()
+	fr, err := peer.ReadFrame(l.conn)
+	if err != nil || fr.Type != typ {
+		l.t.Fatalf("a frame of type %d, want %d: %v", fr.Type, typ, err)
+	}
+	return fr
+}
+
+func (l *silentLeader) respond(question peer.Frame) {
+	l.t.Helper()
+	response := peer.Frame{Type: peer.FrameTerm, ID: question.ID}
+	if _, err := l.conn.Write(response.Append(nil)); err != nil {
+		l.t.Fatal(err)
+	}
 }
 
 func TestSmallCommandsFollowABatchOnlyToALeaderThatResponds(t *testing.T) {
-	here, there := net.Pipe()
-	l := peer.NewLink("leader", here)
-	defer l.Close()
-	f := NewForwarder(func() *peer.Link { return l }, func(int) {})
-	f.out, f.outCommands = 1, 1000 // A batch with groups is in flight.
-	expect := func(typ peer.FrameType) peer.Frame {
-		t.Helper()
-		fr, err := peer.ReadFrame(there)
-		if err != nil || fr.Type != typ {
-			t.Fatalf("a frame of type %d, want %d: %v", fr.Type, typ, err)
-		}
-		return fr
-	}
+	l := newSilentLeader(t)
 	for _, burst := range []int{1, 32} {
 		for slot := range burst {
-			i := new(outcomes).item(slot, keyed("q", key(slot), "x"))
-			if f.Submit(i); i.state.Load() != itemQueued {
-				t.Fatalf("command %d went to a silent leader", slot)
-			}
+			l.submitSmall(slot)
 		}
-		response := peer.Frame{Type: peer.FrameTerm, ID: expect(peer.FrameConfirm).ID}
-		if _, err := there.Write(response.Append(nil)); err != nil {
-			t.Fatal(err)
-		}
-		if _, cmds, err := proposalOf(expect(peer.FramePropose).Payload); err != nil || len(cmds) != burst {
+		l.respond(l.expect(peer.FrameConfirm))
+		if _, cmds, err := proposalOf(l.expect(peer.FramePropose).Payload); err != nil || len(cmds) != burst {
 			t.Fatalf("%d of %d commands followed the response: %v", len(cmds), burst, err)
 		}
 	}
+}
+
+func TestTheResponseOfAnEarlierLeaderReleasesNoSmallCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newSilentLeader(t)
+		i := l.submitSmall(0)
+		question := l.expect(peer.FrameConfirm)
+		l.mu.Lock()
+		l.leaders++
+		l.mu.Unlock()
+		l.respond(question)
+		if synctest.Wait(); i.state.Load() != itemQueued {
+			t.Error("the command was forwarded")
+		}
+	})
+}
+
+func TestABrokenLinkRefusesTheSmallCommandsThatAwaitedItsResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newSilentLeader(t)
+		i := l.submitSmall(0)
+		l.expect(peer.FrameConfirm)
+		l.conn.Close()
+		if synctest.Wait(); !errors.Is(i.to.(*outcomes).got[0].Err, fsm.ErrNoLeader) {
+			t.Errorf("the outcomes are %+v", i.to.(*outcomes).got)
+		}
+	})
 }
 
 func TestFramesInFlightStayWithinTheirLimit(t *testing.T) {

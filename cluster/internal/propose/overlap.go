@@ -1,7 +1,6 @@
 package propose
 
 import (
-	"slices"
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -25,6 +24,8 @@ const (
 	// If the round-trip time is at least slowRoundTrip, proposing another entry is cheaper than
 	// waiting for the entry in flight.
 	slowRoundTrip = 700 * time.Microsecond
+	// If the round-trip time is at least distantRoundTrip, a send would lose too much by waiting for the next commit.
+	distantRoundTrip = 4 * time.Millisecond
 	// If at least overlapBytes are queued, proposing another entry is cheaper than waiting for the
 	// entry in flight, even on a fast network.
 	overlapBytes = 128 << 10
@@ -59,8 +60,10 @@ func (b *Batcher) next() *proposal {
 		return nil
 	}
 	behindQueued := full && b.queue.hasLarge()
-	behindInFlight := b.expedited && slices.ContainsFunc(b.inFlight, (*proposal).storesBulk)
-	turnOfTheSmall := (behindQueued || behindInFlight) && !b.overtook
+	if behindQueued && b.savesTurnForJob() {
+		return nil
+	}
+	turnOfTheSmall := behindQueued && !b.overtook || b.expedited
 	var commands batch
 	if (blocked || turnOfTheSmall) && b.overtaking() < maxOvertaking {
 		commands = b.queue.takeSmall()
@@ -113,6 +116,12 @@ func (b *Batcher) yields() bool {
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
 }
 
+// savesTurnForJob reports whether the small commands should put off their turn until the next commit. A job's send
+// would otherwise take the turn alone, and its receive would need a second entry.
+func (b *Batcher) savesTurnForJob() bool {
+	return b.jobWaits && !b.overtook && b.networkDelay < distantRoundTrip
+}
+
 // overlapsSmallEntries reports whether the batcher may propose even a small entry while an earlier one is
 // in flight. That requires a slow network, and a cluster log version that allows several entries in
 // flight.
@@ -163,7 +172,7 @@ func (b *Batcher) worthAnEntry() bool {
 // time to submit their next commands, which can then share one entry. There is no delay after an entry
 // with a single command, so a lone caller never waits.
 func (b *Batcher) onEntryEnded(commands int) {
-	b.networkDelay = b.cfg.RoundTrip()
+	b.networkDelay, b.jobWaits = b.cfg.RoundTrip(), false
 	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
 		b.wanted = commands - commands/8
 		b.setTimer(holdTime)

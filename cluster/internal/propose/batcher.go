@@ -121,6 +121,7 @@ func (b *Batcher) SetOpen(open bool) {
 	b.keys = newKeySet()
 	b.tick = false
 	queue := b.queue.drain()
+	b.expireCommitWaits()
 	b.awaitFuturesLocked()
 	b.mu.Unlock()
 	RefuseAll(queue, fsm.ErrNoLeader)

@@ -12,8 +12,8 @@ type commitWait struct {
 }
 
 // AfterCommit calls then once: with true as soon as the batcher has more than the given number of commits, or with false
-// after the timeout. It may do so before it returns. The callback must not block, because it can run while an entry
-// is being applied.
+// after the timeout or when the leadership ends. It may do so before it returns. The callback must not block, because
+// it can run while an entry is being applied.
 func (b *Batcher) AfterCommit(commits uint64, timeout time.Duration, then func(committed bool)) {
 	b.mu.Lock()
 	committed := b.commits > commits
@@ -38,4 +38,14 @@ func (b *Batcher) countCommit() {
 			w.then(true)
 		}
 	}
+}
+
+// expireCommitWaits makes all waits for a commit time out now. The caller holds the lock.
+func (b *Batcher) expireCommitWaits() {
+	for _, w := range b.commitWaits {
+		if pending := w.timeout.Stop(); pending {
+			go w.then(false)
+		}
+	}
+	b.commitWaits = nil
 }

@@ -116,8 +116,8 @@ func (b *Batcher) yields() bool {
 		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
 }
 
-// savesTurnForJob reports whether the small commands should put off their turn until the next commit. A job's send
-// would otherwise take the turn alone, and its receive would need a second entry.
+// savesTurnForJob reports whether the small commands should put off their turn until the next commit, and the larger ones
+// should wait behind them. A job's send would otherwise take the turn alone, and its receive would need a second entry.
 func (b *Batcher) savesTurnForJob() bool {
 	return b.jobWaits && !b.overtook && b.networkDelay < distantRoundTrip
 }

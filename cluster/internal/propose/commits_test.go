@@ -1,0 +1,53 @@
+package propose
+
+import (
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Waits begin, entries are committed, time passes and leaderships end in any order.
+func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *testing.T) {
+	const timeout = time.Second
+	for seed := range uint64(50) {
+		synctest.Test(t, func(t *testing.T) {
+			dice, b := rand.New(rand.NewPCG(seed, 0)), testBatcher()
+			results, open := make(chan bool, 100), 0
+			expect := func(count int, want bool) {
+				t.Helper()
+				if synctest.Wait(); len(results) != count {
+					t.Fatalf("seed %d: %d waits ended, want %d", seed, len(results), count)
+				}
+				for range count {
+					if <-results != want {
+						t.Fatalf("seed %d: a wait ended with %t", seed, !want)
+					}
+				}
+				open -= count
+			}
+			wait := func(commits uint64) {
+				open++
+				b.AfterCommit(commits, timeout, func(committed bool) { results <- committed })
+			}
+			for range 50 {
+				switch before := b.ExpectJob(); dice.IntN(5) {
+				case 0:
+					b.countCommit()
+					expect(open, true)
+					wait(before)
+					expect(1, true)
+				case 1:
+					time.Sleep(timeout)
+					expect(open, false)
+				case 2:
+					b.SetOpen(false)
+					expect(open, false)
+				default:
+					wait(before)
+					expect(0, false)
+				}
+			}
+		})
+	}
+}

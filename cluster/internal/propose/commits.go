@@ -12,17 +12,18 @@ type commitWait struct {
 }
 
 // AfterCommit calls then once: with true as soon as the batcher has more than the given number of commits, or with false
-// after the timeout or when the leadership ends. It may do so before it returns. The callback must not block, because
+// after the timeout or once the batcher is closed. It may do so before it returns. The callback must not block, because
 // it can run while an entry is being applied.
 func (b *Batcher) AfterCommit(commits uint64, timeout time.Duration, then func(committed bool)) {
 	b.mu.Lock()
 	committed := b.commits > commits
-	if !committed {
+	mustWait := b.open && !committed
+	if mustWait {
 		b.commitWaits = append(b.commitWaits, commitWait{time.AfterFunc(timeout, func() { then(false) }), then})
 	}
 	b.mu.Unlock()
-	if committed {
-		then(true)
+	if !mustWait {
+		then(committed)
 	}
 }
 

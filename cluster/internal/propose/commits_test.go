@@ -43,6 +43,9 @@ func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *tes
 				case 2:
 					b.SetOpen(false)
 					expect(open, false)
+					wait(before)
+					expect(1, false)
+					b.SetOpen(true)
 				default:
 					wait(before)
 					expect(0, false)

@@ -211,8 +211,10 @@ func TestAnEarlyWakeupPutsNothingIntoALogThatStandsStill(t *testing.T) {
 						send, keyedPoll := c.startJob("first", fsm.FingerprintOf("r"))
 						_, plainPoll := c.startJob("second", fsm.Fingerprint{})
 						for _, got := range []received{<-keyedPoll, <-plainPoll} {
-							if errors.Is(got.err, fsm.ErrUnknown) {
-								t.Errorf("a receive got the error %v", got.err)
+							followersRespond := stall != "silence" && stall != "refused connections"
+							confirmedEmpty := followersRespond && !hasMessage && got.err == nil && got.r.Code == fsm.CodeEmpty
+							if !errors.Is(got.err, fsm.ErrNotApplied) && !confirmedEmpty {
+								t.Errorf("a receive got %v and the error %v", got.r.Code, got.err)
 							}
 						}
 						overtakes := slices.Equal(sizes, importSizes[1])

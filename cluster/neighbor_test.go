@@ -227,3 +227,30 @@ func TestAnEarlyWakeupPutsNothingIntoALogThatStandsStill(t *testing.T) {
 		}
 	}
 }
+
+// The leader applies an entry some time after it is committed, so applying one does not show that a quorum is still there.
+func TestAnEntryThatWasCommittedBeforeASendAdmitsNoReceive(t *testing.T) {
+	for stall, fault := range stalls {
+		t.Run(stall, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newStalledImport(t)
+				c.settled()
+				applying, resume := make(chan struct{}), make(chan struct{})
+				holdUpTheEntry := sync.OnceFunc(func() { close(applying); <-resume })
+				t.Cleanup(c.nodes["a"].Await(fsm.DefaultSpool, "import", holdUpTheEntry))
+				committed := c.start(keyed("import", "committed", filler.Pad("", 64<<10)))
+				<-applying
+				fault(c, "b")
+				fault(c, "c")
+				_, poll := c.startJob("job", fsm.FingerprintOf("r"))
+				close(resume)
+				if got := <-committed; got.err != nil {
+					t.Fatalf("the entry before the fault got the error %v", got.err)
+				}
+				if got := <-poll; errors.Is(got.err, fsm.ErrUnknown) {
+					t.Errorf("the receive got the error %v", got.err)
+				}
+			})
+		})
+	}
+}

@@ -106,7 +106,7 @@ func (n *Node) wireRequests() {
 	t := &n.cfg.tuning
 	n.noticed = propose.NewNoticed(n.lastNoticed, t.callTimeout)
 	batching := propose.BatcherConfig{
-		Memory: n.cfg.Memory, Noticed: n.noticed, Raft: n.raft.Instance, NowMs: n.replica.NowMs,
+		Memory: n.cfg.Memory, Noticed: n.noticed, Raft: n.raft.Instance, CommitIndex: n.raft.CommitIndex, NowMs: n.replica.NowMs,
 		CheckClock: n.clock.Check, CheckVersion: n.versions.Check, Observe: n.metrics.committed,
 		CheckDisk:  func() error { return n.leader.CheckDiskSpace() },
 		MayOverlap: func() bool { return n.Rules() >= fsm.OverlappingEntries },

@@ -37,8 +37,8 @@ func (a *Controller) Accept(items ...*propose.Item) {
 	}
 	batch := items[:0]
 	for _, i := range items {
-		if commits, claimed := a.claimAhead(i); claimed {
-			a.followSend(i, commits)
+		if commitIndex, claimed := a.claimAhead(i); claimed {
+			a.followSend(i, commitIndex)
 		} else if a.screen(i) {
 			batch = append(batch, i)
 		}

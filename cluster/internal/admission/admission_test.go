@@ -38,7 +38,7 @@ func newLeaderAt(t *testing.T, version fsm.Version) *leader {
 	n := parttest.New(t, func(l *raft.Log, a *replica.Applied) { batcher.OnApplied(l.Data, a) })
 	noticed := propose.NewNoticed(func() uint64 { return 0 }, 0)
 	batcher = propose.NewBatcher(propose.BatcherConfig{
-		Noticed: noticed, Raft: n.Raft.Instance, NowMs: n.Replica.NowMs, Observe: func(int, time.Duration) {},
+		Noticed: noticed, Raft: n.Raft.Instance, CommitIndex: n.Raft.CommitIndex, NowMs: n.Replica.NowMs, Observe: func(int, time.Duration) {},
 		MayOverlap: func() bool { return false }, RoundTrip: func() time.Duration { return 0 },
 		CheckDisk: func() error { return nil }, CheckClock: func() error { return nil }, CheckVersion: func(*fsm.Command) error { return nil },
 	})

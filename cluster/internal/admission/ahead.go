@@ -26,13 +26,13 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 			}
 		}
 	}
-	var commits uint64
+	var commitIndex uint64
 	if len(targets) > 0 {
-		commits = a.cfg.Batcher.ExpectJob()
+		commitIndex = a.cfg.Batcher.ExpectJob()
 	}
 	a.cfg.Batcher.Submit(items...)
 	for _, t := range targets {
-		a.cfg.Waits.WakeAhead(t.spool, t.queue, commits)
+		a.cfg.Waits.WakeAhead(t.spool, t.queue, commitIndex)
 	}
 }
 
@@ -53,8 +53,8 @@ func (a *Controller) isAwaited(c *fsm.Command) bool {
 }
 
 // claimAhead reports whether a command is a receive that may have been woken for a send on its way. If so, it returns
-// the number of commits before that send arrived.
-func (a *Controller) claimAhead(i *propose.Item) (commits uint64, claimed bool) {
+// the commit index at which that send arrived.
+func (a *Controller) claimAhead(i *propose.Item) (commitIndex uint64, claimed bool) {
 	c := i.Command()
 	if !receives(c) || probes(c) || !i.IsSmallAndAlone() {
 		return 0, false
@@ -65,8 +65,8 @@ func (a *Controller) claimAhead(i *propose.Item) (commits uint64, claimed bool) 
 // followSend holds a receive until any entry has been committed since its send arrived, because its outcome would become
 // unknown in a log that stands still. It may then enter the log although the queue is still empty. If it may not,
 // or if no entry is committed in time, it is screened like any other receive.
-func (a *Controller) followSend(i *propose.Item, commits uint64) {
-	a.cfg.Batcher.AfterCommit(commits, commitTimeout, func(committed bool) {
+func (a *Controller) followSend(i *propose.Item, commitIndex uint64) {
+	a.cfg.Batcher.AfterCommit(commitIndex, commitTimeout, func(committed bool) {
 		repeatable := i.Command().ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
 		rationed := a.cfg.Capacity.Critical()                     // A ration depends on the messages that the receive finds now.
 		switch {

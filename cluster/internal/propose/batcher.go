@@ -32,10 +32,11 @@ type BatcherConfig struct {
 	Memory  *budget.Memory // nil means no limit
 	Noticed *Noticed
 
-	Raft       func() *raft.Raft    // returns nil until Raft runs
-	NowMs      func() int64         // returns log time
-	MayOverlap func() bool          // reports whether the cluster's log version allows several entries in flight
-	RoundTrip  func() time.Duration // returns the round-trip time to a quorum
+	Raft        func() *raft.Raft    // returns nil until Raft runs
+	CommitIndex func() uint64        // returns Raft's commit index
+	NowMs       func() int64         // returns log time
+	MayOverlap  func() bool          // reports whether the cluster's log version allows several entries in flight
+	RoundTrip   func() time.Duration // returns the round-trip time to a quorum
 
 	CheckDisk    func() error             // returns an error if the disk is full; [ErrDiskFull] stops only commands that store data
 	CheckClock   func() error             // returns an error if NowMs cannot be trusted
@@ -71,7 +72,6 @@ type Batcher struct {
 	lastMs    int64       // the timestamp of the newest entry
 	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 
-	commits     uint64       // the number of entries that have been committed and applied
 	commitWaits []commitWait // see [Batcher.AfterCommit]
 
 	wanted       int // the number of queued commands that the batcher briefly waits for before it proposes the next entry
@@ -360,7 +360,7 @@ func (b *Batcher) end(p *proposal, a *replica.Applied, err error) {
 		}
 	}
 	if err == nil {
-		b.countCommit() // The entry still takes its room in the window, so the commands that waited precede the next batch.
+		b.endCommitWaits() // The entry still takes its room in the window, so the commands that waited precede the next batch.
 	}
 	b.mu.Lock()
 	if err == nil && b.cfg.NowMs()-p.stampMs > lateCommit.Milliseconds() {

@@ -34,7 +34,7 @@ func (o *outcomes) item(slot int, cmd fsm.Command) *Item { return &Item{cmd: &cm
 // testBatcher returns a batcher that accepts commands but does not propose them.
 func testBatcher() *Batcher {
 	b := NewBatcher(BatcherConfig{
-		CheckClock: func() error { return nil }, CheckDisk: func() error { return nil },
+		CheckClock: func() error { return nil }, CheckDisk: func() error { return nil }, CommitIndex: func() uint64 { return 0 },
 		RoundTrip: func() time.Duration { return 0 }, Noticed: NewNoticed(func() uint64 { return 0 }, 0),
 	})
 	b.SetOpen(true)

@@ -28,12 +28,12 @@ func (b *Batcher) CarriesBulk() bool {
 }
 
 // ExpectJob announces a send whose receive will follow after the next commit, so that they can share an entry.
-// It returns the number of commits so far, for [Batcher.AfterCommit].
-func (b *Batcher) ExpectJob() (commits uint64) {
+// It returns the commit index, for [Batcher.AfterCommit].
+func (b *Batcher) ExpectJob() (commitIndex uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.jobWaits = len(b.inFlight) > 0
-	return b.commits
+	return b.cfg.CommitIndex()
 }
 
 // Expedite gives the queued small commands an entry of their own, if an import has an entry in flight.

@@ -7,12 +7,14 @@ import (
 	"time"
 )
 
-// Waits begin, entries are committed, time passes and leaderships end in any order.
+// Waits begin, entries are committed or applied, time passes and leaderships end in any order.
 func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *testing.T) {
 	const timeout = time.Second
 	for seed := range uint64(50) {
 		synctest.Test(t, func(t *testing.T) {
 			dice, b := rand.New(rand.NewPCG(seed, 0)), testBatcher()
+			var commitIndex uint64
+			b.cfg.CommitIndex = func() uint64 { return commitIndex }
 			results, open := make(chan bool, 100), 0
 			expect := func(count int, want bool) {
 				t.Helper()
@@ -26,14 +28,15 @@ func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *tes
 				}
 				open -= count
 			}
-			wait := func(commits uint64) {
+			wait := func(index uint64) {
 				open++
-				b.AfterCommit(commits, timeout, func(committed bool) { results <- committed })
+				b.AfterCommit(index, timeout, func(committed bool) { results <- committed })
 			}
 			for range 50 {
-				switch before := b.ExpectJob(); dice.IntN(5) {
+				switch before := b.ExpectJob(); dice.IntN(6) {
 				case 0:
-					b.countCommit()
+					commitIndex++
+					b.endCommitWaits()
 					expect(open, true)
 					wait(before)
 					expect(1, true)
@@ -46,6 +49,9 @@ func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *tes
 					wait(before)
 					expect(1, false)
 					b.SetOpen(true)
+				case 3: // An entry that was committed earlier is applied.
+					b.endCommitWaits()
+					expect(0, true)
 				default:
 					wait(before)
 					expect(0, false)

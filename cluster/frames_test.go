@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -36,5 +37,6 @@ func FuzzReadsAndWaits(f *testing.F) {
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		_, _ = decodeAnswer(payload)
 		_, _, _ = decodeNames(payload)
+		_, _ = decodeLongPoll(peer.Frame{Type: peer.FrameKeyedWait, Payload: payload})
 	})
 }

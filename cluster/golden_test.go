@@ -98,9 +98,10 @@ func rewritten(t *testing.T, f peer.Frame) (again []byte) {
 			t.Errorf("the answer became %+v", a)
 		}
 		again, err = f.Payload, bad
-	case peer.FrameWait:
-		spool, queue, bad := decodeNames(f.Payload)
-		again, err = appendNames(nil, spool, queue), bad
+	case peer.FrameWait, peer.FrameKeyedWait:
+		poll, bad := decodeLongPoll(f)
+		_, again = poll.encode()
+		err = bad
 	case peer.FrameWoken, peer.FrameForget, peer.FrameCanvass: // These carry only a flag or nothing.
 		again = f.Payload
 	default:

@@ -11,10 +11,30 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/await"
 )
+
+// keyedReceive is the receive of a long poll in the queue q.
+func keyedReceive(key string) fsm.Command {
+	return fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: fsm.FingerprintOf(key)}
+}
+
+// sleepingPoll registers a long poll in the queue q with a receive key, or without one if the key is empty.
+// The result tells whether it has been woken.
+func sleepingPoll(t *testing.T, n *Node, key string) *atomic.Bool {
+	woken := new(atomic.Bool)
+	wake := func() { woken.Store(true) }
+	if key == "" {
+		t.Cleanup(n.Await(fsm.DefaultSpool, "q", wake))
+	} else {
+		t.Cleanup(n.AwaitKey(fsm.DefaultSpool, "q", fsm.FingerprintOf(key), wake))
+	}
+	return woken
+}
 
 func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 	virtual(t, func(t *testing.T) {
@@ -22,58 +42,91 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 		leader := c.leader()
 		makeQueue(t, leader, "import")
 		makeQueue(t, leader, "q")
-		besideBulk := func(n *Node, key string) {
+		for number, n := range c.others() {
+			key := fmt.Sprint("job-", number)
+			poll := make(chan received, 1)
+			leave := n.AwaitKey(fsm.DefaultSpool, "q", fsm.FingerprintOf(key), sync.OnceFunc(func() {
+				go func() {
+					r, err := n.ReceiveWith(t.Context(), keyedReceive(key))
+					poll <- received{r, err}
+				}()
+			}))
 			waiting(t, fixed(leader), "q", 1)
 			mustDo(t, n, keyed("import", key, filler.Pad("", 64<<10)))
 			mustDo(t, n, keyed("q", key, key))
-		}
-		for number, n := range c.others() {
-			key := fmt.Sprint("job-", number)
-			poll := receiving(t.Context(), n, "q")
-			besideBulk(n, key)
 			if r := mustReceive(t, poll); r.Payload != key {
 				t.Fatalf("%s received %+v, want %s", name(n), r, key)
 			}
-
-			var woken atomic.Bool
-			leave := n.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })
-			besideBulk(n, key)
-			if synctest.Wait(); woken.Load() {
-				t.Errorf("%s: a duplicate woke a poll", name(n))
-			}
 			leave()
-			waiting(t, fixed(leader), "q", 0)
+			if r := mustDo(t, n, keyedReceive("another")); r.Code != fsm.CodeEmpty {
+				t.Fatalf("%s then received %+v", name(n), r)
+			}
 		}
 	})
 }
 
-// The leader is cut off, so it cannot apply the send. A poll stays asleep if a setting may hold the message back.
-func TestASendBesideBulkWorkWakesAPollBeforeItIsApplied(t *testing.T) {
-	for setting, patch := range map[string]fsm.Patch{
-		"none":       {Set: fsm.FieldPaused},
-		"paused":     {Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}},
-		"rate limit": {Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 1}}},
-	} {
-		t.Run(setting, func(t *testing.T) {
-			virtual(t, func(t *testing.T) {
-				c := newCluster(t, 3, nil)
-				leader := c.leader()
-				makeQueue(t, leader, "import")
-				makeQueue(t, leader, "q")
-				mustDo(t, leader, fsm.Command{Op: fsm.OpUpdateQueue, Queue: "q", Patch: patch})
-				var woken atomic.Bool
-				defer leader.Await(fsm.DefaultSpool, "q", func() { woken.Store(true) })()
-				mustDo(t, leader, keyed("import", "k", filler.Pad("", 64<<10)))
-				c.net.Isolate(name(leader), c.otherNames(name(leader))...)
-				var sending sync.WaitGroup
-				defer sending.Wait()
-				sending.Go(func() { _, _ = leader.Do(t.Context(), new(keyed("q", "k", "job"))) })
-				if synctest.Wait(); woken.Load() != (setting == "none") || leader.ExpectsMessage(fsm.DefaultSpool, "q") {
-					t.Errorf("woken: %t", woken.Load())
-				}
-			})
-		})
+// The followers cannot store the send, so the leader cannot apply it.
+func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
+	update := func(patch fsm.Patch) []fsm.Command {
+		return []fsm.Command{{Op: fsm.OpUpdateQueue, Queue: "q", Patch: patch}}
 	}
+	job, delayed := keyed("q", "job", "job"), keyed("q", "job", "job")
+	delayed.DelaySeconds = 60
+	for what, test := range map[string]struct {
+		applied, inFlight []fsm.Command
+		receiveKey        string
+		wakes             bool
+	}{
+		"a keyed poll":         {receiveKey: "r", wakes: true},
+		"a poll without a key": {},
+		"a paused queue":       {receiveKey: "r", applied: update(fsm.Patch{Set: fsm.FieldPaused, To: fsm.Settings{Paused: true}})},
+		"a rate limit": {receiveKey: "r", applied: update(fsm.Patch{
+			Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 1}},
+		})},
+		"a duplicate": {receiveKey: "r", applied: []fsm.Command{delayed}},
+	} {
+		for _, node := range []string{"a", "b"} {
+			t.Run(what+" at "+node, func(t *testing.T) {
+				virtual(t, func(t *testing.T) {
+					c := newStalledImport(t)
+					for _, cmd := range test.applied {
+						mustDo(t, c.nodes["a"], cmd)
+					}
+					woken := sleepingPoll(t, c.nodes[node], test.receiveKey)
+					waiting(t, fixed(c.nodes["a"]), "q", 1)
+					c.stall(stalls["full disks"], importSizes[0])
+					for _, cmd := range test.inFlight {
+						c.start(cmd)
+					}
+					c.start(job)
+					if asleep := c.nodes["a"].waits.Count(fsm.DefaultSpool, "q") == 1; asleep == test.wakes {
+						t.Fatalf("the poll is asleep: %t", asleep)
+					}
+					if test.wakes {
+						await.Until(t, "the poll is woken", woken.Load)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestAKeyedPollWaitsAtALeaderThatKnowsNoKeyedWait(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newStalledImport(t)
+		c.settled()
+		link := c.nodes["b"].mesh.LeaderLink()
+		earlier := link.Process()
+		earlier.LastFrame = peer.FrameKeyedWait - 1
+		link.SetProcess(earlier)
+		woken := sleepingPoll(t, c.nodes["b"], "r")
+		waiting(t, fixed(c.nodes["a"]), "q", 1)
+		if c.nodes["a"].waits.CanWakeAhead(fsm.DefaultSpool, "q") {
+			t.Error("the leader got the key")
+		}
+		mustDo(t, c.nodes["a"], keyed("q", "job", "job"))
+		await.Until(t, "the poll is woken", woken.Load)
+	})
 }
 
 // stalledImport is a cluster whose leader, node "a", has an import's entry in flight that no follower has stored.
@@ -123,13 +176,12 @@ func (c *stalledImport) start(cmd fsm.Command) <-chan received {
 }
 
 // startJob sends a message for which a long poll waits, and makes that poll's receive.
-func (c *stalledImport) startJob(key string, receiveKey fsm.Fingerprint) (send, poll <-chan received) {
-	var woken atomic.Bool
-	c.t.Cleanup(c.nodes["a"].Await(fsm.DefaultSpool, "q", func() { woken.Store(true) }))
+func (c *stalledImport) startJob(key string) (send, poll <-chan received) {
+	woken := sleepingPoll(c.t, c.nodes["a"], key)
 	if send = c.start(keyed("q", key, key)); !woken.Load() {
 		c.t.Fatal("the send woke no poll")
 	}
-	return send, c.start(fsm.Command{Op: fsm.OpReceive, Spool: fsm.DefaultSpool, Queue: "q", ReceiveKey: receiveKey})
+	return send, c.start(keyedReceive(key))
 }
 
 // jobEntries returns the operations on the queue q in each entry that has any, from the import's entry on.
@@ -166,7 +218,7 @@ func TestAJobAndItsWokenReceiveShareAnEntryBehindAnImport(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				c := newStalledImport(t)
 				c.stall(func(c *stalledImport, follower string) { c.logs[follower].full.Store(true) }, sizes)
-				_, poll := c.startJob("job", fsm.FingerprintOf("r"))
+				_, poll := c.startJob("job")
 				c.logs["b"].full.Store(false)
 				if r := mustReceive(t, poll); r.Payload != "job" {
 					t.Errorf("the poll got %+v", r)
@@ -204,13 +256,13 @@ func TestAnEarlyWakeupPutsNothingIntoALogThatStandsStill(t *testing.T) {
 					virtual(t, func(t *testing.T) {
 						c := newStalledImport(t)
 						if hasMessage {
-							t.Cleanup(c.nodes["a"].Await(fsm.DefaultSpool, "q", func() {}))
+							sleepingPoll(t, c.nodes["a"], "")
 							mustDo(t, c.nodes["a"], keyed("q", "earlier", "earlier"))
 						}
 						c.stall(fault, sizes)
-						send, keyedPoll := c.startJob("first", fsm.FingerprintOf("r"))
-						_, plainPoll := c.startJob("second", fsm.Fingerprint{})
-						for _, got := range []received{<-keyedPoll, <-plainPoll} {
+						send, firstPoll := c.startJob("first")
+						_, secondPoll := c.startJob("second")
+						for _, got := range []received{<-firstPoll, <-secondPoll} {
 							followersRespond := stall != "silence" && stall != "refused connections"
 							confirmedEmpty := followersRespond && !hasMessage && got.err == nil && got.r.Code == fsm.CodeEmpty
 							if !errors.Is(got.err, fsm.ErrNotApplied) && !confirmedEmpty {
@@ -242,7 +294,7 @@ func TestAnEntryThatWasCommittedBeforeASendAdmitsNoReceive(t *testing.T) {
 				<-applying
 				fault(c, "b")
 				fault(c, "c")
-				_, poll := c.startJob("job", fsm.FingerprintOf("r"))
+				_, poll := c.startJob("job")
 				close(resume)
 				if got := <-committed; got.err != nil {
 					t.Fatalf("the entry before the fault got the error %v", got.err)

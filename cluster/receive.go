@@ -101,13 +101,17 @@ func (n *Node) releaseLeases(spool string, r fsm.Result) {
 // The returned function, leave, ends the wait. After a wakeup, the caller should first call Receive and
 // then call leave. Once the caller has left, the leader may wake another waiter for the same message.
 func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
+	return n.await(longPoll{spool: spool, queue: queue}, wake)
+}
+
+func (n *Node) await(poll longPoll, wake func()) (leave func()) {
 	drop := n.raft.OnChange(wake)
 	select {
 	case <-n.life.Requests().Closing():
 		wake()
 	default:
 	}
-	forget := n.registerWait(spool, queue, wake)
+	forget := n.registerWait(poll, wake)
 	return func() {
 		drop()
 		forget()
@@ -116,13 +120,13 @@ func (n *Node) Await(spool, queue string, wake func()) (leave func()) {
 
 // AwaitKey is like [Node.Await], for a receive that has an idempotency key. It also calls wake when
 // another attempt with the same key leases messages, because the waiting receive would then return those
-// same messages.
+// same messages. Beside bulk work, it may call wake shortly before a message is stored.
 func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (leave func()) {
 	cancel := n.waits.OnGrant(spool, queue, key, wake)
 	if n.replica.KnowsReceiveKey(spool, queue, key) {
 		wake()
 	}
-	end := n.Await(spool, queue, wake)
+	end := n.await(longPoll{spool, queue, key}, wake)
 	return func() {
 		cancel()
 		end()
@@ -131,14 +135,18 @@ func (n *Node) AwaitKey(spool, queue string, key fsm.Fingerprint, wake func()) (
 
 // registerWait adds a waiter to the leader's list. Without a leader, it calls wake after a
 // short pause.
-func (n *Node) registerWait(spool, queue string, wake func()) (forget func()) {
+func (n *Node) registerWait(poll longPoll, wake func()) (forget func()) {
 	leader := n.mesh.LeaderLink()
 	switch {
 	case n.raft.Serving():
-		w := n.waits.Add(spool, queue, func(bool) { wake() })
+		w := n.waits.AddKeyed(poll.spool, poll.queue, poll.key, func(bool) { wake() })
 		return func() { n.waits.End(w) }
 	case leader != nil:
-		id := leader.Request(peer.FrameWait, appendNames(nil, spool, queue), func(peer.Frame, error) bool { wake(); return true })
+		if !leader.Supports(peer.FrameKeyedWait) {
+			poll.key = fsm.Fingerprint{}
+		}
+		typ, payload := poll.encode()
+		id := leader.Request(typ, payload, func(peer.Frame, error) bool { wake(); return true })
 		return func() { leader.Cancel(id) }
 	default:
 		timer := time.AfterFunc(raftview.LeaderRetry, wake)

@@ -90,7 +90,7 @@ func (s *server) handle(f peer.Frame) error {
 		return s.proposals.Handle(f)
 	case peer.FrameRead:
 		return s.query(f)
-	case peer.FrameWait:
+	case peer.FrameWait, peer.FrameKeyedWait:
 		return s.wait(f)
 	case peer.FrameForget:
 		s.forget(f.ID)
@@ -164,14 +164,14 @@ func (s *server) query(f peer.Frame) error {
 }
 
 func (s *server) wait(f peer.Frame) error {
-	spool, queue, err := decodeNames(f.Payload)
+	poll, err := decodeLongPoll(f)
 	if err != nil {
 		return err
 	}
 	if s.waits[f.ID] != nil {
 		return peer.ErrBadFrame
 	}
-	s.waits[f.ID] = s.n.waits.Add(spool, queue, func(lost bool) {
+	s.waits[f.ID] = s.n.waits.AddKeyed(poll.spool, poll.queue, poll.key, func(lost bool) {
 		payload := []byte{0}
 		if lost {
 			payload[0] = 1
@@ -262,30 +262,4 @@ func decodeAnswer(data []byte) (a fsm.Answer, err error) {
 	}
 	a.Payload = string(data[end:])
 	return a, nil
-}
-
-func appendNames(dst []byte, names ...string) []byte {
-	for _, s := range names {
-		dst = append(append(dst, byte(len(s))), s...)
-	}
-	return dst
-}
-
-// decodeNames decodes a spool name and a queue name. It rejects invalid names and trailing
-// bytes.
-func decodeNames(data []byte) (spool, queue string, err error) {
-	var names [2]string
-	for i := range names {
-		if len(data) == 0 || len(data) < 1+int(data[0]) {
-			return "", "", peer.ErrBadFrame
-		}
-		names[i], data = string(data[1:1+int(data[0])]), data[1+int(data[0]):]
-		if !fsm.ValidName(names[i]) {
-			return "", "", peer.ErrBadFrame
-		}
-	}
-	if len(data) > 0 {
-		return "", "", peer.ErrBadFrame
-	}
-	return names[0], names[1], nil
 }

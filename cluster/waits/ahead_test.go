@@ -1,59 +1,87 @@
 package waits
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
+func keyOf(number int) fsm.Fingerprint { return fsm.FingerprintOf(fmt.Sprint(number)) }
+
 func TestAMessageThatWokeAWaiterAheadWakesNoSecondOne(t *testing.T) {
 	q := new(fakeQueue)
-	w, add, woken := openWaits(q)
-	ws := add(4)
+	w, _, _ := openWaits(q)
+	var waiters []*Waiter
+	woken := 0
+	for number := range 4 {
+		waiters = append(waiters, w.AddKeyed("s", "q", keyOf(number), func(bool) { woken++ }))
+	}
 	w.WakeAhead("s", "q", 0)
 	w.WakeAhead("s", "q", 0)
 	q.visible = 2
-	if w.Applied(&fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpSend, Spool: "s", Queue: "q"}}}, nil); woken.Load() != 2 {
-		t.Fatalf("two messages woke %d waiters", woken.Load())
+	if w.Applied(&fsm.Batch{Commands: []fsm.Command{{Op: fsm.OpSend, Spool: "s", Queue: "q"}}}, nil); woken != 2 {
+		t.Fatalf("two messages woke %d waiters", woken)
 	}
-	if w.End(ws[0]); woken.Load() != 3 {
+	if w.End(waiters[0]); woken != 3 {
 		t.Fatal("nobody was woken for the message that the first waiter missed")
 	}
 }
 
-// Sends arrive, receives claim, and woken waiters leave, in any order.
-func TestEachEarlyWakeupHasOneClaimThatEndsWithTheTurns(t *testing.T) {
+// Waiters with and without keys arrive, sends arrive, receives claim, waiters leave and turns time out, in any order.
+func TestOnlyTheNextWaiterIsWokenAheadAndOnlyItsKeyClaimsTheMark(t *testing.T) {
 	for seed := range uint64(50) {
-		dice := rand.New(rand.NewPCG(seed, 0))
-		w, add, woken := openWaits(new(fakeQueue))
-		asleep, sends := add(20), 0
-		var awake []*Waiter
-		var unclaimed []uint64
-		for step := range uint64(100) {
-			switch action := dice.IntN(3); {
-			case action == 0:
-				if w.WakeAhead("s", "q", step); len(asleep) > 0 {
-					asleep, awake, unclaimed = asleep[1:], append(awake, asleep[0]), append(unclaimed, step)
-					sends++
+		synctest.Test(t, func(t *testing.T) {
+			dice := rand.New(rand.NewPCG(seed, 0))
+			w, _, _ := openWaits(new(fakeQueue))
+			var waiters []*Waiter
+			var asleep, woken, wantWoken []int
+			unclaimed := map[int]uint64{}
+			hasKey := func(number int) bool { return number%4 != 3 }
+			add := func() {
+				number, key := len(waiters), fsm.Fingerprint{}
+				if hasKey(number) {
+					key = keyOf(number)
 				}
-			case action == 1:
-				mark, ok := w.ClaimAhead("s", "q")
-				if ok != (len(unclaimed) > 0) || ok && mark != unclaimed[0] {
-					t.Fatalf("seed %d: the claim got %d and %t, with %v unclaimed", seed, mark, ok, unclaimed)
+				waiters = append(waiters, w.AddKeyed("s", "q", key, func(bool) { woken = append(woken, number) }))
+				asleep = append(asleep, number)
+			}
+			add()
+			for step := range uint64(100) {
+				switch number, action := dice.IntN(len(waiters)), dice.IntN(13); {
+				case action < 2:
+					add()
+				case action < 5:
+					can := len(asleep) > 0 && hasKey(asleep[0])
+					if w.CanWakeAhead("s", "q") != can {
+						t.Fatalf("seed %d: CanWakeAhead is %t with the waiters %v", seed, !can, asleep)
+					}
+					if w.WakeAhead("s", "q", step); can {
+						unclaimed[asleep[0]], wantWoken, asleep = step, append(wantWoken, asleep[0]), asleep[1:]
+					}
+				case action < 9:
+					want, exists := unclaimed[number]
+					if mark, ok := w.ClaimAhead("s", "q", keyOf(number)); mark != want || ok != exists {
+						t.Fatalf("seed %d: waiter %d claimed %d and %t, with %v unclaimed", seed, number, mark, ok, unclaimed)
+					}
+					delete(unclaimed, number)
+				case action < 12:
+					w.End(waiters[number])
+					delete(unclaimed, number)
+					asleep = slices.DeleteFunc(asleep, func(other int) bool { return other == number })
+				default:
+					time.Sleep(w.turn)
+					add() // This makes the list check its turns.
+					clear(unclaimed)
 				}
-				unclaimed = unclaimed[min(len(unclaimed), 1):]
-			case len(awake) > 0:
-				n := dice.IntN(len(awake))
-				w.End(awake[n])
-				if awake = slices.Delete(awake, n, n+1); len(unclaimed) > len(awake) {
-					unclaimed = unclaimed[1:]
+				if !slices.Equal(woken, wantWoken) {
+					t.Fatalf("seed %d: the waiters %v were woken, want %v", seed, woken, wantWoken)
 				}
 			}
-			if woken.Load() != int64(sends) {
-				t.Fatalf("seed %d: %d sends woke %d waiters", seed, sends, woken.Load())
-			}
-		}
+		})
 	}
 }

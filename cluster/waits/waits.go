@@ -6,7 +6,7 @@
 //
 // The [List] wakes a waiter only if the queue has more receivable messages than waiters with a turn. A
 // message is receivable if it is visible and the queue's rate limit allows a receive. [List.WakeAhead] also
-// wakes one for a message that is about to be stored.
+// wakes one that has a receive key for a message that is about to be stored.
 //
 // This package is a part of the server. It stays compatible, but applications should use package client.
 package waits
@@ -48,7 +48,7 @@ type waitQueue struct {
 	nextAt time.Time // when the queue is next checked; the sort key of the heap List.events
 	heapAt int       // the index in List.events
 
-	marks []uint64 // those of [List.WakeAhead] that no receive has claimed, oldest first, and at most one for each turn
+	marks map[fsm.Fingerprint]uint64 // those of [List.WakeAhead] that no receive has claimed, by the waiter's key
 }
 
 // Waiter is a long poll. Either it is still waiting for a message, or it has been woken and is about to
@@ -57,6 +57,7 @@ type Waiter struct {
 	// wake is called once, with no lock held. If its argument is true, leadership has changed, and the long
 	// poll must wait again at the new leader.
 	wake func(lost bool)
+	key  fsm.Fingerprint // the receive key, or zero
 
 	q     *waitQueue
 	in    *list.List // the list that holds the waiter: q.fifo until it is woken, then q.turns; nil once it has been removed
@@ -101,7 +102,12 @@ func (w *List) Serve(open bool) {
 // Add registers a long poll that waits for a message in a queue. It may call wake before it returns. If
 // wake's argument is true, this node is not the leader, and the poll must wait again at the new leader.
 func (w *List) Add(spool, queue string, wake func(lost bool)) *Waiter {
-	x := &Waiter{wake: wake}
+	return w.AddKeyed(spool, queue, fsm.Fingerprint{}, wake)
+}
+
+// AddKeyed is like [List.Add], for a long poll that may have a receive key.
+func (w *List) AddKeyed(spool, queue string, key fsm.Fingerprint, wake func(lost bool)) *Waiter {
+	x := &Waiter{wake: wake, key: key}
 	w.mu.Lock()
 	if !w.open {
 		w.mu.Unlock()
@@ -127,12 +133,18 @@ func (w *List) End(x *Waiter) {
 	w.mu.Lock()
 	var woken []*Waiter
 	if x.in != nil {
-		x.in.Remove(x.elem)
-		x.in = nil
+		x.remove()
 		woken = w.check(x.q)
 	}
 	w.mu.Unlock()
 	wakeAll(woken)
+}
+
+// remove ends the waiter's wait or turn.
+func (x *Waiter) remove() {
+	x.in.Remove(x.elem)
+	x.in = nil
+	delete(x.q.marks, x.key)
 }
 
 // Count returns the number of waiters of a queue that have not been woken.
@@ -169,10 +181,8 @@ func wakeAll(woken []*Waiter) {
 func (w *List) check(q *waitQueue) (woken []*Waiter) {
 	now := time.Now()
 	for e := q.turns.Front(); e != nil && now.Sub(e.Value.(*Waiter).since) >= w.turn; e = q.turns.Front() {
-		e.Value.(*Waiter).in = nil
-		q.turns.Remove(e)
+		e.Value.(*Waiter).remove()
 	}
-	q.marks = q.marks[max(len(q.marks)-q.turns.Len(), 0):]
 	q.wakeAt = time.Time{}
 	if q.fifo.Len() > 0 {
 		p, nowMs := w.receivable(q.key.spool, q.key.queue)

@@ -43,23 +43,23 @@ func isPlainSend(c *fsm.Command) bool {
 	return c.Op == fsm.OpSend && c.Topic == "" && !delayed && !mayBeBlocked
 }
 
-// isAwaited reports whether a send has a new message for a queue that has long polls, and lets them receive it at once.
+// isAwaited reports whether a send has a new message for a queue whose next long poll may be woken ahead, and can receive it at once.
 func (a *Controller) isAwaited(c *fsm.Command) bool {
-	if a.cfg.Waits.Count(c.Spool, c.Queue) == 0 || !a.cfg.Replica.Grows(c) {
+	if !a.cfg.Waits.CanWakeAhead(c.Spool, c.Queue) || !a.cfg.Replica.Grows(c) {
 		return false
 	}
 	found := a.cfg.Replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues
 	return len(found) == 1 && !found[0].Settings.Paused && found[0].Settings.RecvRateLimit == fsm.RateLimit{}
 }
 
-// claimAhead reports whether a command is a receive that may have been woken for a send on its way. If so, it returns
+// claimAhead reports whether a command is the receive of a long poll that was woken for a send on its way. If so, it returns
 // the commit index at which that send arrived.
 func (a *Controller) claimAhead(i *propose.Item) (commitIndex uint64, claimed bool) {
 	c := i.Command()
 	if !receives(c) || probes(c) || !i.IsSmallAndAlone() {
 		return 0, false
 	}
-	return a.cfg.Waits.ClaimAhead(c.Spool, c.Queue)
+	return a.cfg.Waits.ClaimAhead(c.Spool, c.Queue, c.ReceiveKey)
 }
 
 // followSend holds a receive until any entry has been committed since its send arrived, because its outcome would become
@@ -67,10 +67,9 @@ func (a *Controller) claimAhead(i *propose.Item) (commitIndex uint64, claimed bo
 // or if no entry is committed in time, it is screened like any other receive.
 func (a *Controller) followSend(i *propose.Item, commitIndex uint64) {
 	a.cfg.Batcher.AfterCommit(commitIndex, commitTimeout, func(committed bool) {
-		repeatable := i.Command().ReceiveKey != fsm.Fingerprint{} // Otherwise an unknown outcome hides the message for a whole lease.
-		rationed := a.cfg.Capacity.Critical()                     // A ration depends on the messages that the receive finds now.
+		rationed := a.cfg.Capacity.Critical() // A ration depends on the messages that the receive finds now.
 		switch {
-		case committed && repeatable && !rationed:
+		case committed && !rationed:
 			a.cfg.Batcher.Submit(i)
 			a.cfg.Batcher.Expedite()
 		case a.screen(i):

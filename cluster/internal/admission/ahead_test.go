@@ -6,11 +6,13 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-func TestOnlyAKeyedReceiveAfterACommitEntersTheLogAtAnEmptyQueue(t *testing.T) {
+func TestOnlyAWokenPollsReceiveAfterACommitEntersTheLogAtAnEmptyQueue(t *testing.T) {
 	l := newLeader(t)
 	l.waits.Serve(true)
 	keyed := receive
 	keyed.ReceiveKey = fsm.FingerprintOf("k")
+	other := keyed
+	other.ReceiveKey = fsm.FingerprintOf("other")
 	probe := keyed
 	probe.Op = fsm.OpReceiveMany
 	for _, step := range []struct {
@@ -23,10 +25,11 @@ func TestOnlyAKeyedReceiveAfterACommitEntersTheLogAtAnEmptyQueue(t *testing.T) {
 		{"the keyed receive after that probe", false, false, keyed, true},
 		{"a second receive", false, true, keyed, false},
 		{"a receive without a key", true, true, receive, false},
+		{"a receive with another key", true, true, other, false},
 		{"a receive without a commit", true, false, keyed, false},
 	} {
 		if step.wake {
-			l.waits.Add(fsm.DefaultSpool, "q", func(bool) {})
+			l.waits.AddKeyed(fsm.DefaultSpool, "q", keyed.ReceiveKey, func(bool) {})
 			l.waits.WakeAhead(fsm.DefaultSpool, "q", l.batcher.ExpectJob())
 		}
 		if step.commit {

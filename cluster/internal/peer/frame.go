@@ -34,9 +34,10 @@ const (
 	FramePayloads      FrameType = 18
 	FrameCanvass       FrameType = 19 // asks whether a voter has lost the leader; the response is FramePosition
 	FramePosition      FrameType = 20
+	FrameKeyedWait     FrameType = 21 // FrameWait with a receive key
 
 	// LastFrameType is the highest type that this version knows.
-	LastFrameType = FramePosition
+	LastFrameType = FrameKeyedWait
 	// lastOriginalFrameType is the highest type of the first release, whose nodes do not report which frame
 	// types they support.
 	lastOriginalFrameType = FrameAdminAnswer

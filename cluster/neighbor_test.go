@@ -83,7 +83,9 @@ func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
 		"a rate limit": {receiveKey: "r", applied: update(fsm.Patch{
 			Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 1}},
 		})},
-		"a duplicate": {receiveKey: "r", applied: []fsm.Command{delayed}},
+		"a duplicate":     {receiveKey: "r", applied: []fsm.Command{delayed}},
+		"a key in flight": {receiveKey: "r", inFlight: []fsm.Command{delayed}},
+		"a full spool":    {receiveKey: "r", applied: []fsm.Command{{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}, keyed("import", "only", "only")}},
 	} {
 		for _, node := range []string{"a", "b"} {
 			t.Run(what+" at "+node, func(t *testing.T) {

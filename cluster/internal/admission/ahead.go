@@ -30,7 +30,9 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 	if len(targets) > 0 {
 		commitIndex = a.cfg.Batcher.ExpectJob()
 	}
-	a.cfg.Batcher.Submit(items...)
+	if allQueued := a.cfg.Batcher.Submit(items...); !allQueued {
+		return
+	}
 	for _, t := range targets {
 		a.cfg.Waits.WakeAhead(t.spool, t.queue, commitIndex)
 	}
@@ -45,7 +47,10 @@ func isPlainSend(c *fsm.Command) bool {
 
 // isAwaited reports whether a send has a new message for a queue whose next long poll may be woken ahead, and can receive it at once.
 func (a *Controller) isAwaited(c *fsm.Command) bool {
-	if !a.cfg.Waits.CanWakeAhead(c.Spool, c.Queue) || !a.cfg.Replica.Grows(c) {
+	if !a.cfg.Waits.CanWakeAhead(c.Spool, c.Queue) {
+		return false
+	}
+	if stores := a.cfg.Replica.Grows(c) && a.cfg.Replica.Rejection(c).Code == fsm.CodeOK; !stores {
 		return false
 	}
 	found := a.cfg.Replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues

@@ -127,14 +127,14 @@ func (b *Batcher) SetOpen(open bool) {
 	RefuseAll(queue, fsm.ErrNoLeader)
 }
 
-// Submit queues commands. If it rejects a command, it delivers the rejection immediately.
+// Submit queues commands, and reports whether it has queued all of them. If it rejects a command, it delivers the rejection immediately.
 //
 // Submit normally rejects a send if another send with the same deduplication key is queued or in flight.
 // However, a follower can apply an entry and respond to its client before the leader has applied the entry
 // (see [Noticed]). If that client sends the key again, it must not be told that its first send is still in
 // flight. While any follower may have responded early, Submit therefore skips the check, and the state
 // machine decides whether a send is a duplicate.
-func (b *Batcher) Submit(items ...*Item) {
+func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	diskErr, respondedAhead := b.cfg.CheckDisk(), b.cfg.Noticed.Pending() > 0
 	type refusal struct {
 		item   *Item
@@ -169,6 +169,7 @@ func (b *Batcher) Submit(items ...*Item) {
 			r.item.settle(r.result, r.err)
 		}
 	}
+	return len(refused) == 0
 }
 
 // HasKeyInFlight reports whether a send with the same key is queued or proposed.

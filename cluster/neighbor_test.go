@@ -65,8 +65,9 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 	})
 }
 
-// The followers cannot store the send, so the leader cannot apply it.
-func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
+// The followers cannot store the send, so the leader cannot apply it. While a follower may respond before the leader,
+// the batcher accepts a key that is in flight.
+func TestWhichSendsBesideBulkWorkWakeAPollBeforeTheyAreApplied(t *testing.T) {
 	update := func(patch fsm.Patch) []fsm.Command {
 		return []fsm.Command{{Op: fsm.OpUpdateQueue, Queue: "q", Patch: patch}}
 	}
@@ -75,7 +76,7 @@ func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
 	for what, test := range map[string]struct {
 		applied, inFlight []fsm.Command
 		receiveKey        string
-		wakes             bool
+		closed, wakes     bool
 	}{
 		"a keyed poll":         {receiveKey: "r", wakes: true},
 		"a poll without a key": {},
@@ -83,9 +84,10 @@ func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
 		"a rate limit": {receiveKey: "r", applied: update(fsm.Patch{
 			Set: fsm.FieldRecvRateLimit, To: fsm.Settings{RecvRateLimit: fsm.RateLimit{IntervalMicros: 1_000_000, Burst: 1}},
 		})},
-		"a duplicate":     {receiveKey: "r", applied: []fsm.Command{delayed}},
-		"a key in flight": {receiveKey: "r", inFlight: []fsm.Command{delayed}},
-		"a full spool":    {receiveKey: "r", applied: []fsm.Command{{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}, keyed("import", "only", "only")}},
+		"a duplicate":      {receiveKey: "r", applied: []fsm.Command{delayed}},
+		"a key in flight":  {receiveKey: "r", inFlight: []fsm.Command{delayed}},
+		"a closed batcher": {receiveKey: "r", closed: true},
+		"a full spool":     {receiveKey: "r", applied: []fsm.Command{{Op: fsm.OpSetCaps, Caps: fsm.Caps{MaxMessages: 1}}, keyed("import", "only", "only")}},
 	} {
 		for _, node := range []string{"a", "b"} {
 			t.Run(what+" at "+node, func(t *testing.T) {
@@ -96,9 +98,14 @@ func TestASendBesideBulkWorkWakesOnlyAKeyedPollThatWillGetIt(t *testing.T) {
 					}
 					woken := sleepingPoll(t, c.nodes[node], test.receiveKey)
 					waiting(t, fixed(c.nodes["a"]), "q", 1)
-					c.stall(stalls["full disks"], importSizes[0])
+					c.stall(stalls["hung disks"], nil)
+					c.requests.Go(func() { _, _ = c.nodes["c"].Do(within(t), new(keyed("import", "k", filler.Pad("", 64<<10)))) })
+					await.Until(t, "a follower may respond before the leader", func() bool { return c.nodes["a"].noticed.Pending() > 0 })
 					for _, cmd := range test.inFlight {
 						c.start(cmd)
+					}
+					if test.closed {
+						c.nodes["a"].batcher.SetOpen(false)
 					}
 					c.start(job)
 					if asleep := c.nodes["a"].waits.Count(fsm.DefaultSpool, "q") == 1; asleep == test.wakes {

@@ -50,7 +50,8 @@ func (a *Controller) isAwaited(c *fsm.Command) bool {
 	if !a.cfg.Waits.CanWakeAhead(c.Spool, c.Queue) {
 		return false
 	}
-	if stores := a.cfg.Replica.Grows(c) && a.cfg.Replica.Rejection(c).Code == fsm.CodeOK; !stores {
+	isNew := !a.cfg.Batcher.HasKeyInFlight(c) && a.cfg.Replica.Grows(c) // In this order, one of them finds a key that is being applied.
+	if !isNew || a.cfg.Replica.Rejection(c).Code != fsm.CodeOK {
 		return false
 	}
 	found := a.cfg.Replica.Read(fsm.Query{Kind: fsm.QueryQueue, Spool: c.Spool, Queue: c.Queue}).Queues

@@ -65,8 +65,8 @@ func TestAPollThatIsWokenAheadGetsEachMessageOnce(t *testing.T) {
 	})
 }
 
-// The followers cannot store the send, so the leader cannot apply it. While a follower may respond before the leader,
-// the batcher accepts a key that is in flight.
+// The followers cannot store the send, so the leader cannot apply it. The import comes from a follower that may respond before
+// the leader, because the batcher then accepts even a key that is in flight.
 func TestWhichSendsBesideBulkWorkWakeAPollBeforeTheyAreApplied(t *testing.T) {
 	update := func(patch fsm.Patch) []fsm.Command {
 		return []fsm.Command{{Op: fsm.OpUpdateQueue, Queue: "q", Patch: patch}}

@@ -12,24 +12,30 @@ import (
 	"github.com/spoolraft/spoolraft/test/parts"
 )
 
-func TestTheProgramSendsAndProcessesAMessage(t *testing.T) {
+func TestTheProgramProcessesAMessageAfterTheTour(t *testing.T) {
 	install := exec.Command("make", "-s", "-C", "../..", "python-env")
 	install.Env = testtool.Env(t, testtool.Python)
 	if out, err := install.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	page, err := os.ReadFile("../../README.md")
+	page, err := os.ReadFile(readme)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, program, _ := strings.Cut(string(page), "```python\n")
-	program, _, _ = strings.Cut(program, "```")
-	program = strings.ReplaceAll(program, "http://127.0.0.1:8080", parts.StartCluster(t, 1)[0].URL)
-	runUntil(t, program, "mailing ada@example.com\n")
+	_, rest, _ := strings.Cut(string(page), "```python\n")
+	program, rest, _ := strings.Cut(rest, "```")
+	if strings.Contains(rest, "```console") {
+		t.Fatal("a console block follows the program, so this test would not run the README in order")
+	}
+	program = runTour(t).Replace(program)
+	if strings.Contains(program, "127.0.0.1:808") {
+		t.Fatal("the program uses a port that the test has not replaced with a free one")
+	}
+	runUntil(t, program, "shipping a chair\n")
 
 	// A second run stores nothing, so a worker with one slot begins with a later message.
-	sendAnother := strings.NewReplacer("def handle", "client.send('mails', {'to': 'next'})\ndef handle", "concurrency=8", "concurrency=1")
-	runUntil(t, sendAnother.Replace(program), "mailing next\n")
+	sendAnother := strings.NewReplacer("def handle", "client.send('orders', {'item': 'next'})\ndef handle", "concurrency=8", "concurrency=1")
+	runUntil(t, sendAnother.Replace(program), "shipping next\n")
 }
 
 // runUntil runs a Python program until it has printed its first line, and then interrupts it.

@@ -131,7 +131,7 @@ asyncio.run(serve())
 
 
 def test_the_fastapi_recipe_ends_if_its_queue_is_missing(spool: Spool) -> None:
-    source = recipe("python-applications.md", "shop.py")
+    source = recipe("../reference/python-client.md", "shop.py")
     with spool.program(WEB_SERVER, source, stderr=subprocess.PIPE) as server:
         assert "queue orders: the worker cannot continue" in server.communicate(timeout=120)[1]
         assert server.returncode == 1
@@ -179,6 +179,6 @@ call_command(Command())
 def test_the_django_recipe_keeps_cache_clients_and_resets_the_query_log(spool: Spool, handler: str) -> None:
     spool.client.create_queue("orders", maxRetries=0)
     spool.client.send_batch("orders", [Message("bad"), Message("good")] * 10)
-    with spool.program(DJANGO_COMMAND, recipe("python-applications.md", "work.py"), handler):
+    with spool.program(DJANGO_COMMAND, recipe("../reference/python-client.md", "work.py"), handler):
         until(lambda: (stats := spool.stats("orders"))["total"] == stats["failed"])
     assert spool.stats("orders")["ackedTotal"] == 10

@@ -150,12 +150,15 @@ func TestPeerPortExposure(t *testing.T) {
 		{[]string{"--gossip", ":7946", "--peer-tls", "certs"}, false, 1},
 		{[]string{"--gossip-keys", "keys", "--peer-tls", "certs"}, true, 0},
 		{[]string{"--gossip", "127.0.0.1:7946", "--peer", "[::1]:7000"}, false, 0},
+		{[]string{"--gossip", "localhost:7946", "--peer", "localhost:7000"}, false, 0},
+		{[]string{"--gossip", "localhost:7946", "--peer", "localhost:7000", "--advertise", "192.0.2.1"}, false, 1},
 	} {
 		c, err := resolve(t, append(test.args, "--node-id", "n1", "--data", "d", "--insecure-any-key")...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if dangers := c.openPorts(c.Peer, c.Gossip); c.private != test.private || len(dangers) != test.dangers {
+		gossip, _ := c.gossipAddress(thisMachine)
+		if dangers := c.openPorts(c.Peer, gossip); c.private != test.private || len(dangers) != test.dangers {
 			t.Errorf("%v: private %v, %q", test.args, c.private, dangers)
 		}
 	}

@@ -131,6 +131,8 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 	}
 	logger.Info("memory budget set", "limit", limit.Size, "from", limit.From)
 	member := config.cluster(secrets, logger)
+	var unresolved error
+	member.Gossip.Listen, unresolved = config.gossipAddress(thisMachine)
 	files := newFileStatus(config.NodeID, secrets)
 	member.Memory, member.Note = budget.Start(limit), files.note
 	n, err := startNode(ctx, nodeConfig{cluster: member, api: api, injector: injector, queues: queues, egress: config.Egress, further: files.collectors()}, apiListeners...)
@@ -144,6 +146,10 @@ func serve(ctx context.Context, config Config, stderr io.Writer) error {
 		addresses = append(addresses, "sqs", url)
 	}
 	logger.Info("listening", addresses...)
+	if hasName(gossip) { // A private or isolated node has replaced the name.
+		logger.Warn("gossip listens on all interfaces, and not only on the host in --gossip: to listen on one address, give --gossip the IP address at which the other nodes reach this one",
+			"gossip", gossip, "reason", unresolved)
+	}
 	for _, danger := range config.openPorts(peer, gossip) {
 		logger.Warn(danger)
 	}

@@ -23,8 +23,8 @@ func parseCoalescing(value string, to *fsm.Coalescing) error {
 }
 
 func (c *request) warnIfUngrouped(r *fsm.Result) {
-	if r.Ungrouped && c.w.Header()[headerWarning] == nil {
-		c.set(headerWarning, "The message was stored, but it cannot coalesce because it has no group. Name its job with a group, not with a deduplication key or a tenant.")
+	if r.Ungrouped {
+		c.warn("The message was stored, but it cannot coalesce because it has no group. Name its job with a group, not with a deduplication key or a tenant.")
 	}
 }
 

@@ -161,6 +161,27 @@ func TestIdempotencyKeyIsIgnoredButReported(t *testing.T) {
 	})
 }
 
+func TestIgnoredIdempotencyKeyGetsAWarningHeader(t *testing.T) {
+	s, _ := newDeliveryServer(t, "")
+	wantStatus(t, do(s, "PUT", uniqueQueue, `{"dedupWindowSeconds":60,"coalesce":"throttle","deadLetterQueue":"dead"}`), 201)
+	ignored := header{"Idempotency-Key", "order-1"}
+	for name, c := range map[string]struct {
+		target, body string
+		header       header
+		mentions     int
+	}{
+		"no header":  {uniqueQueue + "/send", "x", nil, 0},
+		"with a key": {uniqueQueue + "/send", "x", append(header{headerDedupString, "k"}, ignored...), 0},
+		"a send":     {uniqueQueue + "/send", "x", ignored, 1},
+		"a batch":    {uniqueQueue + "/send-batch", jsonSends([]sentItem{{}, {}}), ignored, 1},
+	} {
+		warning := do(s, "POST", c.target, c.body, c.header...).Header().Get(headerWarning)
+		if strings.Count(warning, "Idempotency-Key") != c.mentions || strings.Count(warning, "cannot coalesce") != 1 {
+			t.Errorf("%s: the warning is %q", name, warning)
+		}
+	}
+}
+
 func TestMissingPrefixGetsAHint(t *testing.T) {
 	s := newTestServer(t, &fakeBroker{})
 	for path, hint := range map[string]bool{

@@ -1768,6 +1768,7 @@ paths:
           headers:
             X-Request-Id: { $ref: "#/components/headers/RequestId" }
             Spooler-Leader: { $ref: "#/components/headers/Leader" }
+            Spooler-Warning: { $ref: "#/components/headers/Warning" }
             Spooler-Message-Id: { $ref: "#/components/headers/MessageId" }
             Spooler-Copies: { $ref: "#/components/headers/Copies" }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -1804,7 +1805,7 @@ paths:
       responses:
         "200":
           description: The outcome of each item, in the order of the items. Each status means what it would for a single request.
-          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" } }
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Warning: { $ref: "#/components/headers/Warning" } }
           content:
             application/json:
               schema: { $ref: "#/components/schemas/SendAnswers" }
@@ -2942,7 +2943,7 @@ components:
       description: For a message that has moved, the time of its send.
       schema: { $ref: "#/components/schemas/Time" }
     Warning:
-      description: Why a stored message may not behave as its sender expects, such as a message without a group in a coalescing queue.
+      description: Why a stored message may not behave as its sender expects, such as a message without a group in a coalescing queue, or an `Idempotency-Key` that was ignored.
       schema: { type: string }
     MovedFrom:
       description: Where the message failed before it was dead-lettered or moved, as the JSON of an `Origin`.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -31,6 +32,15 @@ func (c *request) set(name, value string) {
 	c.values[i] = value
 	c.valueCount++
 	c.w.Header()[name] = c.values[i : i+1 : i+1]
+}
+
+// warn adds a sentence to the response's warning, unless it is already there. The header has one value, because
+// clients read only the first.
+func (c *request) warn(text string) {
+	earlier := c.w.Header().Get(headerWarning)
+	if !strings.Contains(earlier, text) {
+		c.set(headerWarning, strings.TrimSpace(earlier+" "+text))
+	}
 }
 
 // setTime sets a response header to a time. It omits the header if the time is 0.

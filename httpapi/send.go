@@ -76,7 +76,7 @@ func (c *request) checkSize(s *input.Send) *problem {
 	}
 }
 
-// noteIgnoredKey counts and logs a send that has an Idempotency-Key header but no deduplication key. The
+// noteIgnoredKey counts, logs and warns of a send that has an Idempotency-Key header but no deduplication key. The
 // server ignores that header, because existing programs may already send it. Using it as a key could drop
 // their messages as duplicates, and rejecting it would break those programs.
 func (c *request) noteIgnoredKey(keyed bool) {
@@ -84,6 +84,7 @@ func (c *request) noteIgnoredKey(keyed bool) {
 		return
 	}
 	c.s.metrics.ignoredKeys.Inc()
+	c.warn("The header Idempotency-Key was ignored, so a retry can store the message again. Send the key as Spooler-Dedup-String, or as dedupString in a batch.")
 	if c.s.ignoredKeys.count("") == 1 {
 		target := slog.String("queue", c.queue)
 		if c.topic != "" {

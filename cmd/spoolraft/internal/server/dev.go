@@ -54,7 +54,8 @@ func devCommand() *cobra.Command {
 		Short: "Run a local development cluster in one process",
 		Long: `Run a local development cluster in one process: a single node, or several real nodes on
 consecutive ports. It accepts any API key, so keep it on the loopback interface. Data is
-temporary unless --data is set.
+temporary unless --data is set. Warnings about your program's requests, queue files,
+channels and schedules are printed to standard error.
 
 --faults enables fault injection (see spoolraft faults). All nodes share the fault rules,
 and --data keeps them across restarts.
@@ -122,16 +123,16 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 		return exit.Failure{Err: err}
 	}
 	defer remove()
-	logger := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelError}))
+	logs := config.logs(stderr)
 	var injector *faults.Injector
 	if config.faults {
-		injector = faults.New(logger)
+		injector = faults.New(logs.quiet)
 		injector.SQSAccount, injector.SQSNoRetryDedup = config.sqs.Account, !config.sqs.RetryDedup
 		if config.data != "" && injector.KeepIn(data) > 0 {
 			fmt.Fprintln(stderr, "The fault rules of an earlier run still apply. To remove them, run: spoolraft faults clear")
 		}
 	}
-	nodes, err := config.start(ctx, listeners, data, queues, logger, injector)
+	nodes, err := config.start(ctx, listeners, data, queues, logs, injector)
 	if err == nil {
 		err = awaitReady(ctx, nodes)
 	}
@@ -146,6 +147,21 @@ func runDev(ctx context.Context, config devConfig, stdout, stderr io.Writer) (er
 		return exit.Failure{Err: err}
 	}
 	return nil
+}
+
+// devLogs are the loggers of a development cluster. It prints the warnings that concern the user's program and files.
+// Its own workings, such as elections, print only errors.
+type devLogs struct{ user, quiet *slog.Logger }
+
+func (c devConfig) logs(stderr io.Writer) devLogs {
+	from := func(level slog.Level) *slog.Logger {
+		return slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: level}))
+	}
+	quiet := from(slog.LevelError)
+	if c.fixture {
+		return devLogs{user: quiet, quiet: quiet}
+	}
+	return devLogs{user: from(slog.LevelWarn), quiet: quiet}
 }
 
 // listenAll opens the ports of all nodes, so that a port in use is detected before any node
@@ -217,7 +233,7 @@ func storedNodes(data string) (count int) {
 
 // start starts one node for each set of listeners. If a node fails, the error is returned together with
 // the nodes that are already running.
-func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logger *slog.Logger, injector *faults.Injector) ([]*node, error) {
+func (c devConfig) start(ctx context.Context, listeners []apiListeners, data string, queues []queuefile.File, logs devLogs, injector *faults.Injector) ([]*node, error) {
 	limit := budget.Find(0)
 	hub, memory := discovery.NewHub(), budget.Start(limit)
 	sqs := c.sqs.api()
@@ -227,6 +243,10 @@ func (c devConfig) start(ctx context.Context, listeners []apiListeners, data str
 	var nodes []*node
 	for i, l := range listeners {
 		id := devNodeID(i)
+		fileLog := logs.quiet
+		if i == 0 { // All nodes have the same files.
+			fileLog = logs.user
+		}
 		n, err := startNode(ctx, nodeConfig{cluster: cluster.Config{
 			NodeID:     id,
 			DataDir:    filepath.Join(data, id),
@@ -234,8 +254,9 @@ func (c devConfig) start(ctx context.Context, listeners []apiListeners, data str
 			Discovery:  hub.Service(),
 			Expect:     len(listeners),
 			Memory:     memory,
-			Logger:     logger.With("node", id),
-		}, api: httpapi.Config{AnyKey: true, SQS: sqs, Version: cli.Version, MaxConnections: connectionsAllowed(0, limit.Size, false) / len(listeners)}, injector: injector, queues: queues, dev: true, trial: len(listeners) == 1}, l...)
+			Logger:     logs.quiet.With("node", id),
+		}, api: httpapi.Config{AnyKey: true, SQS: sqs, Version: cli.Version, MaxConnections: connectionsAllowed(0, limit.Size, false) / len(listeners)}, injector: injector, queues: queues, dev: true,
+			programLog: logs.user.With("node", id), fileLog: fileLog.With("node", id), trial: len(listeners) == 1}, l...)
 		if err != nil {
 			closeAll(listeners[i+1:])
 			return nodes, err

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +69,9 @@ type nodeConfig struct {
 	dev      bool                   // whether this is a development node
 	queues   []queuefile.File
 	trial    bool // whether this is the only node of a development cluster
+
+	// These loggers get what concerns the users' programs, and their queue files. They default to the cluster's logger.
+	programLog, fileLog *slog.Logger
 }
 
 // startNode starts a cluster member that serves the given listeners. It takes ownership of the listeners,
@@ -75,9 +79,11 @@ type nodeConfig struct {
 func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, error) {
 	config, api := all.cluster, all.api
 	config.Version, config.API = api.Version, at[0].Addr().String()
+	programLog := cmp.Or(all.programLog, config.Logger)
+	fileLog := cmp.Or(all.fileLog, config.Logger)
 	var traces *sdktrace.TracerProvider
 	if !storage.IsIsolated(config.DataDir) {
-		traces = startTraces(ctx, config.NodeID, config.Version, config.Logger)
+		traces = startTraces(ctx, config.NodeID, config.Version, programLog)
 	}
 	config.Tracer, api.Tracer = tracerOf(traces), tracerOf(traces)
 	refused := newRefusedReport(config.NodeID)
@@ -89,17 +95,17 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 		return nil, fmt.Errorf("the node could not start: %w", err)
 	}
 	n := &node{cluster: member, traces: traces, broken: make(chan error, len(at)), logger: config.Logger}
-	n.broker = startDeclaring(ctx, member, all.queues, refused, config.Logger)
+	n.broker = startDeclaring(ctx, member, all.queues, refused, fileLog)
 	n.channels = host.Start(host.Config{
 		Node: n.broker, Stores: map[string]channel.OpenStore{channel.BackendRedis: redis.Open}, Kafka: kafka.Within(config.Memory), Name: config.NodeID,
-		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: config.Logger, Tracer: config.Tracer,
+		InMemory: all.trial, Egress: all.egress, Open: all.dev, Isolated: member.Isolated(), Logger: programLog, Tracer: config.Tracer,
 	})
-	schedules := schedule.NewRunner(n.broker, config.Logger)
+	schedules := schedule.NewRunner(n.broker, programLog)
 	var scheduling context.Context
 	scheduling, n.stopSchedules = context.WithCancel(context.Background())
 	go schedules.Run(scheduling)
 	api.Broker, api.Cluster, api.Channels = n.broker, administration{member, n.channels}, n.channels
-	api.Logger, api.Memory = config.Logger, config.Memory
+	api.Logger, api.Memory = programLog, config.Memory
 	handler, err := newAPI(api, slices.Concat(member.Collectors(), n.channels.Collectors(), schedules.Collectors(), refused.collectors(), all.further))
 	if err == nil {
 		err = apiListeners(at).open()

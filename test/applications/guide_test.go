@@ -17,9 +17,9 @@ import (
 
 const guides = "../../docs/guides/"
 
-func TestTheInboxGuide(t *testing.T) { runGuide(t, "inbox.md") }
+func TestTheInboxGuide(t *testing.T) { runGuide(t, "outbox.md#inbox") }
 
-func TestTheOutboxGuide(t *testing.T) { runGuide(t, "outbox.md") }
+func TestTheOutboxGuide(t *testing.T) { runGuide(t, "outbox.md#outbox") }
 
 // runGuide runs a guide's examples in a shell that has PostgreSQL and the tools of all three languages.
 func runGuide(t *testing.T, guide string) {

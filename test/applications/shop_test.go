@@ -44,12 +44,12 @@ func TestEachOrderIsChargedOnce(t *testing.T) {
 // be charged, and runShop returns how many were charged more than once.
 func runShop(t *testing.T, python, handler string, size shopSize) (repeated int) {
 	db := startPostgres(t)
-	db.sql(recipe(t, "outbox.md", "outbox.sql") + recipe(t, "inbox.md", "inbox.sql") + "CREATE TABLE charges (order_id text NOT NULL);")
+	db.sql(recipe(t, "outbox.md", "outbox.sql") + recipe(t, "outbox.md", "inbox.sql") + "CREATE TABLE charges (order_id text NOT NULL);")
 	c := startFaultyCluster(t, "send_batch")
 	c.createQueue("orders", client.Settings{})
 
 	modules, faults := t.TempDir(), t.TempDir()
-	must(t, os.WriteFile(filepath.Join(modules, "billing.py"), []byte(recipe(t, "inbox.md", "billing.py")), 0o600))
+	must(t, os.WriteFile(filepath.Join(modules, "billing.py"), []byte(recipe(t, "outbox.md", "billing.py")), 0o600))
 	imports := "PYTHONPATH=" + modules + ":" + filepath.Join(checkout(t), "clients/python/src")
 	bytecode := "PYTHONPYCACHEPREFIX=" + filepath.Join(checkout(t), "out/python/bytecode") // Each restart would otherwise compile psycopg.
 	programs := c.supervisor(append(db.env, imports, bytecode, "PYTHONDONTWRITEBYTECODE=")...)

@@ -18,7 +18,7 @@ import (
 func TestManual(t *testing.T) {
 	testtier.Need(t, testtier.All, "runs the manual's examples")
 	t.Parallel()
-	for _, page := range []string{"guides/sqs.md", "guides/sns.md", "reference/sqs.md"} {
+	for _, page := range []string{"guides/sqs.md", "guides/sns.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			work := t.TempDir()

@@ -52,7 +52,7 @@ func mentions(text string, parts ...string) bool {
 	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
 }
 
-// The test grants the user exactly the ACLs that docs/reference/channels.md lists, one at a time. The
+// The test grants the user exactly the ACLs that docs/guides/kafka.md lists, one at a time. The
 // channel's Kafka consumer must report each ACL that is still missing.
 func TestPermissions(t *testing.T) {
 	kafkatest.Need(t)

@@ -82,7 +82,7 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 		return slices.Compact(all)
 	}
 	defined := names("deploy/monitoring/alerts.yml", `alert: (\w+)`)
-	documented := names("docs/reference/alerts.md", "(?m)^\\| `(Spoolraft\\w+)`")
+	documented := names("docs/operations/monitoring.md", "(?m)^\\| `(Spoolraft\\w+)`")
 	if len(defined) == 0 || !slices.Equal(defined, documented) {
 		t.Errorf("alerts.yml defines\n%v\nbut the list of alerts documents\n%v", defined, documented)
 	}
@@ -90,16 +90,17 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 
 func TestAlertsAreListedBySeverity(t *testing.T) {
 	label, level := regexp.MustCompile(`severity: .*`), regexp.MustCompile(`critical|warning`)
-	page := read(t, "docs/reference/alerts.md")
-	first := strings.Split(page, "\n## ")[1]
+	page := read(t, "docs/operations/monitoring.md")
+	_, critical, _ := strings.Cut(page, "\n## Critical alerts\n")
+	critical, _, _ = strings.Cut(critical, "\n## ")
 	for _, rule := range strings.Split(read(t, "deploy/monitoring/alerts.yml"), "- alert: ")[1:] {
 		name := strings.Fields(rule)[0]
 		levels := level.FindAllString(label.FindString(rule), -1) // A template can choose between the two.
 		row := fmt.Sprintf("| `%s` | %s |", name, strings.Join(levels, " or "))
 		if !strings.Contains(page, row) {
 			t.Errorf("the list of alerts lacks a row that begins with %s", row)
-		} else if strings.Contains(first, row) != slices.Contains(levels, "critical") {
-			t.Errorf("%s is in the wrong section: the first has exactly the alerts that can be critical", name)
+		} else if strings.Contains(critical, row) != slices.Contains(levels, "critical") {
+			t.Errorf("%s is in the wrong section: \"Critical alerts\" has exactly those that can be critical", name)
 		}
 	}
 }

@@ -8,6 +8,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
           summary: "{{ $labels.job }} has no leader and rejects all writes"
           description: "A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md."
 
@@ -17,6 +18,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
           summary: "Prometheus finds no node of {{ $labels.job }}"
           description: "Its pods are pending or deleted, or service discovery is broken. If the cluster was removed or renamed on purpose, silence this alert for a day."
 
@@ -28,6 +30,7 @@ groups:
           ) == 0)[10m:15s]) >= 8
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.job }} could not write for at least 2 of the last 10 minutes"
           description: "Look for nodes that keep restarting, and for repeated elections in their logs."
 
@@ -60,6 +63,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ with $labels.instance }}{{ . }} of {{ end }}{{ $labels.job }} keeps rejecting {{ with $labels.operation }}{{ . }} {{ end }}requests with {{ or $labels.outcome `503` }}, now {{ $value | printf `%.3f` }} a second"
           description: "Each response names its cause, such as overload or a missing queue or channel. The rejected requests changed nothing. `--access-log` names their API keys and destinations."
 
@@ -71,6 +75,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.job }} stops if one more node fails"
           description: "Start or add the missing nodes, until `spoolraft cluster status` says that one may fail."
 
@@ -82,6 +87,7 @@ groups:
           )[10m:15s]) > 20
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.instance }} of {{ $labels.job }} could not be scraped, or knew no leader, for 5 of the last 10 minutes"
           description: "Read the node's log, and the target's error in Prometheus. A node that cannot be scraped raises none of its own alerts."
 
@@ -91,6 +97,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#replace-a-node
           summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable"
           description: "The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says."
 
@@ -100,6 +107,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "Node {{ $labels.member }} of {{ $labels.job }} does not keep up with the log{{ with printf `spoolraft_member_behind{job=%q, member=%q}` $labels.job $labels.member | query }} ({{ . | first | label `reason` }}){{ end }}"
           description: "The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up."
 
@@ -108,6 +116,7 @@ groups:
         for: 1m
         labels: {severity: "{{ if eq $labels.kind `writes_stalled` }}critical{{ else }}warning{{ end }}"}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#faults
           summary: "Node {{ $labels.member }} of {{ $labels.job }} {{ if $labels.peer }}cannot connect to {{ $labels.peer }}{{ else if eq $labels.kind `disk_slow` }}has a slow disk{{ else }}leads, but completes no writes{{ end }}"
           description: "Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail."
 
@@ -117,6 +126,7 @@ groups:
         for: 7d
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "The upgrade of {{ $labels.job }} has been held for a week"
           description: "New features and some fixes wait for it. Make it permanent with `spoolraft cluster finish-upgrade`, or roll it back."
 
@@ -124,6 +134,7 @@ groups:
         expr: max by (job, member) (spoolraft_member_outdated) == 1
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "Node {{ $labels.member }} of {{ $labels.job }} runs a version that cannot read the log"
           description: "Nothing is replicated to the node, so it counts as lost. Start it with the version that the other nodes run."
 
@@ -131,6 +142,7 @@ groups:
         expr: spoolraft_state_divergences_total > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
           summary: "{{ $labels.instance }} found a node whose state differs from its own"
           description: "This is a bug. Stop the nodes, keep their data directories and report it."
 
@@ -138,6 +150,7 @@ groups:
         expr: max by (job, member) (spoolraft_member_set_back) == 1
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#a-node-has-retired
           summary: "Node {{ $labels.member }} of {{ $labels.job }} started on an old copy or a clone of its data directory"
           description: "The copy lacks writes that the node had acknowledged. Stop that process and keep its directory. See docs/operations/recovery.md#a-node-has-retired."
 
@@ -146,13 +159,15 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/split-brain.md
           summary: "The nodes of {{ $labels.job }} belong to different clusters (split brain)"
-          description: "Each cluster that serves accepts writes and deduplicates separately, and neither stops by itself. `spoolraft cluster status` gives each side's nodes and last write. Either side may hold the only copy of messages, so drain it, back it up or copy its data before you reset it. See docs/operations/recovery.md#two-clusters-serve."
+          description: "Each cluster that serves accepts writes and deduplicates separately, and neither stops by itself. `spoolraft cluster status` gives each side's nodes and last write. Either side may hold the only copy of messages, so drain it, back it up or copy its data before you reset it. See docs/operations/split-brain.md."
 
       - alert: SpoolraftNodeFull
         expr: spoolraft_node_full == 1
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
           summary: "{{ $labels.instance }} has too little {{ $labels.resource }} to store more messages"
           description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
 
@@ -164,6 +179,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#deduplication-keys-fill-the-memory
           summary: "At their current rate, the deduplication keys of {{ $labels.job }} need {{ $value | humanizePercentage }} of the memory for keys"
           description: "The queues, topics and channels with the most keys will have their new keys rejected. Give the nodes more memory, or shorten a deduplication window."
 
@@ -172,6 +188,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#the-disk-is-full
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "This is less than twice the disk reserve, at which the node is full. Free some space or enlarge the disk. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
 
@@ -180,6 +197,7 @@ groups:
         for: 2m # allows for the snapshot that repairs most damage
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/damaged-data.md#a-node-could-not-restart
           summary: "{{ $labels.instance }} could not restart, because {{ $labels.file }} is missing or damaged"
           description: "Keep the node running, and take a backup. See docs/operations/damaged-data.md#a-node-could-not-restart."
 
@@ -189,6 +207,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.instance }} keeps failing to write snapshots"
           description: "Its Raft log grows meanwhile, and it cannot repair damage. The node's log has the cause."
 
@@ -196,6 +215,7 @@ groups:
         expr: spoolraft_files_repaired_total > 0 unless spoolraft_files_repaired_total == spoolraft_files_repaired_total offset 1h
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.instance }} has repaired missing or damaged files in its data directory"
           description: "Nothing is lost, and the node's log names the files. Check the disk, and whether another program cleans the directory."
 
@@ -203,6 +223,7 @@ groups:
         expr: spoolraft_payloads_repaired_total > 0 unless spoolraft_payloads_repaired_total == spoolraft_payloads_repaired_total offset 1h
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.instance }} has repaired damaged payloads"
           description: "They were replaced with good copies, so nothing is lost. Check the disk, and replace it if this repeats."
 
@@ -211,6 +232,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
           summary: "{{ $labels.instance }} can neither read nor repair {{ $value }} payloads"
           description: "The only good copies may be on a node that is down, or this node's disk is failing. Bring back any node that is down, and read this node's log."
 
@@ -219,6 +241,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/damaged-data.md#a-payload-is-lost
           summary: "No node of {{ $labels.job }} has a good copy of {{ $value }} payloads"
           description: "Their messages are never delivered. `spoolraft cluster status` names them. Send them again and discard them."
 
@@ -227,6 +250,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: "Deduplication windows, delays and leases follow the leader's clock. Fix time synchronization on that machine."
 
@@ -235,6 +259,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
           summary: "No quorum of {{ $labels.job }} agrees on the time"
           description: "Deduplication windows, delays and leases may end late, and the cluster may reject requests with 503. Fix the clocks that `spoolraft cluster status` shows."
 
@@ -243,6 +268,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/clock-steps.md
           summary: "The clocks of {{ $labels.job }} were set back, and log time is {{ $value | humanizeDuration }} ahead"
           description: >-
             Leases, delays, retention and deduplication windows last twice as long, and schedules may be blocked. That ends within
@@ -254,6 +280,7 @@ groups:
           or sum by (job) (increase(spoolraft_http_batch_items_total{outcome="operation_unconfirmed"}[5m])) > 10
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $value | humanize }} writes to {{ $labels.job }} had an unknown outcome in the last 5 minutes"
           description: "Sends with a deduplication key are safe to retry. Other sends may have been lost, or duplicated by a retry. Look for elections and slow disks."
 
@@ -262,6 +289,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#recover-failed-messages
           summary: "{{ $value | humanize }} messages have failed in spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "They stay until they are recovered, are discarded or expire. The console shows their queues and failure reasons."
 
@@ -270,6 +298,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
           summary: "{{ $value | humanize }} messages are in the dead-letter queues of spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "Read their failure reasons in the console, fix the cause, and redrive or discard them before they expire."
 
@@ -278,6 +307,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "{{ $value | humanize }} failed messages in spool {{ $labels.spool }} of {{ $labels.job }} cannot move to their dead-letter queue"
           description: "The dead-letter queue is missing or draining. Create it again or change the `deadLetterQueue` setting. `spoolraft_queue_stuck_dead_letters` names the source queues."
 
@@ -286,6 +316,7 @@ groups:
         for: 1m # with a dead-letter queue, a group is blocked only for a moment
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/ordered-groups.md#when-a-message-fails
           summary: "{{ $value | humanize }} ordered groups in spool {{ $labels.spool }} of {{ $labels.job }} are blocked by a failed message"
           description: "Later messages of these groups wait until the failed one is recovered or discarded. The console shows the queues and failure reasons."
 
@@ -295,6 +326,7 @@ groups:
           or max by (job, spool) (spoolraft_spool_blocked_seconds and spoolraft_spool_blocked_retention_ratio > 0.25)
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has been blocked in its ordered group for {{ $value | humanizeDuration }}"
           description: "An earlier message keeps failing, is delayed or is slow, and the messages behind it keep aging. `spoolraft_queue_blocked_seconds` names the queue."
 
@@ -306,6 +338,7 @@ groups:
           or max by (job, spool, outcome) (spoolraft_spool_expired_messages) - max by (job, spool, outcome) (last_over_time(spoolraft_spool_expired_messages[14d] offset 1h)) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#expired-messages
           summary: "{{ $value | humanize }} messages in spool {{ $labels.spool }} of {{ $labels.job }} expired in the last hour, with the outcome {{ $labels.outcome }}"
           description: "Their retention ended before a consumer acked them. `spoolraft_queue_expired_total` names the queues. The setting `deadLetterExpired` keeps such messages."
 
@@ -314,6 +347,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/troubleshooting.md#messages-are-not-delivered
           summary: "A message in spool {{ $labels.spool }} of {{ $labels.job }} has waited {{ $value | humanizeDuration }} for a consumer"
           description: "Its queue is paused or has too few consumers, or messages with a higher priority keep passing it. `spoolraft_queue_waiting_seconds` and the console show which queue it is."
 
@@ -322,6 +356,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "A queue in spool {{ $labels.spool }} of {{ $labels.job }} has delivered for {{ $value | humanizeDuration }} without an ack"
           description: "Its consumers fail, release or lose every message. `spoolraft_queue_unacked_seconds` names the queue, and the console shows the failure reasons."
 
@@ -330,6 +365,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "Spool {{ $labels.spool }} of {{ $labels.job }} has used {{ $value | humanizePercentage }} of its {{ $labels.cap }} quota"
           description: "Requests that exceed the quota are rejected, and workers postpone the messages whose results find no room. Consume the backlog or raise the quota."
 
@@ -338,6 +374,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
           summary: "The subscribed queue {{ $labels.queue }} uses {{ $value | humanizePercentage }} of the {{ $labels.cap }} quota of spool {{ $labels.spool }} of {{ $labels.job }}"
           description: "Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota."
 
@@ -351,6 +388,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
           summary: "The subscribed queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the {{ $labels.resource }} of a nearly full node"
           description: "A full cluster rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or give the nodes more capacity."
 
@@ -365,6 +403,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "Queue {{ $labels.queue }} missed {{ $value | humanize }} publishes to topic {{ $labels.topic }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining, and it will not get these messages. Create it again, or remove its subscription."
 
@@ -377,6 +416,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "Topic {{ $labels.topic }} dead-lettered {{ $value | humanize }} copies for queue {{ $labels.queue }} in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The queue was missing or draining. Create it again, and redrive the subscription's dead-letter queue."
 
@@ -389,6 +429,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "Topic {{ $labels.topic }} removed {{ $value | humanize }} subscriptions of missing queues in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "The topic was full. If such a queue returns, it gets no copies until it subscribes again. Check the subscriptions with `spoolraft topic get`."
 
@@ -401,6 +442,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "{{ $value | humanize }} publishes to topic {{ $labels.topic }} reached no queue in spool {{ $labels.spool }} of {{ $labels.job }} in the last hour"
           description: "These messages were dropped. Run `spoolraft topic match` to see why, or silence this alert for a topic that is meant to drop messages."
 
@@ -409,6 +451,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#quarantine
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is quarantined and rejects deliveries"
           description: "`spoolraft channel status {{ $labels.channel }}` shows the cause. The channel resumes by itself once that is fixed."
 
@@ -443,6 +486,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#channel-alerts
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} rejects {{ with $labels.kind }}deliveries with {{ . }}{{ else }}all of its deliveries{{ end }}"
           description: "`spoolraft channel status {{ $labels.channel }}` on each node shows the latest causes. Fix them, and then redeliver the events of a sender that does not retry."
 
@@ -458,6 +502,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#queue-alerts
           summary: "Schedule {{ $labels.schedule }} in spool {{ $labels.spool }} of {{ $labels.job }} {{ if $labels.outcome }}has dropped ticks that it missed{{ else }}cannot store its message{{ end }}"
           description: >-
             {{ if $labels.outcome }}The schedule was blocked or the cluster was down, and the leader's log has the times. Send any that must still run. `--missed all` keeps such ticks.
@@ -468,6 +513,7 @@ groups:
         for: 2m # a single failure sets the metric for one minute
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#when-the-key-store-fails
           summary: "The key store of channel {{ $labels.channel }} of {{ $labels.job }} is failing or has evicted keys"
           description: "Depending on the channel's policy, deliveries are rejected or not deduplicated. `spoolraft channel status {{ $labels.channel }}` shows the error."
 
@@ -476,6 +522,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/channels.md#keep-keys-in-redis
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} may lose deduplication keys"
           description: "Its Redis can evict keys, or does not report whether it can. `spoolraft channel status {{ $labels.channel }}` shows what to change."
 
@@ -484,6 +531,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#when-records-do-not-arrive
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is not reading all of its Kafka topics"
           description: "A topic is missing or forbidden, partitions have no reader, or a node cannot measure the lag, as when Kafka rejects its credentials. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause."
 
@@ -492,6 +540,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#another-cluster-in-the-group
           summary: "Another cluster takes Kafka records of channel {{ $labels.channel }} of {{ $labels.job }}"
           description: "A restored copy, or another cluster with the same consumer group, reads some of its partitions. Stop that cluster. See docs/guides/kafka.md#another-cluster-in-the-group."
 
@@ -500,6 +549,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#a-partition-is-waiting
           summary: "Channel {{ $labels.channel }} on {{ $labels.instance }} cannot deliver the next record of a Kafka partition"
           description: "Its destination is unavailable, one record hangs or crashes the server, or Kafka refuses to serve the partition from its position. `spoolraft channel status {{ $labels.channel }}` on that node shows the error."
 
@@ -512,6 +562,7 @@ groups:
           ) > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#deleted-records
           summary: "Kafka deleted records before channel {{ $labels.channel }} of {{ $labels.job }} read them"
           description: "These records were never processed. Send them again from their source, and raise the topic's retention. `spoolraft channel status {{ $labels.channel }}` shows the count."
 
@@ -523,6 +574,7 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#dead-letters
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is moving Kafka records to its dead-letter topic"
           description: "`spoolraft channel status {{ $labels.channel }}` on each node shows the last error. Fix the cause, and run `spoolraft channel replay {{ $labels.channel }}` before Kafka deletes them."
 
@@ -536,6 +588,7 @@ groups:
           )
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#repeated-and-skipped-records
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} has skipped Kafka records"
           description: "Records that differ share a record key, or something else uses or has reset the consumer group. `spoolraft channel status {{ $labels.channel }}` on each node shows the cause and the offsets. See docs/guides/kafka.md#repeated-and-skipped-records."
 
@@ -550,6 +603,7 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/kafka.md#the-lag-does-not-shrink
           summary: "Channel {{ $labels.channel }} of {{ $labels.job }} is not catching up with its Kafka topics"
           description: "Kafka deletes unread records when their retention ends. See docs/guides/kafka.md#the-lag-does-not-shrink."
 
@@ -562,6 +616,7 @@ groups:
         for: 2h # allows for daily backups
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "No backup of {{ $labels.job }} has been confirmed for more than a day"
           description: "Read the log of the backup job, whose last step must be `spoolraft backup confirm`."
 
@@ -572,6 +627,7 @@ groups:
           or (spoolraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400 unless spoolraft_certificate_renewal_due)
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/tls.md#renew-certificates
           summary: "The {{ $labels.certificate }} certificate chain of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "The node's certificate, an intermediate or the CA is about to expire. Replace the files, and the node reloads them."
 
@@ -579,6 +635,7 @@ groups:
         expr: spoolraft_certificate_renewal_due == 2 or spoolraft_certificate_expiry_timestamp_seconds - time() < 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/tls.md#renew-certificates
           summary: "The {{ $labels.certificate }} certificate chain of {{ $labels.instance }} is about to expire, or has expired"
           description: "After the expiry, new connections fail and the node cannot restart. Replace the files now. `spoolraft cluster status` names the certificate."
 
@@ -587,6 +644,7 @@ groups:
         for: 1m # a certificate and its key are replaced one after the other
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "{{ $labels.instance }} has rejected a change to --{{ $labels.flag }}"
           description: "The previous version stays in use, so a removed key still works, and the node cannot restart. `spoolraft cluster status` shows the error."
 
@@ -595,6 +653,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/queue-files.md#when-a-node-cannot-apply-a-file
           summary: "{{ $labels.instance }} cannot apply {{ $value }} of its queue files"
           description: "It accepts no publish to a topic that subscribes a refused queue. `spoolraft cluster status` names the files, the causes and the topics."
 
@@ -603,5 +662,6 @@ groups:
         for: 10m # allows for a change that reaches the nodes one by one
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
           summary: "The nodes of {{ $labels.job }} have different keys in --{{ $labels.flag }}"
           description: "A key works at some nodes and fails at others. `spoolraft cluster status` names the nodes. Give every node the same file."

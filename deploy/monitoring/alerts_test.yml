@@ -15,6 +15,7 @@ tests:
         exp_alerts: &noLeader
           - exp_labels: {severity: critical, job: spoolraft}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#critical-alerts
               summary: spoolraft has no leader and rejects all writes
               description: A quorum of voters is down or partitioned. Restart the nodes that `spoolraft cluster status` cannot reach, with their existing data directories. If those are lost, see docs/operations/recovery.md.
 
@@ -53,6 +54,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: spoolraft, instance: a, member: c}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/recovery.md#replace-a-node
               summary: Node c of spoolraft is unreachable
               description: The cluster still works, but it tolerates fewer failures. Restart the node, or replace it as docs/operations/recovery.md#replace-a-node says.
 
@@ -70,12 +72,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: spoolraft, kind: writes_stalled, member: a}
             exp_annotations:
+              runbook_url: &faultRunbook https://github.com/spoolraft/spoolraft/blob/main/docs/operations/health.md#faults
               summary: Node a of spoolraft leads, but completes no writes
               description: &fault Run `spoolraft cluster status` for the cause and its remedy, and stop no node until it says that one may fail.
           - exp_labels: {severity: warning, job: spoolraft, kind: disk_slow, member: b}
-            exp_annotations: {summary: Node b of spoolraft has a slow disk, description: *fault}
+            exp_annotations: {summary: Node b of spoolraft has a slow disk, description: *fault, runbook_url: *faultRunbook}
           - exp_labels: {severity: warning, job: spoolraft, kind: link_down, member: b, peer: c}
-            exp_annotations: {summary: Node b of spoolraft cannot connect to c, description: *fault}
+            exp_annotations: {summary: Node b of spoolraft cannot connect to c, description: *fault, runbook_url: *faultRunbook}
 
   - name: a follower stays behind while its reason changes
     interval: 1m
@@ -89,6 +92,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: spoolraft, member: c}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/monitoring.md#cluster-alerts
               summary: Node c of spoolraft does not keep up with the log (snapshot_failed)
               description: The cluster tolerates fewer failures. Run `spoolraft cluster status` for the node's error, and stop no other node until it has caught up.
       - {eval_time: 5m, alertname: SpoolraftNodeBehind}
@@ -106,6 +110,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: spoolraft, spool: default}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/retries-and-dead-letters.md#redrive
               summary: 1 messages are in the dead-letter queues of spool default of spoolraft
               description: Read their failure reasons in the console, fix the cause, and redrive or discard them before they expire.
       - {eval_time: 4m, alertname: SpoolraftMessagesDeadLettered}
@@ -146,6 +151,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: spoolraft, spool: default, queue: audit, cap: messages}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/guides/topics.md#when-a-subscriber-falls-behind
               summary: The subscribed queue audit uses 75% of the messages quota of spool default of spoolraft
               description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota.
 
@@ -298,6 +304,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: spoolraft, severity: warning}
             exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/clock-steps.md
               summary: The clocks of spoolraft were set back, and log time is 8h 0m 0s ahead
               description: >-
                 Leases, delays, retention and deduplication windows last twice as long, and schedules may be blocked. That ends within

@@ -88,6 +88,16 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 	}
 }
 
+// TestLinks checks that the targets of these links exist.
+func TestEveryAlertLinksToTheManual(t *testing.T) {
+	runbook := regexp.MustCompile(`(?m)^ +runbook_url: https://github\.com/spoolraft/spoolraft/blob/main/docs/`)
+	for _, rule := range strings.Split(read(t, "deploy/monitoring/alerts.yml"), "- alert: ")[1:] {
+		if !runbook.MatchString(rule) {
+			t.Errorf("%s needs a runbook_url that links to its remedy", strings.Fields(rule)[0])
+		}
+	}
+}
+
 func TestAlertsAreListedBySeverity(t *testing.T) {
 	label, level := regexp.MustCompile(`severity: .*`), regexp.MustCompile(`critical|warning`)
 	page := read(t, "docs/operations/monitoring.md")

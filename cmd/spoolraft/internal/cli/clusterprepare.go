@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/spoolraft/spoolraft/budget"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/certs"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/prepare"
@@ -36,10 +37,16 @@ For production, give --bootstrap manual and --separate-keys. DIR keeps both choi
 --bootstrap, the nodes create a cluster by themselves, until a renewal that adds no host
 changes their mode to manual.
 
+With --compose, each node also gets a directory in DIR/compose. Copy that one to its machine,
+and run docker compose up -d in it. HOST must be an IP address of the machine. A new cluster
+then gets both choices for production by default. Later runs keep the --compose options, and
+rewrite these directories from DIR/nodes. See docs/operations/compose.md.
+
 Run the command again to add or remove a node, or to issue new certificates, which are valid
 for a year. It updates the addresses in every node's files, so install them all again.
 It never replaces a certificate that it did not issue. See docs/operations/own-certificates.md.`,
 		Example: `  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --bootstrap manual --separate-keys
+  spoolraft cluster prepare prod n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 --compose spoolraft:0.10.0
   spoolraft cluster prepare prod n4=10.0.0.4
   spoolraft cluster prepare prod --renew --host queue.internal`,
 		Args: cobra.MinimumNArgs(1),
@@ -52,6 +59,10 @@ It never replaces a certificate that it did not issue. See docs/operations/own-c
 	f.BoolVar(&request.NewKeys, "new-keys", false, "like --renew, but replace the certificates' private keys too")
 	f.StringVar(&request.NewCA, "new-ca", "", "take one `step` in changing the CA: add, then use, then finish; install the files on every node after each")
 	f.StringSliceVar(&request.Remove, "remove", nil, "delete the files of these `nodes`, after cluster remove")
+	f.StringVar(&request.Compose.Image, "compose", "", "also write a Compose file for each node, which runs this `image`")
+	f.TextVar(&request.Compose.Memory, "compose-memory", budget.Size(0), "memory limit of a node's container, as a `size` such as 4GiB (default: "+prepare.DefaultComposeMemory.String()+")")
+	f.StringVar(&request.Compose.Data, "compose-data", "", "keep a node's data in the subdirectory NAME of this `directory` on its machine, which the user 65532 must own (default: a Docker volume)")
+	f.StringVar(&request.Compose.Backups, "compose-backups", "", "back up every six hours into the subdirectory NAME of this `directory` on each machine, which the user 65532 must own (default: no backups)")
 	f.StringVar(&context, "context", "", "name of the context to save (default: the name of DIR)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if request.Dir = args[0]; strings.Contains(request.Dir, "=") {
@@ -105,6 +116,12 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	if !result.SeparateKeys {
 		term.Notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
 	}
+	needsDirectories := len(result.Added) > 0 || request.Compose.Data != "" || request.Compose.Backups != ""
+	for _, dir := range []string{result.Compose.Data, result.Compose.Backups} {
+		if dir != "" && needsDirectories {
+			term.Notef(c.ErrOrStderr(), "on the machine of each node NAME, first mount any disk for %s, and run: install -d -m 700 -o 65532 -g 65532 %[1]s/NAME", dir)
+		}
+	}
 	// Update the addresses in the saved context (the CLI's connection settings for this cluster) only if they
 	// are still node addresses. The operator may have replaced them with the address of a load balancer or a
 	// forwarded port.
@@ -123,14 +140,19 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	}
 	var b strings.Builder
 	nodes := filepath.Join(request.Dir, prepare.NodesDir)
-	if len(result.Added) > 0 {
-		fmt.Fprintf(&b, "Prepared %s in %s. Install each directory as /etc/spoolraft on its machine.\n", strings.Join(result.Added, ", "), nodes)
+	report := func(did string, names []string, install string) {
+		if result.Compose.IsUsed() {
+			install = "" // The line about the Compose files says what to do.
+		}
+		if len(names) > 0 {
+			fmt.Fprintf(&b, did+"%s\n", strings.Join(names, ", "), nodes, install)
+		}
 	}
-	if len(result.Renewed) > 0 {
-		fmt.Fprintf(&b, "Renewed the certificates of %s in %s. Install each directory again.\n", strings.Join(result.Renewed, ", "), nodes)
-	}
-	if len(request.Remove) > 0 {
-		fmt.Fprintf(&b, "Removed %s from %s. Install the other directories again.\n", strings.Join(request.Remove, ", "), nodes)
+	report("Prepared %s in %s.", result.Added, " Install each directory as /etc/spoolraft on its machine.")
+	report("Renewed the certificates of %s in %s.", result.Renewed, " Install each directory again.")
+	report("Removed %s from %s.", request.Remove, " Install the other directories again.")
+	if result.Compose.IsUsed() {
+		fmt.Fprintf(&b, "Copy each directory in %s to its machine, and run docker compose up -d in it.\n", filepath.Join(request.Dir, prepare.ComposeDir))
 	}
 	b.WriteString(afterCAStep[request.NewCA])
 	fmt.Fprintf(&b, "Saved the context %s. To use it, run: spoolraft context use %[1]s\n", context)

@@ -6,6 +6,8 @@
 //	admin.key        the first API key
 //	cluster.json     the addresses of the nodes, and the host names that all nodes share
 //	nodes/NAME/      everything that one node needs; a separate certificate for clients is in api/ or .api/
+//	compose.json     the options for Docker Compose, if the nodes run under it
+//	compose/NAME/    a node's Compose project, which every run derives from nodes/NAME
 //	next-ca/         the new CA, while the CA is being changed
 //	signer-only      present if peers trust only the first CA in ca.crt
 //

@@ -46,6 +46,8 @@ type Request struct {
 	NewCA   string   // the step to take in a change of the CA, or ""
 	Remove  []string // the names of the nodes whose directories to delete
 
+	Compose Compose // the options to change in the Compose files, if the nodes have or are to get such files
+
 	Safeguards // those to add to the ones that Dir already has
 }
 
@@ -53,6 +55,7 @@ type Request struct {
 type Result struct {
 	Layout
 	Safeguards
+	Compose        Compose
 	Added, Renewed []string // the names of the nodes that were added, and of those whose certificates were renewed
 	Dropped        []string // the nodes that were left out because their directories are missing
 	Previous       []Node   // the nodes that cluster.json listed before this run
@@ -79,7 +82,7 @@ func (r Request) Run() (result Result, err error) {
 	}
 	for _, name := range r.Remove {
 		if err == nil {
-			err = os.RemoveAll(r.dirOf(Node{Name: name}))
+			err = errors.Join(os.RemoveAll(r.projectOf(name)), os.RemoveAll(r.dirOf(Node{Name: name})))
 		}
 	}
 	switch {
@@ -93,6 +96,9 @@ func (r Request) Run() (result Result, err error) {
 		if err == nil {
 			err = r.refresh(n, result)
 		}
+	}
+	if err == nil && result.Compose.IsUsed() {
+		err = r.writeProjects(result)
 	}
 	_, outside := r.holders(result.Nodes)
 	for _, h := range outside {
@@ -147,6 +153,9 @@ func (r Request) plan() (before Layout, result Result, err error) {
 	sharesKey := func(n Node) bool { return !exists(filepath.Join(r.dirOf(n), apiDir)) }
 	if r.SeparateKeys && !r.Renew && slices.ContainsFunc(before.Nodes, sharesKey) {
 		return before, result, inputErrorf("the existing nodes serve clients with their peer certificates: add --renew to change that")
+	}
+	if result.Compose, err = r.composeOptions(result.Nodes); err != nil {
+		return before, result, err
 	}
 	result.Safeguards = r.safeguards(before, result.Layout)
 	return before, result, nil

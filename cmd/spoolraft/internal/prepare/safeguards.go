@@ -1,6 +1,7 @@
 package prepare
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,6 +30,10 @@ type Safeguards struct {
 func (r Request) safeguards(before, after Layout) Safeguards {
 	s := r.Safeguards
 	s.SeparateKeys = s.SeparateKeys || after.IsForChart()
+	if r.Compose.IsUsed() && len(before.Nodes) == 0 { // No script predates the Compose files.
+		s.SeparateKeys = true
+		s.Bootstrap = cmp.Or(s.Bootstrap, manualBootstrap)
+	}
 	var modes []string
 	for _, n := range before.Nodes {
 		s.SeparateKeys = s.SeparateKeys || exists(filepath.Join(r.dirOf(n), apiDir))

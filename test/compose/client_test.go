@@ -24,9 +24,9 @@ const (
 	waitTimeout = 90 * time.Second
 )
 
-// client has a timeout, because a paused node never responds. It does not reuse connections,
+// httpClient has a timeout, because a paused node never responds. It does not reuse connections,
 // because a port may move to another container.
-var client = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+var httpClient = &http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
 type response struct {
 	status    int
@@ -49,7 +49,7 @@ func (p *project) call(service, method, path string, body []byte, headers ...str
 	for i := 0; i+1 < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
-	res, err := client.Do(req)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		p.forget(service)
 		return response{}, err

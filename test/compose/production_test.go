@@ -1,0 +1,357 @@
+//go:build docker && linux
+
+package compose
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/client"
+	"github.com/spoolraft/spoolraft/internal/releases"
+	"github.com/spoolraft/spoolraft/internal/testtier"
+	"github.com/spoolraft/spoolraft/internal/testtool"
+	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
+)
+
+const (
+	productionPage = "../../docs/operations/compose.md"
+	releasedImage  = "spoolraft:released"
+
+	// These variables give the binaries to the test's second process, which has no network to download modules with.
+	currentBinary  = "TEST_CURRENT_BINARY"
+	releasedBinary = "TEST_RELEASED_BINARY"
+)
+
+// TestProduction tries the page on Compose in production, on machines that each have a Docker engine.
+func TestProduction(t *testing.T) {
+	testtier.Need(t, testtier.Nightly, "starts a Docker engine for each machine")
+	testtool.Env(t, testtool.Mount, testtool.CurrentCompose, dockerd, ip, scp)
+	releases.Latest().Need(t)
+	if os.Getenv(currentBinary) == "" {
+		runInNamespaces(t)
+		return
+	}
+	t.Run("page", testPage)
+	t.Run("defaults", testDefaults)
+	t.Run("faults", testFaults)
+}
+
+// runInNamespaces runs the test again in a process with its own network, whose end also ends every machine.
+func runInNamespaces(t *testing.T) {
+	t.Setenv("CGO_ENABLED", "0")
+	released, err := parts.BuildRelease(t.TempDir(), "-trimpath")
+	if err != nil {
+		t.Fatal(err)
+	}
+	selection := "^" + t.Name() + "$"
+	if _, subtests, found := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); found {
+		selection += "/" + subtests
+	}
+	cmd := exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", os.Args[0], "-test.v", "-test.timeout=40m", "-test.run="+selection)
+	cmd.Env = append(testtool.Unhidden(), releasedBinary+"="+released, currentBinary+"="+parts.Build(t, "-trimpath"))
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(string(out), "--- SKIP") {
+		t.Error("a part of the test was skipped")
+	}
+}
+
+// fromPage returns the first group of each match of a pattern in the page.
+func fromPage(t *testing.T, pattern string) (found []string) {
+	t.Helper()
+	page, err := os.ReadFile(productionPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(page), -1) {
+		found = append(found, match[1])
+	}
+	if len(found) == 0 {
+		t.Fatalf("nothing on the page matches %s", pattern)
+	}
+	return found
+}
+
+// currentImage returns the name that the page gives to the image of this source.
+func currentImage(t *testing.T) string { return fromPage(t, `image IMAGE=(\S+)`)[0] }
+
+// operate runs a script on the operator's computer, with the functions that the page defines.
+func (s *site) operate(format string, args ...any) string {
+	s.t.Helper()
+	functions := strings.Join(fromPage(s.t, `(?m)^\$ (\w+\(\) \{.*)$`), "\n")
+	return s.run("%s\n%s", functions, fmt.Sprintf(format, args...))
+}
+
+const installAll = "for n in n1 n2 n3; do install_node $n; done"
+
+// testPage follows the page as it is typed, and then examines the machines.
+func testPage(t *testing.T) {
+	s := newSite(t, os.Getenv(currentBinary))
+	parts.RunPage(t, s.shell(), productionPage, 10, strings.NewReplacer())
+	if t.Failed() {
+		return
+	}
+	for _, name := range services {
+		s.machines[name].checkPorts()
+		s.machines[name].checkKeys()
+	}
+	for _, node := range s.status().Nodes {
+		if limit := int64(2 << 30); node.MemoryBytes > limit || node.MemoryBytes < limit*8/10 {
+			t.Errorf("%s counts on %d bytes of memory, but its limit is %d", node.Name, node.MemoryBytes, limit)
+		}
+	}
+
+	s.operate("for n in n1 n2 n3; do compose $n down --volumes; done; %s; healthy", installAll)
+	s.checkOrder()
+
+	for _, step := range []string{"add", "use", "finish"} {
+		s.machines["n3"].awaitNewBackup(func() { // The backups restart with the new CAs.
+			s.operate("spoolraft cluster prepare prod --new-ca %s; %s; sleep 3", step, installAll) // The runbook has this pause.
+		})
+	}
+	s.operate("healthy")
+	s.checkOrder()
+}
+
+// checkOrder checks that the cluster still knows the page's message.
+func (s *site) checkOrder() {
+	s.t.Helper()
+	if got := s.run("spoolraft send orders 'two lamps' --dedup-key order-1"); !strings.Contains(got, "already there") {
+		s.t.Errorf("a repeated send prints %q", got)
+	}
+}
+
+// checkPorts checks that only the ports for clients listen on the machine's public address.
+func (m *machine) checkPorts() {
+	t := m.site.t
+	t.Helper()
+	got := strings.Split(m.run(`ss -Hlntu | awk '{print $1, $5}' | LC_ALL=C sort`), "\n")
+	want := []string{"tcp *:8443", "tcp *:9324", "tcp " + m.address() + ":7000", "tcp " + m.address() + ":7946", "udp " + m.address() + ":7946"}
+	if !slices.Equal(got, want) {
+		t.Errorf("%s listens on %q, want %q", m.name, got, want)
+	}
+	conn, err := net.Dial("tcp", m.publicAddress()+":8443")
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+}
+
+// checkKeys checks that the node is unprivileged, and that another user can read no secret, even in a home directory that is open to all.
+func (m *machine) checkKeys() {
+	t := m.site.t
+	t.Helper()
+	const secrets = "grep -rlsE 'PRIVATE KEY|SPOOLER_KEY=' /srv/home"
+	m.run("chmod 755 /srv/home %s", m.name)
+	if got := m.run(secrets + " | wc -l"); got != "3" {
+		t.Errorf("%s has %s files with secrets, want two TLS keys and the key for backups", m.name, got)
+	}
+	if got := m.run("setpriv --reuid 1234 --regid 1234 --clear-groups sh -c %s", quoted("ls "+m.name+" > /dev/null && { "+secrets+"; true; }")); got != "" {
+		t.Errorf("another user of %s can read %s", m.name, got)
+	}
+	privileges := m.run("cd %s && grep -E '^(Uid|CapBnd)' /proc/$(docker inspect -f '{{.State.Pid}}' $(docker compose ps -q node))/status | cut -f 2", m.name)
+	if privileges != "65532\n0000000000000000" {
+		t.Errorf("the user and the capabilities of %s are %q", m.name, privileges)
+	}
+}
+
+func (s *site) status() client.Cluster {
+	s.t.Helper()
+	status, err := s.client(client.Config{}, services...).Cluster(s.t.Context())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return status
+}
+
+// testDefaults gives only --compose. The files belong to an ordinary user, and no directory is created for the nodes.
+func testDefaults(t *testing.T) {
+	s := newSite(t, os.Getenv(currentBinary))
+	s.operate(`make -C $REPO image IMAGE=spoolraft:current
+		spoolraft cluster prepare prod n1=10.0.1.1 n2=10.0.1.2 n3=10.0.1.3 --compose spoolraft:current
+		for n in n1 n2 n3; do
+			docker save spoolraft:current | ssh root@$n docker load
+			scp -r prod/compose/$n root@$n:
+			ssh root@$n chown -R 1000:1000 $n
+			compose $n up -d
+		done
+		compose n1 exec -T node /spoolraft cluster bootstrap
+		spoolraft context use prod
+		healthy
+		spoolraft queue create orders --dedup-window 1h
+		spoolraft send orders 'two lamps' --dedup-key order-1
+		for n in n1 n2 n3; do compose $n down; done
+		for n in n1 n2 n3; do compose $n up -d; done
+		healthy`)
+	s.machines["n1"].checkKeys()
+	s.checkOrder()
+	s.operate("compose n2 down --volumes; compose n2 up -d; spoolraft cluster add n2; healthy")
+	s.checkOrder()
+}
+
+// testFaults sets up the latest release, and takes it through an operator's events under traffic.
+func testFaults(t *testing.T) {
+	s := newSite(t, os.Getenv(currentBinary))
+	image := currentImage(t)
+	s.run(`mkdir -p released/data && cp $%s released && docker build --file $REPO/tools/prebuilt.Dockerfile --tag %s released`, releasedBinary, releasedImage)
+	parts.RunPage(t, s.shell(), productionPage, 10, strings.NewReplacer("IMAGE="+image, "IMAGE="+image, image, releasedImage))
+	if t.Failed() {
+		return
+	}
+	for _, name := range services {
+		s.run("docker save %s | ssh root@%s docker load", image, name)
+	}
+	load := s.startTraffic()
+	survived := func(event string) {
+		t.Helper()
+		s.operate("healthy")
+		load.awaitProgress()
+		t.Logf("%5d sends after %s", len(load.acknowledged()), event)
+	}
+	survived("the setup")
+
+	released := s.versions()
+	s.changeImage(image)
+	if now := s.versions(); len(now) != 1 || slices.Equal(now, released) {
+		t.Fatalf("after the upgrade from %q, the nodes run %q", released, now)
+	}
+	survived(fmt.Sprint("the upgrade from ", released, " to ", s.versions()))
+	s.changeImage(releasedImage)
+	if now := s.versions(); !slices.Equal(now, released) {
+		t.Fatalf("after the rollback to %q, the nodes run %q", released, now)
+	}
+	survived("the rollback")
+	s.changeImage(image)
+	s.run("spoolraft cluster finish-upgrade")
+	survived("the finished upgrade")
+
+	leader := s.machines[s.status().Leader]
+	leader.stopEngine()
+	load.awaitProgress()
+	leader.startEngine()
+	survived("a restart of the leader's engine")
+
+	for _, late := range []part{privateAddress, dataDisk} {
+		s.machines[s.status().Leader].rebootWithout(late, load.awaitProgress)
+		survived("a power failure of the leader, with a late " + string(late))
+	}
+
+	dead := s.machines[s.status().Leader]
+	dead.powerOff()
+	load.awaitProgress()
+	s.run("rm -r %s", dead.name)
+	dead.boot()
+	s.operate(`n=%s; docker save %s | ssh root@$n docker load; %s; install_node $n; spoolraft cluster add $n`,
+		dead.name, image, fromPage(t, `do (ssh root@\$n install -d .*); done`)[0])
+	survived("the replacement of the leader's dead machine")
+
+	s.renewCertificates()
+	survived("a renewal of the certificates")
+
+	// Shorten the schedule, and wait for a backup that begins after these sends.
+	s.operate(`echo 'services: {backup: {command: [backup, /backups/n3, --every, 2s, --keep, "8"]}}' > prod/compose/n3/compose.override.yaml; install_node n3`)
+	inBackup := load.acknowledged()
+	s.machines["n3"].awaitNewBackup(func() {}) // This one may have begun earlier.
+	backup := s.machines["n3"].awaitNewBackup(func() {})
+	s.run("scp -p root@n3:%s cluster.backup", backup)
+	load.awaitProgress()
+	s.operate(`spoolraft backup verify cluster.backup; for n in n1 n2 n3; do compose $n stop node; done`)
+	beforeRestore := load.acknowledged()
+	s.operate(`compose n1 run --rm -T node restore - --force < cluster.backup; compose n1 start node
+		for n in n2 n3; do compose $n run --rm -T node cluster reset; compose $n start node; done
+		for n in n2 n3; do spoolraft cluster add $n; done`)
+	survived("a restore from the scheduled backup")
+
+	load.account(func(key string) bool { return inBackup[key] == "" && beforeRestore[key] != "" })
+}
+
+// versions returns the different versions that the nodes run.
+func (s *site) versions() (all []string) {
+	s.t.Helper()
+	for _, node := range s.status().Nodes {
+		all = append(all, node.Version)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// changeImage upgrades or rolls back with the page's loop.
+func (s *site) changeImage(image string) {
+	s.t.Helper()
+	loop := strings.ReplaceAll(fromPage(s.t, "Run `(for n in .* done)`")[0], `\|`, "|")
+	s.operate("spoolraft cluster prepare prod --compose %s; %s", image, loop)
+}
+
+// rebootWithout cuts the power, and attaches a part only after the node has failed without it.
+func (m *machine) rebootWithout(late part, meanwhile func()) {
+	t := m.site.t
+	t.Helper()
+	m.powerOff()
+	m.boot(late)
+	await.UntilState(t, "restarts of "+m.name, func() (bool, string) {
+		out, _ := m.try("docker inspect -f '{{.RestartCount}}' spoolraft-%s-node-1", m.name)
+		restarts, _ := strconv.Atoi(out) // An error message counts as no restart.
+		return restarts >= 3, out
+	})
+	meanwhile()
+	t.Logf("Without its %s, the node logs: %s", late, m.run("docker logs --tail 1 spoolraft-%s-node-1", m.name))
+	if written := m.site.run("find %s/srv/spoolraft -mindepth 2", m.name); written != "" {
+		t.Errorf("the node wrote beneath its mount point: %s", written)
+	}
+	m.attach(late)
+}
+
+// renewCertificates replaces all keys and certificates, and waits until each node serves with its new one, without a restart.
+func (s *site) renewCertificates() {
+	s.t.Helper()
+	const starts = `for n in n1 n2 n3; do ssh root@$n docker inspect -f {{.State.StartedAt}} spoolraft-$n-node-1; done`
+	started := s.run(starts)
+	s.operate("spoolraft cluster prepare prod --new-keys; %s", installAll)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(s.run("cat prod/ca.crt")))
+	for _, name := range services {
+		renewed, _ := pem.Decode([]byte(s.run("cat %s", filepath.Join("prod/nodes", name, "api/tls.crt"))))
+		await.UntilState(s.t, "the new certificate of "+name, func() (bool, error) {
+			conn, err := tls.Dial("tcp", s.machines[name].address()+":8443", &tls.Config{RootCAs: roots})
+			if err != nil {
+				return false, err
+			}
+			defer conn.Close()
+			return slices.Equal(conn.ConnectionState().PeerCertificates[0].Raw, renewed.Bytes), nil
+		})
+	}
+	if s.run(starts) != started {
+		s.t.Error("the renewal restarted a node")
+	}
+}
+
+// awaitNewBackup returns the path of a backup that the machine finishes after cause has begun.
+func (m *machine) awaitNewBackup(cause func()) (path string) {
+	m.site.t.Helper()
+	newest := func() string {
+		return m.run("find /var/backups/spoolraft/%s -name '*.backup' | sort | tail -n 1", m.name)
+	}
+	before := newest()
+	cause()
+	await.UntilState(m.site.t, "a backup on "+m.name, func() (bool, string) {
+		path = newest()
+		return path != before, path
+	})
+	return path
+}

@@ -3,15 +3,12 @@ package host_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
@@ -85,10 +82,9 @@ func TestARealRedisThatEvictsIsReported(t *testing.T) {
 	if s := r.becomes("in", host.StateLoaded); !strings.Contains(s.Warning, "volatile-lru") || s.Reason != "" {
 		t.Errorf("before any eviction the status is %+v", s)
 	}
-	other := goredis.NewClient(&goredis.Options{Addr: server.Address()}) // another application's cache
-	defer other.Close()
+	other := dialRedis(t, server) // another application's cache
 	for i := range 200 {
-		if err := other.Set(t.Context(), fmt.Sprint(i), make([]byte, 100_000), time.Hour).Err(); err != nil {
+		if _, err := other.Do("SET", i, make([]byte, 100_000), "EX", 3600); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	goredis "github.com/redis/go-redis/v9"
+	redigo "github.com/gomodule/redigo/redis"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/channel/host"
@@ -101,13 +101,13 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 			primary := redistest.Start(t, "--repl-diskless-sync-delay", "0")
 			address, port, _ := net.SplitHostPort(relay(t, network, "replica", primary))
 			replica := redistest.Start(t, "--replicaof", address, port)
-			admin := goredis.NewClient(&goredis.Options{Addr: replica.Address()})
-			defer admin.Close()
-			writer := goredis.NewClient(&goredis.Options{Addr: primary.Address()})
-			defer writer.Close()
+			admin := dialRedis(t, replica)
+			writer := dialRedis(t, primary)
 			replicate := func(marker string) {
 				await.Until(t, "the replica has caught up", func() bool {
-					return writer.Set(t.Context(), marker, 1, 0).Err() == nil && admin.Exists(t.Context(), marker).Val() == 1
+					_, err := writer.Do("SET", marker, 1)
+					exists, _ := redigo.Bool(admin.Do("EXISTS", marker))
+					return err == nil && exists
 				})
 			}
 			replicate("connected")
@@ -140,7 +140,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 					t.Errorf("during the outage a delivery gives %q, want %q", got, want)
 				}
 			}
-			if err := admin.ReplicaOf(t.Context(), "NO", "ONE").Err(); err != nil {
+			if _, err := admin.Do("REPLICAOF", "NO", "ONE"); err != nil {
 				t.Fatal(err)
 			}
 			network.Retarget("node", replica.Address())
@@ -150,7 +150,7 @@ func TestAReplicaIsPromotedUnderLoad(t *testing.T) {
 
 			if policy == "allow" { // keys that were not checked during the outage are written to the new primary in the background
 				await.Until(t, "the unchecked keys are stored", func() bool {
-					return stored(t, admin, "outage") && !slices.ContainsFunc(tr.keys[killed:], func(key string) bool { return !stored(t, admin, key) })
+					return stored(admin, "outage") && !slices.ContainsFunc(tr.keys[killed:], func(key string) bool { return !stored(admin, key) })
 				})
 			}
 			tr.repeatAll(r, replicated, killed)
@@ -188,7 +188,17 @@ func (tr *traffic) repeatAll(r *rig, replicated map[string]string, killed int) {
 	r.Logf("%d deliveries, %d rejected, %d at risk, %d ran twice", len(tr.keys), rejected, killed-len(replicated), twice)
 }
 
-func stored(t *testing.T, c *goredis.Client, key string) bool {
+func dialRedis(t *testing.T, server *redistest.Server) redigo.Conn {
+	c, err := redigo.Dial("tcp", server.Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func stored(c redigo.Conn, key string) bool {
 	fingerprint := fsm.FingerprintOf(key)
-	return strings.HasSuffix(c.Get(t.Context(), fmt.Sprintf("spoolraft:in:%x", fingerprint[:])).Val(), " settled")
+	value, _ := redigo.String(c.Do("GET", fmt.Sprintf("spoolraft:in:%x", fingerprint[:])))
+	return strings.HasSuffix(value, " settled")
 }

@@ -2,10 +2,10 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"strconv"
+	"strings"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/spoolraft/spoolraft/channel"
 )
@@ -13,21 +13,26 @@ import (
 // Evictions implements [channel.EvictingStore]. It uses INFO, because managed services
 // commonly disable CONFIG.
 func (s *store) Evictions(ctx context.Context) (channel.Evictions, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	info := s.client.InfoMap(ctx)
-	if err := info.Err(); err != nil && !errors.As(err, new(redis.Error)) {
+	info, err := redis.String(s.pool.do(ctx, "INFO"))
+	if err != nil && !isReply(err) {
 		return channel.Evictions{}, err
 	}
-	policy := info.Item("Memory", "maxmemory_policy")
-	total, _ := strconv.ParseUint(info.Item("Stats", "evicted_keys"), 10, 64)
+	policy := field(info, "maxmemory_policy")
+	total, _ := strconv.ParseUint(field(info, "evicted_keys"), 10, 64)
 	report := channel.Evictions{Total: total}
 	switch {
 	case policy == "":
 		report.Warning = "Redis does not report whether it can evict keys: allow its user to run INFO"
-	case policy != "noeviction" && info.Item("Memory", "maxmemory") != "0":
+	case policy != "noeviction" && field(info, "maxmemory") != "0":
 		report.Possible = true
 		report.Warning = "Redis can evict keys, which lets duplicates through: change its maxmemory-policy from " + policy + " to noeviction"
 	}
 	return report, nil
+}
+
+// field returns a value from the reply to INFO, or "" if it has none of that name.
+func field(info, name string) string {
+	_, rest, _ := strings.Cut(info, "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
 }

@@ -27,13 +27,12 @@ func documentedRules(t *testing.T) []string {
 
 // openAs opens database 1 as a user with exactly these rules, on a server without cached scripts.
 func openAs(t *testing.T, server *redistest.Server, admin *store, rules []string) (channel.RemoteStore, error) {
-	command := []any{"ACL", "SETUSER", "app", "reset", "on", ">secret"}
+	command := []any{"SETUSER", "app", "reset", "on", ">secret"}
 	for _, rule := range rules {
 		command = append(command, rule)
 	}
-	if err := errors.Join(admin.client.Do(t.Context(), command...).Err(), admin.client.ScriptFlush(t.Context()).Err()); err != nil {
-		t.Fatal(err)
-	}
+	admin.must(t, "ACL", command...)
+	admin.must(t, "SCRIPT", "FLUSH")
 	admin.flush(t)
 	s, err := Open(t.Context(), "redis://app:secret@"+server.Address()+"/1")
 	if err == nil {

@@ -11,25 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
-	"github.com/redis/go-redis/v9/maintnotifications"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// timeout bounds a whole operation, including dialing, waiting for a free connection and
-// reading the reply.
-const timeout = 2 * time.Second
-
 // prefix begins the name of every Redis key.
 const prefix = "spoolraft:"
-
-// errURL reports an invalid URL. It omits the URL parser's error, which could contain part of the
-// password.
-var errURL = errors.New("the URL must be redis://USER:PASSWORD@HOST:PORT/DATABASE, rediss:// with TLS, or unix://, " +
-	"with special characters of the password percent-encoded")
 
 var errSharded = errors.New("the Redis server is one shard of a Redis Cluster: use a server that holds all keys")
 
@@ -73,26 +62,21 @@ func explained(err error) error {
 }
 
 // store implements [channel.RemoteStore].
-type store struct{ client *redis.Client }
+type store struct{ pool *pool }
 
 // Open implements [channel.OpenStore]. If the connection is lost later, the next operation
 // reconnects.
 func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
-	logging.Disable() // the library's global logger is redundant, because the library also returns every error
-	options, err := redis.ParseURL(url)
+	server, err := parseURL(url)
 	if err != nil {
-		return nil, errURL
+		return nil, err
 	}
-	options.ContextTimeoutEnabled = true
-	options.DialTimeout, options.ReadTimeout, options.WriteTimeout = timeout, timeout, timeout
-	options.DialerRetries, options.MaxRetries = 1, -1 // disable retries, which would conceal that a failed attempt may have taken effect
-	options.MaintNotificationsConfig = &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}
-	s := &store{redis.NewClient(options)}
+	s := &store{newPool(server)}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err = s.greet(ctx); err != nil {
-		s.client.Close()
-		if options.TLSConfig != nil && respondsWithoutTLS(options) {
+		s.Close()
+		if server.tls != nil && respondsWithoutTLS(server) {
 			return nil, errors.New("the Redis server responds without TLS on this port: use its TLS port, or redis://")
 		}
 		return nil, err
@@ -103,14 +87,14 @@ func Open(ctx context.Context, url string) (channel.RemoteStore, error) {
 // greet checks that the server responds, accepts the user's credentials, and is not one shard of a Redis
 // Cluster. It succeeds even if the user lacks permission for PING or CLUSTER INFO.
 func (s *store) greet(ctx context.Context) error {
-	switch err := s.client.Ping(ctx).Err(); {
+	switch _, err := s.pool.do(ctx, "PING"); {
 	case err == nil, strings.Contains(err.Error(), "NOPERM ") && strings.Contains(err.Error(), "'ping'"):
-	case errors.As(err, new(redis.Error)):
+	case isReply(err):
 		return explained(err)
 	default:
 		return fmt.Errorf("the Redis server does not respond: %w", err)
 	}
-	if info, err := s.client.ClusterInfo(ctx).Result(); err == nil && masters(info) > 1 {
+	if info, err := redis.String(s.pool.do(ctx, "CLUSTER", "INFO")); err == nil && masters(info) > 1 {
 		return errSharded
 	}
 	return nil
@@ -125,8 +109,8 @@ func masters(clusterInfo string) (n int) {
 
 // respondsWithoutTLS reports whether a server whose TLS handshake failed responds in plain
 // text. It sends no credentials.
-func respondsWithoutTLS(o *redis.Options) bool {
-	c, err := net.DialTimeout(o.Network, o.Addr, timeout)
+func respondsWithoutTLS(server endpoint) bool {
+	c, err := net.DialTimeout(server.network, server.address, timeout)
 	if err != nil {
 		return false
 	}
@@ -141,7 +125,7 @@ func respondsWithoutTLS(o *redis.Options) bool {
 }
 
 // Close implements [channel.RemoteStore].
-func (s *store) Close() error { return s.client.Close() }
+func (s *store) Close() error { return s.pool.close() }
 
 // A delivery claims its deduplication key before it runs, and settles the claim once its message has been
 // processed. A claim that is not settled in time lapses, so that another owner can take the key.
@@ -164,22 +148,22 @@ if owner and owner ~= ARGV[1] then
   if wait > 0 then return {wait, owner} end
 end`
 
-var claim = redis.NewScript(rejectTaken + `
+var claim = redis.NewScript(1, rejectTaken+`
 redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[2], 'PX', ARGV[3])
 return {0, ''}`)
 
-var lookup = redis.NewScript(rejectTaken + `
+var lookup = redis.NewScript(1, rejectTaken+`
 return {0, ''}`)
 
 // The Lua script "settle" marks a deduplication key as processed, and "release" frees a key that is not
 // processed yet. Both return 0 if the given owner does not hold the key.
-var settle = redis.NewScript(`
+var settle = redis.NewScript(1, `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if owner ~= ARGV[1] then return 0 end
 if rest ~= 'settled' then redis.call('SET', KEYS[1], ARGV[3] .. ' settled', 'PX', ARGV[2]) end
 return 1`)
 
-var release = redis.NewScript(`
+var release = redis.NewScript(1, `
 local owner, rest = string.match(redis.call('GET', KEYS[1]) or '', '(%S+) (%S+)')
 if owner ~= ARGV[1] or rest == 'settled' then return 0 end
 return redis.call('DEL', KEYS[1])`)
@@ -205,9 +189,9 @@ func decision(reply any, err error) (channel.Decision, error) {
 		return channel.Decision{}, fmt.Errorf("the Redis server returned an unexpected reply: %v", reply)
 	}
 	wait, _ := values[0].(int64)
-	text, _ := values[1].(string)
+	text, _ := values[1].([]byte)
 	var holder fsm.Owner
-	if owner, err := hex.DecodeString(text); err == nil {
+	if owner, err := hex.DecodeString(string(text)); err == nil {
 		copy(holder[:], owner)
 	}
 	switch {
@@ -239,28 +223,11 @@ func held(reply any, err error) error {
 }
 
 func (s *store) run(ctx context.Context, script *redis.Script, c channel.Claim, terms ...any) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	key := prefix + c.Channel + ":" + hex.EncodeToString(c.Key[:])
-	reply, err := script.Run(ctx, s.client, []string{key}, append([]any{hex.EncodeToString(c.Owner[:])}, terms...)...).Result()
-	switch {
-	case errors.Is(err, redis.ErrClosed):
-		err = fsm.ErrClosed
-	case unchanged(err):
-		err = notApplied{explained(err)}
+	args := append([]any{key, hex.EncodeToString(c.Owner[:])}, terms...)
+	reply, err := s.pool.use(ctx, func(conn redis.Conn) (any, error) { return script.Do(conn, args...) })
+	if isReply(err) {
+		err = explained(err)
 	}
 	return reply, err
-}
-
-// notApplied marks the error of an operation that has changed nothing.
-type notApplied struct{ error }
-
-func (e notApplied) Unwrap() []error { return []error{e.error, fsm.ErrNotApplied} }
-
-// unchanged reports whether a failed operation certainly changed nothing, because the server
-// rejected it or was not reached.
-func unchanged(err error) bool {
-	var refused redis.Error
-	var op *net.OpError
-	return errors.As(err, &refused) || errors.As(err, &op) && op.Op == "dial"
 }

@@ -30,20 +30,26 @@ func open(t *testing.T, server *redistest.Server) *store {
 
 func (s *store) flush(t *testing.T) {
 	t.Helper()
-	if err := s.client.FlushAll(t.Context()).Err(); err != nil {
+	s.must(t, "FLUSHALL")
+}
+
+// must runs a command that has to succeed.
+func (s *store) must(t *testing.T, command string, args ...any) any {
+	t.Helper()
+	reply, err := s.pool.do(t.Context(), command, args...)
+	if err != nil {
 		t.Fatal(err)
 	}
+	return reply
 }
 
 // advance simulates the passing of d by shortening each key's lifetime, which is the store's
 // only clock.
 func advance(t *testing.T, s *store, d time.Duration) {
 	t.Helper()
-	for _, key := range s.client.Keys(t.Context(), prefix+"*").Val() {
-		left := s.client.PTTL(t.Context(), key).Val()
-		if err := s.client.PExpire(t.Context(), key, left-d).Err(); err != nil {
-			t.Fatal(err)
-		}
+	for _, key := range s.must(t, "KEYS", prefix+"*").([]any) {
+		left := s.must(t, "PTTL", key).(int64)
+		s.must(t, "PEXPIRE", key, left-d.Milliseconds())
 	}
 }
 
@@ -217,25 +223,20 @@ func TestAServerThatCannotStoreKeysIsExplained(t *testing.T) {
 	try := func(s *store) error {
 		return channel.Try(t.Context(), s, func() fsm.Owner { owner++; return fsm.Owner{owner} })
 	}
-	master := redistest.Start(t)
+	host, port, _ := net.SplitHostPort(redistest.Start(t).Address())
 	for name, c := range map[string]struct {
-		spoil func(s *store) error
+		spoil []any
 		want  string
 	}{
-		"full": {func(s *store) error { return s.client.ConfigSet(t.Context(), "maxmemory", "1").Err() }, "memory is full"},
-		"replica": {func(s *store) error {
-			host, port, _ := net.SplitHostPort(master.Address())
-			return s.client.ReplicaOf(t.Context(), host, port).Err()
-		}, "is a replica"},
+		"full":    {[]any{"CONFIG", "SET", "maxmemory", "1"}, "memory is full"},
+		"replica": {[]any{"REPLICAOF", host, port}, "is a replica"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, redistest.Start(t))
 			if err := try(s); err != nil {
 				t.Fatal(err)
 			}
-			if err := c.spoil(s); err != nil {
-				t.Fatal(err)
-			}
+			s.must(t, c.spoil[0].(string), c.spoil[1:]...)
 			if err := try(s); err == nil || !strings.Contains(err.Error(), c.want) || !errors.Is(err, fsm.ErrNotApplied) {
 				t.Errorf("gives %v", err)
 			}
@@ -247,9 +248,7 @@ func TestAServerThatCannotStoreKeysIsExplained(t *testing.T) {
 func TestAUserForOneChannel(t *testing.T) {
 	server := redistest.Start(t)
 	admin := open(t, server)
-	if err := admin.client.Do(t.Context(), "ACL", "SETUSER", "mine", "on", ">secret", "+@all", "~"+prefix+"mine:*").Err(); err != nil {
-		t.Fatal(err)
-	}
+	admin.must(t, "ACL", "SETUSER", "mine", "on", ">secret", "+@all", "~"+prefix+"mine:*")
 	opened, err := Open(t.Context(), "redis://mine:secret@"+server.Address())
 	if err != nil {
 		t.Fatal(err)
@@ -280,9 +279,7 @@ func TestOneNodeOfARedisClusterIsRefused(t *testing.T) {
 
 func TestAPortWithoutTLSIsExplained(t *testing.T) {
 	server := redistest.Start(t)
-	if err := open(t, server).client.ConfigSet(t.Context(), "requirepass", "secret").Err(); err != nil {
-		t.Fatal(err)
-	}
+	open(t, server).must(t, "CONFIG", "SET", "requirepass", "secret")
 	if _, err := Open(t.Context(), "rediss://:secret@"+server.Address()); err == nil || !strings.Contains(err.Error(), "without TLS") {
 		t.Errorf("gives %v", err)
 	}
@@ -309,9 +306,7 @@ func TestAUserWithoutINFOGetsAWarning(t *testing.T) {
 	if got, err := s.Evictions(t.Context()); err != nil || got != (channel.Evictions{}) {
 		t.Errorf("a default server reports %+v, %v", got, err)
 	}
-	if err := s.client.Do(t.Context(), "ACL", "SETUSER", "default", "-info").Err(); err != nil {
-		t.Fatal(err)
-	}
+	s.must(t, "ACL", "SETUSER", "default", "-info")
 	if got, err := s.Evictions(t.Context()); err != nil || got.Possible || !strings.Contains(got.Warning, "INFO") {
 		t.Errorf("without INFO it reports %+v, %v", got, err)
 	}

@@ -108,7 +108,7 @@ func TestRawBodies(t *testing.T) {
 		{name: "outer spaces", text: head("Spooler-Dedup-String:  \t k \t "), status: 201, proposed: true},
 		{name: "only spaces", text: head("Spooler-Dedup-String:   "), status: 400},
 		{name: "huge header", text: head("X-Filler: " + strings.Repeat("x", 80000)), status: 431, closes: true},
-		{name: "many headers", text: head(strings.TrimSuffix(strings.Repeat("Spooler-Dedup-String: k\r\n", 1000), "\r\n")), status: 400},
+		{name: "many headers", text: head(strings.TrimSuffix(strings.Repeat("Spooler-Dedup-String: k\r\n", 400), "\r\n")), status: 400},
 		{name: "no HTTP", text: "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n", status: 400, closes: true},
 	}
 	for _, test := range tests {

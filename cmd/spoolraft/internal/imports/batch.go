@@ -208,12 +208,12 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int) error) er
 		_, _ = d.Token() // Skip the opening bracket.
 	}
 	offset := func() int { return base + int(d.InputOffset()) }
-	for number, line, counted := 1, 1, 0; d.More(); number++ {
+	for number, line, counted := 1, 1, 0; continuesList(text.Data[offset():]); number++ {
 		var item batchItem
 		before := offset()
 		start := len(text.Data) - len(bytes.TrimLeft(text.Data[before:], ", \t\n"))
 		err := d.Decode(&item)
-		if offset() <= start { // The decoder made no progress, which means a syntax error. Decode again to locate the error.
+		if isSyntaxError(err) { // Decode again to locate the error.
 			if closing != "" {
 				before = 0
 			}
@@ -233,7 +233,25 @@ func parseBatch(text textfile.Text, add func(item batchItem, line int) error) er
 	case closing == "]}" && string(rest) == "],}":
 		return text.JSON(new(json.RawMessage)) // Decoding the whole text gives an error that names the trailing comma.
 	}
-	return text.ErrorAt(offset(), "the items end here, but the input is truncated or has more text; expected %s", batchExample)
+	end := offset()
+	if rest := bytes.TrimLeft(text.Data[end:], jsonSpace); len(rest) > 0 {
+		end = len(text.Data) - len(rest)
+	}
+	return text.ErrorAt(end, "the items end here, but the input is truncated or has more text; expected %s", batchExample)
+}
+
+const jsonSpace = " \t\r\n"
+
+// continuesList reports whether another item follows. The result of [json.Decoder.More] for a truncated text depends on
+// the version of Go.
+func continuesList(rest []byte) bool {
+	rest = bytes.TrimLeft(rest, jsonSpace)
+	return len(rest) > 0 && rest[0] != ']' && rest[0] != '}'
+}
+
+func isSyntaxError(err error) bool {
+	isTruncated := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	return isTruncated || errors.As(err, new(*json.SyntaxError))
 }
 
 // deliveryFields describe an exported message's state in its old queue. An import ignores them.

@@ -67,9 +67,14 @@ func TestJSONErrorsHavePositions(t *testing.T) {
 		"```json\n{}\n```": "line 1, column 1: invalid JSON: remove the Markdown code fence",
 		"{}\n}":            "line 2, column 1: invalid JSON",
 		"":                 "line 1, column 1: invalid JSON: unexpected end",
-		"{\n\"a\": \"x\"}": "line 2, column 8: A cannot be a JSON string",
+		"{\n\"a\": \"x\"}": "line 2, column 8: a cannot be a JSON string",
+		"{\"a\":\u00a01}":  "line 1, column 6: invalid JSON: unexpected character U+00A0",
+		"{\"a\": \"café":   "line 1, column 11: invalid JSON: unexpected end",
+		"[1.":              "line 1, column 3: invalid JSON: unexpected end",
 	} {
-		if err := (Text{"f", []byte(data)}).JSON(new(struct{ A int })); !strings.Contains(fmt.Sprint(err), want) {
+		if err := (Text{"f", []byte(data)}).JSON(new(struct {
+			A int `json:"a"`
+		})); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", data, err, want)
 		}
 	}

@@ -147,7 +147,7 @@ func TestNoSpaceForTheLogMark(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		const full = "/dev/full"
 		if _, err := os.Stat(full); err != nil {
-			t.Skip(err)
+			t.Skip("this test needs Linux:", err)
 		}
 		c := newCluster(t, 3, nil)
 		makeQueue(t, c.nodes["a"], "q")

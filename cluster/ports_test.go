@@ -12,6 +12,11 @@ import (
 // nodes may have joined it.
 func TestPrivateNode(t *testing.T) {
 	t.Parallel()
+	second, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Skip("this test needs a second loopback address, as on Linux:", err)
+	}
+	second.Close()
 	for _, made := range []bool{true, false} {
 		dir, private := t.TempDir(), true
 		for _, now := range []bool{made, true, false, true} {

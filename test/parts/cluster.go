@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -132,14 +133,13 @@ var lastPort = func() *atomic.Uint32 {
 }()
 
 // FreeAddress returns a loopback address that is free for both TCP and UDP. Its port is below the
-// ephemeral range, so no outgoing connection can take it. Until the test ends, it holds an abstract Unix
-// socket that is named after the address. Other tests and the fault harness use that name as a lock, so
-// they skip the port.
+// ephemeral range, so no outgoing connection can take it. Until the test ends, it holds the port's lock.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	for range 5000 {
-		address := fmt.Sprint("127.0.0.1:", 10_000+lastPort.Add(1)%20_000)
-		reservation, err := net.Listen("unix", "@spoolraft-test-"+address)
+		port := int(10_000 + lastPort.Add(1)%20_000)
+		address := fmt.Sprint("127.0.0.1:", port)
+		reservation, err := lockPort(port)
 		if err != nil {
 			continue
 		}
@@ -158,4 +158,13 @@ func FreeAddress(t testing.TB) string {
 	}
 	t.Fatal("no port is free")
 	return ""
+}
+
+// lockPort makes other tests and the fault harness skip a port. The lock is an abstract Unix socket, which only Linux
+// has. Elsewhere, it is the port 20,000 above.
+func lockPort(port int) (net.Listener, error) {
+	if runtime.GOOS == "linux" {
+		return net.Listen("unix", fmt.Sprint("@spoolraft-test-127.0.0.1:", port))
+	}
+	return net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+20_000))
 }

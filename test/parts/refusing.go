@@ -1,8 +1,7 @@
 package parts
 
 import (
-	"fmt"
-	"syscall"
+	"net"
 	"testing"
 )
 
@@ -13,20 +12,20 @@ func RefusingURL(t testing.TB) string {
 }
 
 // RefusingAddress returns an address that refuses connections. Its port stays bound until the test
-// ends, so that no other test's server can get it.
+// ends, so that no other test's server can get it. It is the port of an outgoing connection, because macOS does
+// not answer at a socket that is only bound.
 func RefusingAddress(t testing.TB) string {
 	t.Helper()
-	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	other, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { syscall.Close(socket) })
-	if err := syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	bound, err := syscall.Getsockname(socket)
+	t.Cleanup(func() { other.Close() })
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+	holder, err := dialer.Dial("tcp", other.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
+	t.Cleanup(func() { holder.Close() })
+	return holder.LocalAddr().String()
 }

@@ -269,7 +269,7 @@ func TestPayloadFromFile(t *testing.T) {
 func TestUnwritableOutput(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
-		t.Skip("no /dev/full here")
+		t.Skip("this test needs Linux:", err)
 	}
 	defer full.Close()
 	f := &fake{t: t, replies: []reply{leased("x"), refusal(403, "missing_scope")}}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
@@ -307,6 +308,9 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	if err := durable.Lock(f, false); err != nil {
 		f.Close()
+		if errors.Is(err, syscall.ENOLCK) {
+			return nil, fmt.Errorf("the file system of the data directory %s cannot lock files (%w): use a local disk", dir, err)
+		}
 		return nil, fmt.Errorf("another process uses the data directory %s: stop it, or use another directory", dir)
 	}
 	return f, nil

@@ -10,12 +10,9 @@ jobs:
   run:
     runs-on: ubuntu-latest
     container:
-      image: rust:1-bookworm
+      image: rust:1-bookworm # Debian with a C compiler, and with Cargo for the tests of Rust's SQS client.
       # The tests mount file systems, and run a Docker engine whose data must be on a volume.
       options: --privileged --init --volume /tmp
-    env:
-      # The runner's own engine publishes ports outside this container, so .ci/run must not find it.
-      DOCKER_HOST: unix:///nonexistent
     steps:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false} # The tests build the releases from the history.
@@ -23,13 +20,15 @@ jobs:
         with: {go-version: '1.26', check-latest: true}
       - uses: actions/setup-node@v6
         with: {node-version: 20}
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with: {init-shell: none}
       - run: git config --system --add safe.directory "$PWD" && rustup component add clippy rustfmt
-      - run: echo "$TARGETS" | xargs .ci/run
+      # The runner's own engine publishes ports outside this container, so .ci/run must not find it. DOCKER_HOST
+      # cannot be under "env", because the runner's own "docker exec" would get it too.
+      - run: echo "$TARGETS" | DOCKER_HOST=unix:///nonexistent xargs .ci/run
         env:
           TARGETS: ${{ inputs.targets }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() && inputs.keep }}
         with:
           name: ${{ inputs.artifact }}

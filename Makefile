@@ -2,6 +2,7 @@
 
 GO        ?= go
 IMAGE     ?= spoolraft:latest
+GOARCH    ?= $(shell $(GO) env GOARCH)
 BENCHTIME ?= 1s
 PYTHON    ?= python3
 STATIC     = CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w'
@@ -36,10 +37,10 @@ up: image ## Build the image and start the three-node Compose cluster; needs Doc
 down: ## Stop the Compose cluster and keep its volumes
 	$(COMPOSE) down
 
-image: ## Build the image (IMAGE, spoolraft:latest) from a binary built here; needs Docker
+image: ## Build the Linux image (IMAGE, spoolraft:latest) for this processor, or for GOARCH; needs Docker
 	@rm -rf out/image && mkdir -p out/image/data
-	$(STATIC) -o out/image/spoolraft ./cmd/spoolraft
-	docker build --file tools/prebuilt.Dockerfile --tag $(IMAGE) out/image
+	GOTOOLCHAIN=$$(GO=$(GO) tools/patched-go.sh || echo local) GOOS=linux GOARCH=$(GOARCH) $(STATIC) -o out/image/spoolraft ./cmd/spoolraft
+	docker build --platform linux/$(GOARCH) --file tools/prebuilt.Dockerfile --tag $(IMAGE) out/image
 
 test: ## Run the quick tests, which need only Go
 	@tools/test.sh quick
@@ -67,6 +68,7 @@ lint: python-env typescript ## Run the linters, the type checkers and the check 
 	@set -e; staticcheck=$$($(TOOL) -n staticcheck); export GOOS=linux GOGC=400; for module in $(MODULES); do \
 	  (set -x; cd $$module; $(GO) mod tidy -diff; $(GO) vet -tags apiserver,browser,docker ./...; $$staticcheck -tags apiserver,browser,docker ./...); \
 	done
+	GOOS=darwin GOARCH=arm64 $(GO) vet $$(tools/suites.sh quick-packages) ./cmd/spoolraft ./internal/testreport ./internal/testtool/need
 	tools/check-api.sh
 
 fmt: python-env ## Format the code

@@ -18,6 +18,9 @@ if [ $# -gt 0 ] && [ "$version" != "$package_version" ]; then
   exit 1
 fi
 
+GOTOOLCHAIN=$(tools/patched-go.sh)
+export GOTOOLCHAIN
+
 rm -rf dist out/image
 mkdir -p dist out/image/data
 for platform in "${platforms[@]}"; do

@@ -91,6 +91,8 @@ quick) ## The quick tests of the product's packages, and three real nodes that l
   ;;
 
 ## The suites of .ci/run and make test-all. With TEST_TIER=ci, they run only what .ci/run does
+quick-packages) # Lint type-checks them for macOS.
+  packages_of packages ;;
 prepare) # Suites that run at the same time would otherwise install these over each other.
   need python3 -- make -s python-env
   need node npm -- make -s typescript
@@ -177,6 +179,12 @@ platforms) ## Builds for macOS and Windows
   GOOS=darwin go build -o /dev/null ./cmd/spoolraft
   GOOS=windows go build -o /dev/null ./cmd/spoolraft
   GOOS=windows go vet ./durable ./cmd/spoolraft/internal/...
+  ;;
+newest-go) ## The main suites of Go code, with the newest release of Go, or with NEWEST_GO
+  GOTOOLCHAIN=${NEWEST_GO:-go$(go list -m -f '{{.Version}}' go@latest)}
+  export GOTOOLCHAIN TEST_TIER=ci
+  go version
+  for part in quick processes connectors parts simulator rules sqs; do tools/suites.sh $part "$@"; done
   ;;
 reach) ## Enough simulator seeds to reach every operation, option and result
   SOAK=2h tools/suites.sh simulate -runs 300 "$@" ;;

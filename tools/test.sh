@@ -16,7 +16,7 @@ stages_of() {
   slow) echo prepare manual,processes,alerts,packages,harness,browser,workers,disks,scenarios,connectors,simulator,parts,rules ;;
   all) echo "$(stages_of slow)" soak-short lint,compose,python,race-short,clients,deploy,sqs,typescript,compare,docs ;;
   nightly) for part in builds simulator planted faults releases operations pods clients loads soak; do stages_of nightly-$part; done ;;
-  nightly-builds) echo vulncheck platforms fuzz race ;;
+  nightly-builds) echo vulncheck platforms newest-go fuzz race ;;
   nightly-simulator) echo reach crashpoints histories ;;
   nightly-planted) echo model planted-fsm planted ;;
   nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;

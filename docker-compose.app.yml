@@ -21,6 +21,7 @@ services:
     network_mode: none
     read_only: true
     cap_drop: [ALL]
+    tmpfs: [/data] # The image would otherwise get an anonymous volume, which "down" leaves behind.
     depends_on:
       n1: {condition: service_healthy}
       n2: {condition: service_healthy}

@@ -8,8 +8,9 @@
 #   docker-compose up -d
 #   curl --cacert certs/ca.crt https://localhost:8441/readyz
 #
-# The fourth command prints the first API key. The containers run as a separate user, which must
-# be able to read the mounted files; the mode of "certs" keeps this machine's other users out.
+# "key create" prints the first API key. Put it in SPOOLER_KEY for the manual's commands.
+# The containers run as a separate user, which must be able to read the mounted files; the mode of
+# "certs" keeps this machine's other users out.
 # Each container gets only its own private key, and none gets the CA's.
 #
 # The containers mount certs/keys and certs/gossip.keys as single files, so they miss a change that
@@ -21,6 +22,8 @@
 
 x-secure: &secure
   SPOOLRAFT_INSECURE_ANY_KEY: ""
+  # For "docker compose exec n1 /spoolraft ...". Only the container itself reaches this address.
+  SPOOLRAFT_HTTP: 127.0.0.1:8080
   SPOOLRAFT_KEYS: /secrets/keys
   SPOOLRAFT_GOSSIP_KEYS: /secrets/gossip.keys
 

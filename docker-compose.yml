@@ -5,7 +5,8 @@
 #
 # The first start builds the image, and --build builds it again. SPOOLRAFT_IMAGE names an existing
 # image to use instead. SPOOLRAFT_FAULTS=true enables fault injection.
-# To add the cluster to an application, include docker-compose.app.yml.
+# To add the cluster to an application, include docker-compose.app.yml. docs/guides/compose.md
+# lists all variables, and docs/operations/compose.md sets up a cluster for production.
 #
 # The API is at ports 8081, 8082 and 8083 of the loopback interface, and the Amazon SQS
 # API at 9324, 9325 and 9326. Both accept ANY API key.

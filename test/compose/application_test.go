@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -23,6 +24,50 @@ func TestApplicationGuide(t *testing.T) {
 	shell := exec.Command("bash")
 	shell.Dir, shell.Env = p.dir, append(p.env, "REPO="+p.root)
 	parts.RunPage(t, shell, "../../docs/guides/compose.md", 10, strings.NewReplacer("docker compose", compose))
+}
+
+// TestTwoApplications runs two copies of the guide's application side by side, one with the guide's variables
+// in .env and one without ports. Neither may have a fixed port or an anonymous volume.
+func TestTwoApplications(t *testing.T) {
+	compose := testtool.Need(t, testtool.CurrentCompose)
+	p := newProject(t)
+	p.mustRun("make", "image", "IMAGE="+p.name+":test")
+	guide, err := os.ReadFile("../../docs/guides/compose.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := regexp.MustCompile("(?s)```yaml file=compose.yaml\n(.*?)```").FindStringSubmatch(string(guide))[1]
+	withoutPorts := regexp.MustCompile("(?s)```yaml\n(  n1: .*?)```").FindStringSubmatch(string(guide))[1]
+	freePorts := strings.Join(regexp.MustCompile(`SPOOLRAFT_\w*PORT_\d`).FindAllString(string(guide), -1), "=0\n") + "=0\n"
+	for name, files := range map[string]map[string]string{
+		"moved":  {"compose.yaml": file, ".env": freePorts},
+		"closed": {"compose.yaml": regexp.MustCompile(`  n1: .*\n.*\n`).ReplaceAllLiteralString(file, withoutPorts)},
+	} {
+		dir := t.TempDir()
+		files["queues.d/orders.yaml"] = "dedupWindowSeconds: 3600\n"
+		if err := os.Mkdir(filepath.Join(dir, "queues.d"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		for path, text := range files {
+			if err := os.WriteFile(filepath.Join(dir, path), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run := func(args ...string) string {
+			t.Helper()
+			return p.mustRun("env", append([]string{"-C", dir, "REPO=" + p.root, "SPOOLRAFT_IMAGE=" + p.name + ":test", compose, "-p", p.name + name}, args...)...)
+		}
+		if published := regexp.MustCompile(`published: "[1-9].*`).FindAllString(run("config"), -1); len(published) > 0 {
+			t.Fatalf("%s still has fixed ports: %q", name, published)
+		}
+		t.Cleanup(func() { run("down", "--volumes") })
+		run("up", "-d", "--wait")
+		containers := strings.Fields(run("ps", "--quiet"))
+		volumes := p.mustRun("docker", append([]string{"inspect", "--format", `{{range .Mounts}}{{.Name}} {{end}}`}, containers...)...)
+		if got := strings.Fields(volumes); len(got) != len(services) {
+			t.Errorf("%s has the volumes %q, want one for each node", name, got)
+		}
+	}
 }
 
 // TestUpgradeOfTheFile starts the file of the latest release, and applies the one for applications with the manual's command.

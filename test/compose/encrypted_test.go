@@ -61,6 +61,9 @@ func (p *project) encrypt() {
 			return err == nil, string(out)
 		})
 	}
+	for _, command := range []string{"cluster status", "backup -"} { // as on the page on recovery
+		p.run(strings.Fields("exec -T n1 /spoolraft " + command + " --key " + key)...)
+	}
 	p.run("stop") // Stop the nodes, because a file cannot be copied while it grows.
 	for _, service := range services {
 		own, err := os.ReadFile(filepath.Join(certs, service, "tls.key"))

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"io"
 	"math"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // A follower must catch up even if it has missed more data than its network can carry within one request
@@ -31,6 +33,29 @@ func TestCatchUpWithLargeEntries(t *testing.T) {
 		c.leader()
 		c.settled()
 	})
+}
+
+// A snapshot on a slow link takes far longer than the limit for a pause, or loses its connection without an error.
+func TestASnapshotEndsOnlyIfItStandsStill(t *testing.T) {
+	for _, forgotten := range []bool{false, true} {
+		runVirtual(t, fmt.Sprint("forgotten=", forgotten), func(t *testing.T) {
+			c := newCluster(t, 3, func(_ string, cfg *Config) { cfg.tuning.snapshotBytes, cfg.tuning.Segment = 64<<10, 64<<10 })
+			leader, behind, sent := leaveBehind(t, c)
+			const transferTime = 30 * time.Second
+			c.net.Limit(name(leader), behind, sent*2000/int(transferTime.Seconds()))
+			n, begun := c.start(behind), time.Now()
+			await.Until(t, "the snapshot arrives", func() bool { return n.transport.SnapshotState().Installing })
+			if forgotten {
+				c.net.Forget(behind)
+			}
+			for n.replica.AppliedIndex() < leader.replica.AppliedIndex() {
+				if state := n.transport.SnapshotState(); state.Err != nil || time.Since(begun) > 3*transferTime {
+					t.Fatalf("after %v, the state of the snapshot is %+v", time.Since(begun), state)
+				}
+				time.Sleep(time.Second)
+			}
+		})
+	}
 }
 
 // The leader fails while it sends a snapshot. The receiving follower must still vote for the

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -202,6 +203,54 @@ func TestARestartedFollowerKnowsTheTime(t *testing.T) {
 				t.Errorf("with a clock that is off by %v, its time is off by %v", skew, apart)
 			}
 			c.skew[follower].Store(0)
+		}
+	})
+}
+
+func TestGrowingKeepsTheWindowsAlthoughTheNewClocksAreWrong(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newCluster(t, 1, nil)
+		a := c.nodes["a"]
+		mustDo(t, a, fsm.Command{Op: fsm.OpCreateQueue, Queue: "q", Patch: fsm.Patch{Set: fsm.FieldDedupWindow, To: fsm.Settings{DedupWindowSeconds: 3600}}})
+		mustDo(t, a, keyed("q", "k", ""))
+		c.names = append(c.names, "b", "c")
+		for _, name := range c.names[1:] {
+			c.skew[name] = new(atomic.Int64)
+			c.skew[name].Store(int64(8 * time.Hour))
+			c.start(name)
+		}
+		time.Sleep(20 * time.Second)
+		const warning = "the clock of b is 8h0m0s ahead of the cluster's time, so it does not become a voter"
+		if o := a.Overview(t.Context()); o.Voters != 1 || len(o.Warnings) != 2 || !strings.Contains(strings.Join(o.Warnings, "\n"), warning) {
+			t.Fatalf("the status is %+v", o)
+		}
+		if err := c.nodes["b"].Ready(); err == nil || !strings.HasPrefix(err.Error(), warning) {
+			t.Errorf("the readiness of b is %v", err)
+		}
+		c.skew["b"].Store(0)
+		c.skew["c"].Store(0)
+		c.votersAre(c.ids()...)
+		if r := mustDo(t, a, keyed("q", "k", "")); r.Code != fsm.CodeDuplicate {
+			t.Errorf("the retry: %+v", r)
+		}
+	})
+}
+
+func TestAMemberCanBeReplacedWhileTheOldClocksAreWrong(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newUnstartedCluster(t, 3, nil)
+		for _, skew := range c.skew {
+			skew.Store(int64(-8 * time.Hour))
+		}
+		c.startAll()
+		lead(t, c, "a")
+		c.votersAre(c.ids()...)
+		c.wipe("c")
+		c.skew["c"].Store(0)
+		ready(t, c.start("c"))
+		c.votersAre(c.ids()...)
+		if o := c.nodes["a"].Overview(t.Context()); len(o.Warnings) != 1 || !strings.HasPrefix(o.Warnings[0], "the clock of c is 8h0m0s ahead of the cluster's time: ") {
+			t.Errorf("the warnings are %q", o.Warnings)
 		}
 	})
 }

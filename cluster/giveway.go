@@ -11,38 +11,74 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
-// This file decides when a leader transfers leadership unasked. DESIGN.md lists the rules.
+// This file decides when a leader leaves office unasked. DESIGN.md lists the rules.
 
-// trouble is a reason for a leader to give way.
+func (n *Node) inTheWay(id member.ID) bool { return n.voters().InTheWay(id) }
+
+// watchUse makes this leader resign if no quorum can use it, and the other voters may do without it.
+func (n *Node) watchUse(stop <-chan struct{}) {
+	var lasted time.Duration // It adds up steps instead of reading a clock, so that a pause of the process does not count.
+	var attempts health.Backoff
+	step := n.cfg.tuning.pingInterval
+	lifecycle.Every(step, stop, func() {
+		term := n.raft.Term()
+		if !n.raft.IsLeader() {
+			lasted = 0
+			n.unusable.Store(false)
+			return
+		}
+		voters := n.voters()
+		inTheWay := voters.InTheWay(n.self)
+		if inTheWay {
+			lasted += step
+		} else {
+			lasted = 0
+			n.dropUnreached()
+		}
+		n.unusable.Store(lasted > step || voters.LosesSends()) // For one step, a report may be outdated.
+		now := time.Now()
+		if lasted <= health.ResignAfter || !attempts.Allows(now, term) || n.transport.HasResigned(term) {
+			return
+		}
+		attempts = attempts.After(now, term+1) // If this node leads the next term too, the attempt has failed.
+		n.backoff.Store(new(n.backoff.Load().After(now, term)))
+		n.transport.Resign(term)
+		n.log.Warn("this leader gives way, because another voter can do better", "cause", "no quorum can use it", "warnings", n.ownView().Warnings)
+	})
+}
+
+// dropUnreached closes a stalled leader's connections to the voters that it cannot dial. Heartbeats on those would
+// keep it in office, although such a voter might lead with its vote.
+func (n *Node) dropUnreached() {
+	if own := n.healthReport(); own.Stalled >= health.ResignAfter {
+		for _, id := range own.Unreached {
+			n.transport.Disconnect(id)
+		}
+	}
+}
+
+// trouble is a reason for a working leader to hand over to a better one.
 type trouble struct {
-	cause    string
-	better   mesh.Eligibility // accepts the voters that would not have this trouble
-	transfer func(to member.ID) error
+	cause  string
+	better mesh.Eligibility // accepts the voters that would not have this trouble
 }
 
 // troubles returns this leader's troubles, the worst first.
-func (n *Node) troubles(own health.Report) (found []trouble) {
-	handOver := func(to member.ID) error { return n.leader.HandOver(context.Background(), mesh.OneOf(to)) }
-	if own.Stuck() {
-		// A handover would wait in vain for the successor to get the whole log.
-		found = append(found, trouble{"its writes are stalled", mesh.OneOf(n.voters().Unstuck()...), n.transport.RequestElection})
-	}
+func (n *Node) troubles() (found []trouble) {
 	if n.raft.Serving() && n.disk.Full() {
-		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace, handOver})
+		found = append(found, trouble{"its disk is full", mesh.HasDiskSpace})
 	}
 	if n.raft.Serving() && n.repair.Status().MissingBytes > 0 {
-		found = append(found, trouble{"it lacks payloads", mesh.UpToDate, handOver})
+		found = append(found, trouble{"it lacks payloads", mesh.UpToDate})
 	}
 	if hasRightClock, wrong := n.clock.Wrong(); wrong {
-		found = append(found, trouble{"its clock is wrong", hasRightClock, handOver})
+		found = append(found, trouble{"its clock is wrong", hasRightClock})
 	}
-	if t := n.leastWriteTime(own); !t.Harmless() {
-		found = append(found, trouble{t.String(), mesh.OneOf(n.voters().Faster(t)...), handOver})
+	if t := n.leastWriteTime(n.healthReport()); !t.Harmless() {
+		found = append(found, trouble{t.String(), mesh.OneOf(n.voters().Faster(t)...)})
 	}
 	return found
 }
-
-func (n *Node) voters() health.Voters { return n.votersOf(n.ownView().Members) }
 
 // giveWay transfers leadership whenever this leader has a trouble that another voter would not have.
 func (n *Node) giveWay(stop <-chan struct{}) {
@@ -53,17 +89,11 @@ func (n *Node) giveWay(stop <-chan struct{}) {
 		if !n.raft.IsLeader() || !mayTry {
 			return
 		}
-		own := n.healthReport()
-		if own.Stuck() {
-			// Heartbeats on old connections can keep a leader in office that can open no new ones.
-			for _, id := range own.Unreached {
-				n.transport.Disconnect(id)
-			}
-		}
-		for _, t := range n.troubles(own) {
-			if to := n.leader.Successor(t.better); to != "" && n.raft.IsLeader() {
+		for _, t := range n.troubles() {
+			wouldStay := func(id member.ID, v mesh.View) bool { return t.better(id, v) && !n.inTheWay(id) }
+			if to := n.leader.Successor(wouldStay); to != "" && n.raft.IsLeader() {
 				n.log.Warn("this leader gives way, because another voter can do better", "cause", t.cause, "to", to, "warnings", n.ownView().Warnings)
-				if err := t.transfer(to); err != nil {
+				if err := n.leader.HandOver(context.Background(), mesh.OneOf(to)); err != nil {
 					n.log.Warn("cannot transfer leadership", "error", err)
 				}
 				n.backoff.Store(new(backoff.After(time.Now(), term)))

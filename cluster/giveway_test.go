@@ -117,3 +117,46 @@ func TestEachLeaderInTurnGivesWayBeyondTheLimit(t *testing.T) {
 		c.expect(true, 1, 3)
 	})
 }
+
+func TestAnIdleLeaderThatLosesLargePacketsResigns(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newAilingCluster(t)
+		c.net.LoseLarge("b", "a")
+		c.net.LoseLarge("c", "a")
+		time.Sleep(20 * time.Second)
+		c.expect(true, 0, 1, "b cannot connect to a, or its large packets are lost")
+		if a, b := c.nodes["a"].Ready(), c.nodes["b"].Ready(); a == nil || b != nil {
+			t.Errorf("the readiness of a is %v, and that of b is %v", a, b)
+		}
+	})
+}
+
+func TestNoNodeIsReadyIfNoLeaderCouldStoreALargeSend(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newAilingCluster(t)
+		c.stop("c")
+		c.net.LoseLarge("a", "b")
+		time.Sleep(time.Minute)
+		c.expect(false, 0, 0, "a cannot connect to b, or its large packets are lost")
+		if a, b := c.nodes["a"].Ready(), c.nodes["b"].Ready(); a != errUnusable || b != errNotReached {
+			t.Errorf("the readiness of a is %v, and that of b is %v", a, b)
+		}
+	})
+}
+
+func TestLeadershipDoesNotCircleIfAllLinksAreTooSlow(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newAilingCluster(t)
+		for _, from := range c.names {
+			for _, to := range c.otherNames(from) {
+				c.net.Limit(from, to, 70_000)
+			}
+		}
+		defer c.net.Heal()
+		for attempts := 1; c.send(name(c.leader()), 2<<20, time.Minute) != nil; attempts++ {
+			if attempts > len(c.names) {
+				t.Fatalf("the send has failed %d times", attempts)
+			}
+		}
+	})
+}

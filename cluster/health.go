@@ -3,11 +3,13 @@ package cluster
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/internal/lifecycle"
 	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
@@ -30,6 +32,9 @@ func (n *Node) healthReport() health.Report {
 	for _, id := range n.raft.PeerVoters() {
 		if n.mesh.Unreached(id) {
 			r.Unreached = append(r.Unreached, id)
+			if n.mesh.Lossy(id) {
+				r.Lossy = append(r.Lossy, id)
+			}
 			if text := peer.CertificateProblem(n.self.Node(), id.Node(), n.mesh.WhyUnreached(id)); text != "" {
 				r.Rejections = append(r.Rejections, health.Rejection{Peer: id, Text: text})
 			}
@@ -57,6 +62,31 @@ func (n *Node) watchDirectory() {
 		}
 		if err != nil {
 			n.life.Fail(err)
+		}
+	})
+}
+
+// A node stops once so many checks in a row have found that its machine has moved to another address.
+const (
+	addressCheckInterval = 2 * time.Second
+	checksForAMove       = 5
+)
+
+// watchAddress stops this node if the address that it chose to announce has been replaced. The supervisor's
+// restart then announces the new one. A node that is alone keeps serving, because nobody needs its address.
+func (n *Node) watchAddress(gossip *discovery.Gossip) {
+	checks := 0
+	lifecycle.Every(addressCheckInterval, n.life.Tasks().Stopping(), func() {
+		from, to, moved := gossip.Moved()
+		if !moved {
+			checks = 0
+			return
+		}
+		checks++
+		alone := len(n.raft.Members()) == 1 && len(gossip.Peers()) == 0
+		if checks >= checksForAMove && !alone {
+			n.life.Fail(fmt.Errorf("this node announces the address %s, but its machine now has %s instead. "+
+				"No data is lost: start the node again, and it announces the new address", from, to))
 		}
 	})
 }
@@ -117,19 +147,36 @@ func (n *Node) statusOf(id member.ID) mesh.Status {
 	return mesh.Status{}
 }
 
-func (n *Node) votersOf(members []Member) (voters health.Voters) {
-	for _, m := range members {
-		if m.Role != RoleVoter && m.Role != RoleLeader {
-			continue
-		}
-		s := n.statusOf(m.id())
-		voters = append(voters, health.Voter{
-			Report: s.Health, ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
-			Committed: s.Commit, Applied: s.Applied,
-			Unfit: m.Behind == mesh.ReasonApplying || m.MissingPayloadBytes > 0 || m.DiskFull || m.Outdated || m.Diverged,
-		})
+// voters returns this node's view of the voters. Of its own status, it leaves out the state machine's part, whose
+// lock could hold up an election.
+func (n *Node) voters() health.Voters {
+	r := n.raft.Instance()
+	voters := health.Voters{{
+		Report: n.healthReport(), ID: n.self, Leads: n.raft.IsLeader(), Reachable: true,
+		Last: r.LastIndex(), Committed: r.CommitIndex(), Applied: n.replica.AppliedIndex(),
+	}}
+	for _, id := range n.raft.PeerVoters() {
+		voters = append(voters, n.voterOf(n.member(id)))
 	}
 	return voters
+}
+
+func (n *Node) votersOf(members []Member) (voters health.Voters) {
+	for _, m := range members {
+		if m.Role == RoleVoter || m.Role == RoleLeader {
+			voters = append(voters, n.voterOf(m))
+		}
+	}
+	return voters
+}
+
+func (n *Node) voterOf(m Member) health.Voter {
+	s := n.statusOf(m.id())
+	return health.Voter{
+		Report: s.Health, ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
+		Committed: s.Commit, Applied: s.Applied,
+		Unfit: m.Behind == mesh.ReasonApplying || m.DiskFull || m.Outdated || m.Diverged,
+	}
 }
 
 // judge completes an overview with the cluster's health, and returns the faults that it has added to the

@@ -164,9 +164,7 @@ func (n *Node) warnings() (texts []string) {
 	if n.Isolated() {
 		texts = append(texts, "this is an isolated copy for a drill: no node can join it, and its channels reach no outside system")
 	}
-	if d := n.logTime.Dispute(); d != nil {
-		texts = append(texts, d.Error())
-	}
+	texts = append(texts, n.clockWarnings()...)
 	if ahead := n.logTimeAhead(); ahead > 0 {
 		texts = append(texts, n.aheadWarning(ahead))
 	}
@@ -187,6 +185,37 @@ func (n *Node) warnings() (texts []string) {
 		texts = append(texts, diskWarnings(id.Node(), n.statusOf(id))...)
 	}
 	return texts
+}
+
+// clockWarnings names the members whose clocks are far off.
+func (n *Node) clockWarnings() (texts []string) {
+	if d := n.logTime.Dispute(); d != nil {
+		return []string{d.Error()}
+	}
+	if !n.logTime.Trusted() {
+		return nil
+	}
+	for _, s := range n.raft.Servers() {
+		id := member.ID(s.ID)
+		if ahead := n.clock.FarOff(id); ahead != 0 {
+			texts = append(texts, clockWarning(id.Node(), ahead, s.Suffrage == raft.Voter))
+		}
+	}
+	return texts
+}
+
+func clockWarning(name string, ahead time.Duration, votes bool) string {
+	direction := "ahead of"
+	if ahead < 0 {
+		direction = "behind"
+	}
+	effect := ""
+	if !votes {
+		effect = ", so it does not become a voter"
+	}
+	return fmt.Sprintf("the clock of %s is %v %s the cluster's time%s: fix time synchronisation on that machine. "+
+		"If the other clocks are the wrong ones, see docs/operations/clock-steps.md before you correct them",
+		name, ahead.Abs().Round(time.Second), direction, effect)
 }
 
 func diskWarnings(name string, s mesh.Status) (texts []string) {

@@ -8,6 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
+	"github.com/spoolraft/spoolraft/cluster/internal/health"
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
 	"github.com/spoolraft/spoolraft/cluster/internal/peer"
 	"github.com/spoolraft/spoolraft/cluster/internal/raftview"
 	"github.com/spoolraft/spoolraft/cluster/internal/replica"
@@ -40,10 +42,15 @@ func (n *Node) open() error {
 		Log: n.store.Cache, AcceptsPipeline: n.acceptsPipeline,
 		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,
 		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
+		Lossy:   n.mesh.Lossy, Installing: func(id member.ID) bool { return n.statusOf(id).Obstacle.Reason == mesh.ReasonInstalling },
+		InTheWay: func() bool { return n.inTheWay(n.self) }, SitOutTime: func() time.Duration { return health.SitOutTime(n.mesh.StepTime()) },
 	})
 	n.life.Tasks().Go(n.transport.Run)
 	n.life.Tasks().Go(n.watchRivals)
 	n.life.Tasks().Go(n.watchDirectory)
+	if gossip, ok := n.discovery.(*discovery.Gossip); ok {
+		n.life.Tasks().Go(func() { n.watchAddress(gossip) })
+	}
 	if n.identity.Current().Unstarted {
 		return n.joiner.Look(n.lookTime())
 	}
@@ -124,6 +131,7 @@ func (n *Node) loops() []func(stop <-chan struct{}) {
 		n.releaseOldData,  // lets the operator delete the old data of a reset, once this node has replaced it
 		n.trackProgress,   // samples the leader's applied index, to tell which members lag behind
 		n.watchWrites,     // detects that the leader completes no writes
+		n.watchUse,        // resigns if no quorum can use this leader
 		n.giveWay,         // transfers leadership if another voter can do better
 		n.checker.Run,     // saves the peers' progress, to detect a peer that restarts on an old copy of its data
 		n.clock.Run,       // compares the voters' clocks

@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -71,6 +72,7 @@ var (
 	errNoLeader   = errors.New("no leader is known: the cluster has lost its quorum or is electing a leader")
 	errRejected   = errors.New("another member rejects this process as a stale copy or a clone, and the cluster may be running without it: see this node's log")
 	errNotReached = errors.New("the leader cannot be reached from this node")
+	errUnusable   = errors.New("this node leads, but no quorum can use it: run spoolraft cluster status for the cause")
 	errBehind     = errors.New("this node is still catching up with the leader")
 	errNoVote     = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
 	errNoSecret   = errors.New("this node has not received the cluster's state yet")
@@ -102,6 +104,9 @@ func (n *Node) Ready() error {
 		return errNoSecret
 	}
 	if n.raft.Serving() {
+		if n.unusable.Load() {
+			return errUnusable
+		}
 		return checkStall(time.Duration(n.stalled.Load()))
 	}
 	leader := n.raft.LeaderID()
@@ -114,7 +119,7 @@ func (n *Node) Ready() error {
 		return errNotReached
 	}
 	v, ok := n.mesh.View(leader)
-	if !ok {
+	if !ok || slices.Contains(v.Health.Lossy, n.self) {
 		return errNotReached
 	}
 	if v.Obstacle.Reason == mesh.ReasonLogWriteFailed { // That leader has stepped down.
@@ -132,6 +137,9 @@ func (n *Node) Ready() error {
 		return fmt.Errorf("%w: it has %d bytes of payloads left to fetch", errBehind, missing)
 	}
 	if !n.raft.Committed().Votes(n.self) {
+		if ahead := n.clock.FarOff(n.self); ahead != 0 && n.logTime.Trusted() {
+			return errors.New(clockWarning(n.self.Node(), ahead, false))
+		}
 		return errNoVote
 	}
 	return checkStall(v.Health.Stalled)

@@ -149,12 +149,12 @@ func (n *Node) wireBackground() {
 		Outranked:     n.outranked,
 		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
 		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
-		StartElection: func() bool { return n.transport.StartElection() },
+		StartElection: func() bool { return !n.inTheWay(n.self) && n.transport.StartElection() },
 	})
 	n.membership = membership.NewManager(membership.Config{
 		Raft: n.raft, Mesh: n.mesh, Leader: n.leader, Confirmer: n.confirmer, Versions: n.versions, Discovery: n.discovery,
 		Stop: tasks.Stopping(), Log: n.log, PingInterval: t.pingInterval, GoneAfter: t.goneAfter, PromoteAfter: t.promoteAfter,
-		Payloads: n.payloadsOf,
+		Payloads: n.payloadsOf, ClockOff: func(id member.ID) bool { return n.clock.FarOff(id) != 0 },
 	})
 	n.joiner = membership.NewJoiner(membership.JoinerConfig{
 		Identity: n.identity, Raft: n.raft, Discovery: n.discovery, Dialer: n.dialer, Life: n.life, Log: n.log,

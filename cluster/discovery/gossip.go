@@ -44,6 +44,7 @@ type Gossip struct {
 	home      pinned.Dir
 	log       *slog.Logger
 	network   networkInfo
+	chosen    *choice // nil if the address is configured; set by Start
 
 	// mu must not be held during a call to memberlist, because memberlist holds its own locks
 	// while it calls back.
@@ -79,7 +80,7 @@ func NewGossip(cfg GossipConfig, advertise, dir string, log *slog.Logger) *Gossi
 		host = advertise
 	}
 	g := &Gossip{
-		cfg: cfg, advertise: host, dir: dir, home: pinned.At(dir), log: log, network: networkInfo{privateAddress, addressTowards},
+		cfg: cfg, advertise: host, dir: dir, home: pinned.At(dir), log: log, network: networkInfo{privateAddress, addressTowards, interfaceNames},
 		alive: make(map[string]Peer), known: make(map[string]knownPeer), leaving: make(map[string]bool),
 		seeds: make(map[string][]string), stop: make(chan struct{}),
 	}
@@ -118,9 +119,10 @@ func (g *Gossip) Start(self Peer) error {
 		}
 		c.AdvertiseAddr = ip.String()
 	} else if net.ParseIP(c.BindAddr).IsUnspecified() {
-		if c.AdvertiseAddr, err = g.network.ownAddress(g.cfg.Join); err != nil {
+		if g.chosen, err = g.network.choose(g.cfg.Join); err != nil {
 			return err
 		}
+		c.AdvertiseAddr = g.chosen.address
 	}
 	if g.cfg.Keys != nil {
 		if c.Keyring, err = memberlist.NewKeyring(g.cfg.Keys(), g.cfg.Keys()[0]); err != nil {

@@ -19,6 +19,8 @@ type networkInfo struct {
 	// towards returns the source address that this machine uses to reach the given address, or nil if there is
 	// no route.
 	towards func(address string, deadline time.Time) net.IP
+	// interfaces returns the name of the interface that has each address.
+	interfaces func() map[string]string
 }
 
 // ownAddress chooses the address to advertise if none is configured. It prefers the machine's private
@@ -51,16 +53,8 @@ func privateAddress() (address string, bridge bool) {
 	if err != nil || address == "" {
 		return "", false
 	}
-	interfaces, _ := net.Interfaces()
-	for _, i := range interfaces {
-		addresses, _ := i.Addrs()
-		for _, a := range addresses {
-			if n, ok := a.(*net.IPNet); ok && n.IP.String() == address {
-				return address, isBridge(i.Name)
-			}
-		}
-	}
-	return address, false
+	name, found := interfaceNames()[address]
+	return address, found && isBridge(name)
 }
 
 // addressTowards finds the route to an address by connecting a UDP socket, which sends nothing.

@@ -62,8 +62,9 @@ func TestGossipAnnouncesItsOwnAddress(t *testing.T) {
 	for advertise, want := range map[string]string{"": "203.0.113.1:7000", "127.0.0.1": "127.0.0.1:7000"} {
 		g := NewGossip(GossipConfig{Listen: ":0", Join: []string{silent.Addr().String()}}, advertise, t.TempDir(), slog.New(slog.DiscardHandler))
 		g.network = networkInfo{
-			private: func() (string, bool) { return "172.17.0.1", true },
-			towards: func(string, time.Time) net.IP { return net.IPv4(203, 0, 113, 1) },
+			private:    func() (string, bool) { return "172.17.0.1", true },
+			towards:    func(string, time.Time) net.IP { return net.IPv4(203, 0, 113, 1) },
+			interfaces: interfaceNames,
 		}
 		self := testPeer("a", func(p *Peer) { p.Address = ":7000" })
 		if err := g.Start(self); err != nil {

@@ -187,6 +187,10 @@ var ServerBugs = []Bug{{
 	Run: "--workload channel --time 5s --rate 100 --seed 1", Checkers: []string{"channels"},
 	Edits: []Edit{{"channel/claimed.go", "if done = err == nil; !done {", "OLD if BUG { done = true; _ = ch.store.Settle(ctx, c, ch.config.Deduplication.Window) }"}},
 }, {
+	Name: "fetching-follower-has-no-vote", Breaks: "a broken leader stays in office, because it does not count a follower that lacks payloads",
+	Rules: []string{"liveness"},
+	Edits: []Edit{{"cluster/giveway.go", "inTheWay := voters.InTheWay(n.self)", "OLD; for _, id := range n.raft.PeerVoters() { if BUG && n.payloadsOf(id).MissingBytes > 0 { inTheWay = false } }"}},
+}, {
 	Name: "forwarded-again", Breaks: "a follower resends commands if its link to the leader breaks before the response",
 	Rules: []string{"messages", "keys", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && err != nil"}},
@@ -226,6 +230,10 @@ var ServerBugs = []Bug{{
 	Name: "idle-disk-unwatched", Breaks: "a hung disk is detected only when a client writes",
 	Run: "--workload keyed-send --faults hung-idle --time 30s --every 2s --rate 100 --seed 1", Checkers: []string{"health"},
 	Edits: []Edit{{"cluster/storage/watchdog.go", "w.idle(now)", disabled}},
+}, {
+	Name: "idle-leader-ignores-its-links", Breaks: "a leader that no quorum can reach with a send stays in office until one of its own writes stalls",
+	Rules: []string{"liveness"},
+	Edits: []Edit{{"cluster/internal/health/usable.go", "1+len(followers) >= vs.quorum()", "(BUG || OLD)"}},
 }, {
 	Name: "installed-snapshot-keeps-old-members", Breaks: "a follower ignores the membership in the leader's snapshot",
 	Rules: []string{"progress", "transfer"},
@@ -379,11 +387,15 @@ var ServerBugs = []Bug{{
 	Rules: []string{"service"},
 	Edits: []Edit{{"cluster/internal/propose/pace.go", "!i.cmd.Stores()", "OLD || BUG && i.small()"}},
 }, {
+	Name: "snapshot-awaited-for-ever", Breaks: "a follower waits without a limit for the rest of a snapshot, and cannot vote meanwhile",
+	Rules: []string{"liveness"},
+	Edits: []Edit{{"cluster/internal/peer/receivesnapshot.go", "defer timer.Stop()", "OLD; if BUG { timer.Stop() }"}},
+}, {
 	Name: "snapshot-loop", Breaks: "a follower rejects a repeated request that follows its snapshot, and installs that snapshot again and again",
 	Rules: []string{"progress", "crash", "restart"},
 	Edits: []Edit{
 		{"cluster/internal/peer/receivesnapshot.go", "a.PrevLogEntry > index || isHeartbeat(a)", enabled},
-		{"cluster/internal/peer/receivesnapshot.go", "has != nil && has.Success", disabled},
+		{"cluster/internal/peer/receivesnapshot.go", "(has.Success || has.Term > s.Term)", disabled},
 	},
 }, {
 	Name: "snapshot-without-keys", Breaks: "snapshots omit deduplication keys, and their hash is not verified",

@@ -1,9 +1,10 @@
 // Package health decides whether a cluster can write, how many voters may fail, and which node, disk or
-// link is at fault. It also decides when a leader gives way. It performs no I/O and reads no clock.
+// link is at fault. It also decides when a leader resigns or gives way. It performs no I/O and reads no clock.
 //
 // Invariants:
 //
-//   - A cluster whose leader reports a stall is not healthy.
+//   - A cluster whose leader reports a stall, is in the way or gets no large packets to a quorum is not healthy.
+//   - If a quorum of able voters reach each other, any leader that no quorum can use is in the way.
 //   - If N voters may fail, the others can elect a leader after any N have stopped, whichever of them has
 //     the longest log.
 //   - A voter of an earlier release sends no [Report]. Its disk counts as neither slow nor fast, and its

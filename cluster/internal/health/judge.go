@@ -66,7 +66,9 @@ func (vs Voters) Judge(led bool) (verdict Verdict) {
 	// A voter that could not restart still helps to commit.
 	well := working.where(func(v Voter) bool { return len(v.Damaged) == 0 })
 	verdict.Well = len(well)
-	if verdict.Healthy = led && !leader.Preparing && leader.Stalled == 0 && len(working) >= vs.quorum(); verdict.Healthy {
+	writes := led && !leader.Preparing && leader.Stalled == 0
+	verdict.Healthy = writes && len(working.where(leader.carries)) >= vs.quorum() && !vs.InTheWay(leader.ID)
+	if verdict.Healthy {
 		// A voter that cannot store entries may keep up through snapshots, but it cannot help to commit.
 		dependable := well.where(func(v Voter) bool { return !v.exceedsLimit() && (v.Obstacle == "" || v.Last >= leader.Last) })
 		verdict.MayFail = max(dependable.fullyLinked()-vs.quorum(), 0)

@@ -75,7 +75,7 @@ func TestVotersThatMayFailCanReallyStop(t *testing.T) {
 					vs[i].Well = well>>i&1 == 1
 				}
 				got, spare := vs.Judge(true), bits.OnesCount(well)-n/2-1
-				if got.Healthy != (spare >= 0) || len(got.Faults) != len(broken)/2 || len(broken) == 0 && got.MayFail != max(spare, 0) {
+				if got.Healthy != (spare >= 0 && !vs.InTheWay(vs[0].ID)) || len(got.Faults) != len(broken)/2 || len(broken) == 0 && got.MayFail != max(spare, 0) {
 					t.Fatalf("%+v: %+v", vs, got)
 				}
 				for stopped := uint(1); stopped < 1<<n; stopped++ {

@@ -89,8 +89,19 @@ func (vs Voters) fullyLinked() int {
 	return max(1+neighbors.fullyLinked(), rest.fullyLinked())
 }
 
+// linked reports whether two voters are connected, and within the supported distance.
 func (v Voter) linked(other Voter) bool {
-	return !slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID) && v.excessiveRoundTrip(other) == 0
+	return v.connected(other) && v.excessiveRoundTrip(other) == 0
+}
+
+// connected reports whether each of two voters can open a connection to the other and send it a large request.
+func (v Voter) connected(other Voter) bool {
+	return !slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID)
+}
+
+// carries is weaker than [Voter.connected]. Two voters that cannot open new connections may still have old ones.
+func (v Voter) carries(other Voter) bool {
+	return !slices.Contains(v.Lossy, other.ID) && !slices.Contains(other.Lossy, v.ID)
 }
 
 // excessive reports whether a round trip is clearly beyond the supported limit.

@@ -93,6 +93,23 @@ func (c *Monitor) Wrong() (hasRightClock mesh.Eligibility, wrong bool) {
 	return func(_ member.ID, v mesh.View) bool { return (v.Offset - offset).Abs() <= c.cfg.Clock.limit }, offset != 0
 }
 
+// FarOff returns how far a member's clock is ahead of the cluster's time, or 0 if it is within the limit or unknown.
+// The member may be this node. The result means nothing while [Monitor.Check] fails.
+func (c *Monitor) FarOff(id member.ID) time.Duration {
+	wall := c.cfg.Clock.timeOfDay()
+	if id != c.cfg.Raft.Self() {
+		v, known := c.cfg.Mesh.View(id)
+		if !known {
+			return 0
+		}
+		wall = v.Now()
+	}
+	if ahead := wall.Sub(c.cfg.Clock.Now()); ahead.Abs() > c.cfg.Clock.limit {
+		return ahead
+	}
+	return 0
+}
+
 // Run compares the clocks periodically.
 func (c *Monitor) Run(stop <-chan struct{}) {
 	disputed := false

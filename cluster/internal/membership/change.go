@@ -20,6 +20,8 @@ type memberView struct {
 	caughtUp bool // the node has kept up with the log for [Config.PromoteAfter], and has recorded in its data directory that it is a member
 
 	lacksPayloads bool // the node lacks payloads that only an unreachable member may have
+	clockOff      bool // the node's clock is far from the cluster's time
+	heir          bool // the voter with the same name has just been removed in favor of this node
 }
 
 // healthy reports whether a member can count toward a quorum.
@@ -49,7 +51,7 @@ type Change struct {
 // same node name, the new node replaces it. The new node then waits until that member has been unreachable
 // for [Config.GoneAfter], and that member is removed before the promotion. If the replaced member is a
 // voter, it is removed only after the new node has caught up, and only if the remaining healthy voters
-// form a quorum.
+// form a quorum. A node whose clock is far off is promoted only as [clockPermits] says.
 func nextChange(servers []memberView) Change {
 	for _, s := range servers {
 		if s.voter || !s.alive {
@@ -59,7 +61,7 @@ func nextChange(servers []memberView) Change {
 		if s.joining {
 			step.Kind = ChangeAdd
 		}
-		ready := s.joining || s.caughtUp
+		ready := s.joining || s.caughtUp && clockPermits(servers, s)
 		for _, old := range servers {
 			if old.id == s.id || old.id.Node() != s.id.Node() || old.joining {
 				continue
@@ -81,6 +83,29 @@ func nextChange(servers []memberView) Change {
 		}
 	}
 	return Change{}
+}
+
+// clockPermits reports whether a node's clock lets it become a voter. If a quorum of the clocks were far off, log time
+// would jump to theirs and end deduplication windows early. So such a node never enlarges a cluster. It may replace a
+// voter while the other clocks remain a quorum, because the cluster needs it, and its clock may be the only right one.
+func clockPermits(servers []memberView, s memberView) bool {
+	if !s.clockOff {
+		return true
+	}
+	replaces, voters, agreeing := s.heir, 1, 0
+	for _, other := range servers {
+		switch {
+		case !other.voter:
+		case other.id.Node() == s.id.Node():
+			replaces = true
+		case other.alive && !other.clockOff:
+			voters++
+			agreeing++
+		default:
+			voters++
+		}
+	}
+	return replaces && agreeing > voters/2
 }
 
 // quorumWithout reports whether the healthy voters would form a quorum after the given member has been

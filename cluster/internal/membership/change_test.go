@@ -15,6 +15,8 @@ func TestNextChange(t *testing.T) {
 	behind := func(id member.ID) memberView { return memberView{id: id, alive: true} }
 	level := func(id member.ID) memberView { return memberView{id: id, alive: true, caughtUp: true} }
 	lost := func(id member.ID) memberView { return memberView{id: id, gone: true} }
+	off := func(m memberView) memberView { m.clockOff = true; return m }
+	heir := func(m memberView) memberView { m.heir = true; return m }
 	for _, tt := range []struct {
 		name    string
 		servers []memberView
@@ -31,6 +33,13 @@ func TestNextChange(t *testing.T) {
 		{"a wiped node keeps up", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), level("c/2")}, Change{ChangeRemove, "c/1"}},
 		{"its old self is removed", []memberView{voter("a/1"), voter("b/1"), level("c/2")}, Change{ChangePromote, "c/2"}},
 		{"wiped twice", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), lost("c/2"), fresh("c/3")}, Change{ChangeRemove, "c/2"}},
+
+		{"a wrong clock asks", []memberView{voter("a/1"), off(fresh("b/1"))}, Change{ChangeAdd, "b/1"}},
+		{"a wrong clock keeps up", []memberView{voter("a/1"), voter("b/1"), off(level("c/1"))}, Change{}},
+		{"it holds up no other", []memberView{voter("a/1"), off(level("b/1")), level("c/1")}, Change{ChangePromote, "c/1"}},
+		{"it would replace a voter", []memberView{voter("a/1"), voter("b/1"), dead("c/1"), off(level("c/2"))}, Change{ChangeRemove, "c/1"}},
+		{"it has replaced a voter", []memberView{voter("a/1"), voter("b/1"), heir(off(level("c/2")))}, Change{ChangePromote, "c/2"}},
+		{"it would complete a quorum of such clocks", []memberView{voter("a/1"), off(voter("b/1")), dead("c/1"), off(level("c/2"))}, Change{}},
 
 		{"its namesake lives", []memberView{voter("a/1"), voter("b/1"), voter("c/1"), fresh("c/2")}, Change{}},
 		{"its namesake is silent", []memberView{voter("a/1"), voter("b/1"), silent("c/1"), fresh("c/2")}, Change{}},

@@ -47,6 +47,7 @@ type Config struct {
 	PromoteAfter time.Duration // how long a new node must keep up with the log before it becomes a voter
 
 	Payloads func(member.ID) mesh.PayloadStatus // reports whether a member lacks payloads
+	ClockOff func(member.ID) bool               // reports whether a member's clock is far from the cluster's time
 }
 
 // Manager is the leader's side of the cluster's configuration. It admits, promotes and removes
@@ -55,6 +56,7 @@ type Manager struct {
 	cfg        Config
 	applicants *applicants
 	changing   chan struct{} // a lock that serializes changes, so that each decision sees the previous change
+	vacated    string        // the name of the voter that the last change removed, or ""; only [Manager.Run] uses it
 }
 
 // NewManager returns a manager.
@@ -91,7 +93,11 @@ func (m *Manager) step(current *raftview.Leadership, keptUp map[member.ID]time.T
 	default:
 		return false
 	}
+	committed := m.cfg.Raft.Committed()
 	servers, index := m.survey(current, keptUp)
+	for i := range servers {
+		servers[i].heir = servers[i].id.Node() == m.vacated
+	}
 	c := nextChange(servers)
 	if c.Kind == ChangeNone {
 		return false
@@ -101,7 +107,13 @@ func (m *Manager) step(current *raftview.Leadership, keptUp map[member.ID]time.T
 	if err != nil {
 		m.cfg.Log.Warn("cannot change the members of the cluster; retrying", "change", c.Kind, "peer", c.ID, "error", err)
 	}
-	return err == nil && c.Kind == ChangeRemove
+	removed = err == nil && c.Kind == ChangeRemove
+	if removed && committed.Votes(c.ID) {
+		m.vacated = c.ID.Node()
+	} else if err == nil {
+		m.vacated = ""
+	}
+	return removed
 }
 
 // survey describes the members of the committed configuration and the nodes that are asking to join, and
@@ -115,6 +127,7 @@ func (m *Manager) survey(current *raftview.Leadership, keptUp map[member.ID]time
 		v := memberView{id: id, voter: s.Suffrage == raft.Voter, alive: m.cfg.Mesh.Alive(id)}
 		v.behind = id != m.cfg.Raft.Self() && (!known || status.Lags()) || m.cfg.Payloads(id).MissingBytes > 0
 		v.lacksPayloads = m.cfg.Payloads(id).UnavailablePayloads > 0
+		v.clockOff = m.cfg.ClockOff(id)
 		v.gone = !v.alive && m.Gone(id, current)
 		if !v.voter && keptUp != nil {
 			if !known || !v.alive || !status.Settled || status.Lag > maxPromoteLag || status.Lags() {

@@ -2,7 +2,10 @@ package mesh
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -15,7 +18,7 @@ import (
 
 const (
 	trialBytes       = 10 << 10 // more than a jumbo frame
-	trialInterval    = 10 * time.Second
+	trialInterval    = 5 * time.Second
 	trialsForAnError = 2
 )
 
@@ -69,6 +72,20 @@ func (m *Mesh) try(id member.ID) {
 func (m *Mesh) Unreached(id member.ID) bool {
 	c := m.Contact(id)
 	return c.trials.failed >= trialsForAnError || c.Failure != nil && m.Link(id) == nil
+}
+
+// Lossy reports whether a member is unreached although it accepts connections, because what follows gets lost. The
+// old connections then carry no large request either. They still may if a firewall or a certificate is the cause.
+func (m *Mesh) Lossy(id member.ID) bool {
+	return m.Unreached(id) && lostAfterConnecting(m.WhyUnreached(id))
+}
+
+// lostAfterConnecting recognizes the timeouts of a ping, and of a TLS handshake, which has large packets too.
+func lostAfterConnecting(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return false
+	}
+	return errors.Is(err, errNoPong) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // WhyUnreached returns the last error behind [Mesh.Unreached].

@@ -28,6 +28,8 @@ type inbox struct {
 	heartbeats chan raft.RPC
 	requests   chan raft.RPC // the channel that Raft reads
 
+	closeStalled func(member.ID, time.Duration) // see [Transport.CloseStalled]
+
 	lastHeartbeat atomic.Pointer[time.Time]                 // when the current leader's last heartbeat arrived
 	echoed        atomic.Pointer[raft.AppendEntriesRequest] // the heartbeat that [inbox.echo] repeats
 

@@ -78,7 +78,7 @@ func (t *Transport) newPipeline(follower raft.ServerID, conn net.Conn) *pipeline
 // pipeline therefore keeps sending until the end of the log. On return, a.Entries holds the last entries
 // that were sent, because Raft computes the follower's next index from them.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.t.deposed(a.Term) {
+	if p.t.deposed(a.Term) || p.t.HasResigned(a.Term) {
 		return nil, errDeposed
 	}
 	var end uint64

@@ -13,6 +13,10 @@ import (
 // maxPooled is how many idle connections the Raft library keeps for each member.
 const maxPooled = 4
 
+// snapshotBytesPerTimeout makes the library's deadline for a snapshot so long that only [Transport.watchSnapshot]
+// ends a transfer. The deadline overflows at three terabytes.
+const snapshotBytesPerTimeout = 1 << 10
+
 // pools has one of the library's transports for the requests to each member. Such a transport can only drop all
 // its idle connections at once. If the members shared one, each removed member would leave descriptors and
 // buffers in it for ever.
@@ -37,6 +41,7 @@ func (p *pools) to(id raft.ServerID) *raft.NetworkTransport {
 		config := p.config
 		config.Stream, config.MaxPool = dialOnly{config.Stream, make(chan struct{})}, maxPooled
 		pool = raft.NewNetworkTransportWithConfig(&config)
+		pool.TimeoutScale = snapshotBytesPerTimeout
 		p.byMember[member.ID(id)] = pool
 	}
 	if p.closed {

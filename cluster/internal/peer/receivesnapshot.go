@@ -3,8 +3,11 @@ package peer
 import (
 	"errors"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
 // This file keeps a follower's snapshot and log consistent when requests are repeated or late.
@@ -37,13 +40,15 @@ func (i *inbox) lastIndex() uint64 {
 	return 0
 }
 
-// receiveSnapshot installs a snapshot, unless this node already has the snapshot's last entry. No other
+// receiveSnapshot installs a snapshot, unless this node already has its last entry or is in a later term. No other
 // request reaches Raft between that check and the installation, so the result of the check stays valid.
 func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	if !i.takeTurn() {
 		return
 	}
 	defer i.endTurn()
+	body := &snapshotBody{from: rpc.Reader, left: s.Size, giveUp: func() { i.closeStalled(member.ID(s.ID), maxSnapshotPause/2) }}
+	rpc.Reader = body
 	probe, ok := i.ask(raft.RPC{Command: i.withoutCovered(&raft.AppendEntriesRequest{
 		RPCHeader: s.RPCHeader, Term: s.Term,
 		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
@@ -51,10 +56,11 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 	if !ok {
 		return
 	}
-	if has, _ := probe.Response.(*raft.AppendEntriesResponse); has != nil && has.Success {
+	if has, _ := probe.Response.(*raft.AppendEntriesResponse); has != nil && (has.Success || has.Term > s.Term) {
+		// Raft would read even the snapshot of a deposed leader to its end, and do nothing else meanwhile.
 		go func() {
 			_, err := io.Copy(io.Discard, rpc.Reader)
-			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: has.RPCHeader, Term: has.Term, Success: true}, err)
+			rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: has.RPCHeader, Term: has.Term, Success: has.Success}, err)
 		}()
 		return
 	}
@@ -67,8 +73,30 @@ func (i *inbox) receiveSnapshot(rpc raft.RPC, s *raft.InstallSnapshotRequest) {
 			return
 		}
 	}
-	i.snapshot.Store(&SnapshotState{Err: result.Error, lastIndex: i.lastIndex()})
+	state := SnapshotState{lastIndex: i.lastIndex()}
+	if !body.cutShort { // A broken transfer says nothing about this node.
+		state.Err = result.Error
+	}
+	i.snapshot.Store(&state)
 	rpc.Respond(result.Response, result.Error)
+}
+
+// snapshotBody reads a snapshot from its connection. Raft does that in its main goroutine and without a deadline,
+// and can neither vote nor store entries meanwhile. Only the time spent waiting for bytes counts as a pause.
+type snapshotBody struct {
+	from     io.Reader
+	left     int64
+	giveUp   func() // closes the connection
+	cutShort bool
+}
+
+func (b *snapshotBody) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(maxSnapshotPause, b.giveUp)
+	defer timer.Stop()
+	n, err := b.from.Read(p)
+	b.left -= int64(n)
+	b.cutShort = err != nil && b.left > 0
+	return n, err
 }
 
 // ask gives Raft a request and waits for the response. The caller holds i.turn, which keeps other requests

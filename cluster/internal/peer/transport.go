@@ -41,6 +41,10 @@ type TransportConfig struct {
 	NeedsSnapshot func(member.ID) bool
 	// MayOutline reports whether this node may send a member a snapshot without its payloads.
 	MayOutline func(member.ID) bool
+	// Lossy reports whether large requests to a member are known to get lost.
+	Lossy func(member.ID) bool
+	// Installing reports whether a member says that it is receiving or restoring a snapshot.
+	Installing func(member.ID) bool
 	// AwaitFsync returns once the whole local log is fsynced.
 	AwaitFsync func()
 	// FsyncedUpTo returns index, or the last fsynced index if that is lower.
@@ -59,6 +63,10 @@ type TransportConfig struct {
 	MayVote func(member.ID) bool
 	// ExtendElections sets how much longer than usual Raft waits for the result of an election.
 	ExtendElections func(time.Duration)
+	// InTheWay reports whether the other voters should elect one of themselves, because no quorum could use this node.
+	InTheWay func() bool
+	// SitOutTime returns how long the other voters get for that.
+	SitOutTime func() time.Duration
 }
 
 // Transport is the Raft library's network transport with these changes:
@@ -67,6 +75,8 @@ type TransportConfig struct {
 //   - It retries replication without backoff.
 //   - It retries the requests of an election if they fail on a broken connection.
 //   - It lets an election run for as long as it makes progress; see [campaign].
+//   - It lets a leader resign, and sit out the next election.
+//   - It ends the transfer of a snapshot that makes no progress.
 //   - It delivers all incoming requests through an [inbox].
 //   - It has its own [pipeline].
 //   - It sends all other requests through [pools].
@@ -78,6 +88,7 @@ type Transport struct {
 	inbox  *inbox
 	delays delays
 
+	resigned   atomic.Uint64 // the last term whose leadership this node has given up
 	notices    notices
 	heartbeats sync.Map // the latest *sentHeartbeat of each distant follower, by raft.ServerID
 	bandwidths sync.Map // the *health.Meter of the link to each follower, by member.ID
@@ -88,6 +99,7 @@ func NewTransport(c TransportConfig) *Transport {
 	t := &Transport{config: c}
 	t.stream = &streamLayer{dialer: c.Dialer, acceptor: c.Acceptor, locate: c.Locate, awaitFsync: c.AwaitFsync, open: make(map[*raftConn]struct{})}
 	t.inbox = newInbox(&t.config)
+	t.inbox.closeStalled = t.CloseStalled
 	library := raft.NetworkTransportConfig{Stream: appendListener{t.stream, t.inbox}, Timeout: c.Timeout, Logger: c.Logger, MsgpackUseNewTimeFormat: true}
 	t.pools = newPools(library)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&library)
@@ -110,6 +122,9 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // AppendEntries therefore sends the request in parts. After a network error it retries only the part that
 // failed.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.HasResigned(args.Term) {
+		return errDeposed
+	}
 	if isHeartbeat(args) {
 		return t.heartbeat(id, to, *args, resp)
 	}
@@ -177,7 +192,7 @@ func (t *Transport) deposed(term uint64) bool {
 // replicates reports whether this node is the leader of the term, and id is a member.
 func (t *Transport) replicates(id raft.ServerID, term uint64) bool {
 	r := t.config.Raft.Load()
-	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {
+	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term || t.HasResigned(term) {
 		return false
 	}
 	for _, s := range r.GetConfiguration().Configuration().Servers {
@@ -207,6 +222,10 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.sitsOut(args) {
+		*resp = raft.RequestPreVoteResponse{Term: args.Term}
+		return nil
+	}
 	return t.inbox.campaign.ask(&ballot{member.ID(id), args}, func() error {
 		return t.pastBrokenConnections(func() error { return t.pools.to(id).RequestPreVote(id, to, args, resp) })
 	})
@@ -283,8 +302,7 @@ func (t *Transport) Disconnect(id member.ID) {
 func (t *Transport) KeepPools(members []member.ID) { t.pools.keep(members) }
 
 // CloseStalled closes each connection with a member on which a request has made no progress for the given
-// time. Raft reads an incoming snapshot in its main goroutine, without a deadline. If the sender hangs
-// midway, this node cannot vote until the connection is closed.
+// time.
 func (t *Transport) CloseStalled(id member.ID, after time.Duration) {
 	since := time.Now().Add(-after).UnixNano()
 	t.stream.closeWhere(func(c *raftConn) bool {

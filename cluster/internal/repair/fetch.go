@@ -267,11 +267,11 @@ func (f *fetcher) fetchBatch(ctx context.Context, want []fsm.Stored) []backlog.C
 
 // sources returns all other members in the order in which to ask them for payloads. Followers that are up
 // to date and have all payloads come first. The leader comes next, because it has other work. The
-// remaining members come last.
+// remaining members come last, including those whose large responses would not arrive.
 func (f *fetcher) sources(leader member.ID) []member.ID {
 	rank := func(id member.ID) int {
 		switch v, ok := f.mesh.View(id); {
-		case !ok || v.PartialPayloads || v.Lags():
+		case !ok || v.PartialPayloads || v.Lags() || slices.Contains(v.Health.Lossy, f.raft.Self()):
 			return 2
 		case id == leader:
 			return 1
@@ -310,19 +310,23 @@ func (f *fetcher) ask(ctx context.Context, id member.ID, want []fsm.Stored) ([]c
 		done <- response{frame, err}
 		return true
 	})
-	timeout := time.NewTimer(fetchTimeout + time.Duration(storedBytes(want)/slowestFetchRate)*time.Second)
-	defer timeout.Stop()
-	select {
-	case r := <-done:
-		if r.err != nil {
-			return nil, r.err
+	// The member reads all payloads before it responds. A response may take any time while its bytes keep arriving.
+	maxSilence := fetchTimeout + time.Duration(storedBytes(want)/slowestFetchRate)*time.Second
+	for wait := maxSilence; wait > 0; wait = maxSilence - l.Silence() {
+		select {
+		case r := <-done:
+			if r.err != nil {
+				return nil, r.err
+			}
+			return decodeCopies(r.frame.Payload, want)
+		case <-ctx.Done():
+			l.Abandon(request)
+			return nil, ctx.Err()
+		case <-status.Done():
+			l.Close()
+			return nil, peer.ErrBroken
+		case <-time.After(wait):
 		}
-		return decodeCopies(r.frame.Payload, want)
-	case <-ctx.Done():
-		l.Abandon(request)
-		return nil, ctx.Err()
-	case <-status.Done():
-	case <-timeout.C:
 	}
 	l.Close()
 	return nil, peer.ErrBroken

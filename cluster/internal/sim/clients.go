@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/simnet"
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
@@ -20,6 +21,8 @@ var queues = [...]string{"sent", "moved"}
 const (
 	leaseSeconds = 5
 	retryPause   = 100 * time.Millisecond
+	// lostRequestTime is how long a client waits for a request that the network has lost.
+	lostRequestTime = time.Second
 
 	// The manual lets a queue postpone a message by maxPostponement once suspectRetries of its leases have expired.
 	maxPostponement = 15 * time.Minute
@@ -114,6 +117,7 @@ type client struct {
 
 var (
 	errAllDown = fmt.Errorf("%w: all nodes are down", fsm.ErrNotApplied)
+	errLost    = fmt.Errorf("%w: the request did not reach the node", fsm.ErrNotApplied)
 	errCrashed = fmt.Errorf("%w: the node has crashed", fsm.ErrUnknown)
 )
 
@@ -121,11 +125,24 @@ func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
 	if c.last = cmp.Or(c.only, c.run.anyProcess()); c.last == nil {
 		return slices.Repeat([]fsm.Outcome{{Err: errAllDown}}, len(commands))
 	}
+	if c.last.loses(commands) {
+		time.Sleep(lostRequestTime)
+		return slices.Repeat([]fsm.Outcome{{Err: errLost}}, len(commands))
+	}
 	outcomes := c.last.DoAll(context.Background(), commands)
 	if !c.last.alive() {
 		return slices.Repeat([]fsm.Outcome{{Err: errCrashed}}, len(commands))
 	}
 	return outcomes
+}
+
+// loses reports whether a client's request is too large to reach the node.
+func (p *process) loses(commands []fsm.Command) bool {
+	bytes := 0
+	for i := range commands {
+		bytes += len(commands[i].Payload)
+	}
+	return p.machine.conditions().losesLarge && bytes >= simnet.MTU
 }
 
 // produce sends a few messages, and retries the keyed ones until their outcome is known. Sometimes it then

@@ -59,7 +59,7 @@ func (e *explorer) patience(n int) time.Duration {
 // call sends commands to a random node, and has the responses checked. It may leave some out; see
 // [reference.begin].
 func (e *explorer) call(timeout time.Duration, commands ...fsm.Command) (outs []fsm.Outcome) {
-	if e.last = e.run.anyProcess(); e.last == nil {
+	if e.last = e.run.anyProcess(); e.last == nil || e.last.loses(commands) {
 		return nil
 	}
 	permitted := e.oneIn(2)

@@ -56,6 +56,9 @@ func Generate(seed uint64) Schedule {
 	if g.dice = newDice(seed, 18); !g.Bolt {
 		g.failedFsync()
 	}
+	if g.dice = newDice(seed, 19); g.Voters >= 3 {
+		g.brokenMinority()
+	}
 	g.dice = newDice(seed, 6)
 	if g.Rebuild = g.pick("", byRecovery, byRestore); !damagesPayloads {
 		g.write("check")
@@ -181,6 +184,9 @@ func (g *generator) round() {
 		g.write("endure")
 		g.planned += 4 * time.Second
 	}
+	if d := newDice(g.Seed, uint64(1000+len(g.Steps))); d.oneIn(2) {
+		g.write("heal-quorum %s", oneOf(d, "it", "leader", "any"))
+	}
 	if g.oneIn(4) {
 		g.write("check-without %s", g.pick("it", "any"))
 	}
@@ -252,6 +258,22 @@ func (g *generator) badLink() {
 			"refuse it leader; refuse leader it", "refuse it leader; refuse leader it", "delay it 700ms"))
 		g.write("wait %v; heal; wait %v", g.span(50*time.Millisecond, time.Second, 3*time.Second), g.span(50*time.Millisecond, time.Second))
 	}
+}
+
+// brokenMinority adds a round in which the leader breaks, while the clients are busy or idle, or a follower catches up.
+func (g *generator) brokenMinority() {
+	g.write("check")
+	preludes := []string{"idle", "wait 1ms", "kill follower; flood; idle; mtu leader it; start it; wait 1s"}
+	if g.Spill > 0 && g.Explorers == 0 { // The followers lack payloads, and cannot fetch them from the leader.
+		preludes = append(preludes, "flood; idle; mtu leader followers; delete-file followers; backup follower")
+	}
+	g.write("%s", g.pick(preludes...))
+	if g.Voters == maxMachines {
+		g.write("%s follower", g.pick("black-hole", "black-hole", "forget", "fill-quota", "power"))
+	}
+	g.write("%s", g.pick("black-hole leader", "black-hole leader", "black-hole leader", "mtu followers leader", "mtu leader followers",
+		"refuse followers leader", "refuse leader followers", "forget leader", "forget all"))
+	g.write("heal-quorum leader; endure; check")
 }
 
 // lastRounds lists functions that each add a round in which two kinds of trouble meet.

@@ -27,7 +27,7 @@ func (h distantHost) Dial(ctx context.Context, address string) (net.Conn, error)
 	case <-time.After(extra):
 	case <-h.machine.conditions().healed:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, &net.OpError{Op: "dial", Net: "sim", Err: ctx.Err()}
 	}
 	return h.Host.Dial(ctx, address)
 }
@@ -35,6 +35,9 @@ func (h distantHost) Dial(ctx context.Context, address string) (net.Conn, error)
 // healLinks leaves the links with only the bandwidth limit of the setup.
 func (r *run) healLinks() {
 	r.net.Heal()
+	for _, m := range r.machines {
+		m.injectFault(func(c *conditions) { c.losesLarge = false })
+	}
 	r.limitLinks(r.Mbit)
 }
 

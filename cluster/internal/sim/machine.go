@@ -56,6 +56,7 @@ type conditions struct {
 	clock        time.Duration // how far the wall clock is ahead
 	noSpace      bool          // Writes to the log fail.
 	looksFull    bool          // The file system reports no free space.
+	losesLarge   bool          // The large requests of clients do not arrive.
 	fsyncError   error         // Fsyncs of the log fail with this error.
 
 	healed chan struct{} // closed when the faults end, which also ends the delays in progress

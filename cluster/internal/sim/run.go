@@ -35,6 +35,7 @@ const (
 	ruleRequests rule = "requests" // A response says what became of the command, which is applied at most once.
 	ruleOrder    rule = "order"    // The commands of a batch take effect in order.
 	ruleService  rule = "service"  // Writes succeed, as fast as a working quorum allows. Overload is refused.
+	ruleLiveness rule = "liveness" // A quorum without faults serves, whatever is wrong with the rest.
 	ruleProgress rule = "progress" // After healing, all requests end and all nodes catch up.
 	ruleAccounts rule = "accounts" // A node at rest counts no work as queued, admitted or in flight.
 	ruleHealth   rule = "health"   // The reported health agrees with what clients get.

@@ -87,6 +87,16 @@ const MTU = 1400
 // LoseLarge makes a link lose large packets. Each connection then stands still at its first large write.
 func (n *Network) LoseLarge(from, to string) { n.change(func() { n.link(from, to).narrow = true }) }
 
+// Forget makes a machine's current connections deliver nothing more, as after the restart of a firewall. Neither end
+// gets an error, and new connections work.
+func (n *Network) Forget(machine string) {
+	n.change(func() {
+		for _, c := range n.conns {
+			c.forgotten = c.forgotten || c.host.name == machine || c.peer.host.name == machine
+		}
+	})
+}
+
 // Path describes the faults between two machines, in both directions together.
 type Path struct {
 	Cut      bool
@@ -140,19 +150,38 @@ func (n *Network) Refuse(from, to string) {
 	})
 }
 
-// Heal ends all partitions, bandwidth limits and extra delays, also for the data in transit.
+// Heal ends all partitions, bandwidth limits and extra delays, also for the data in transit. Forgotten connections work again.
 func (n *Network) Heal() {
 	n.change(func() {
 		clear(n.links)
-		latest := time.Now().Add(2 * n.delay)
 		for _, c := range n.conns {
-			for i := range c.incoming {
-				if c.incoming[i].arrives.After(latest) {
-					c.incoming[i].arrives = latest
-				}
+			c.forgotten = false
+			c.hurry()
+		}
+	})
+}
+
+// Mend ends the faults of one link, but keeps its bandwidth limit. Its forgotten connections stay so.
+func (n *Network) Mend(from, to string) {
+	n.change(func() {
+		l := n.link(from, to)
+		*l = link{rate: l.rate, busyUntil: l.busyUntil}
+		for _, c := range n.conns {
+			if c.peer.host.name == from && c.host.name == to {
+				c.hurry()
 			}
 		}
 	})
+}
+
+// hurry ends the extra delay of the data that is on its way to c.
+func (c *conn) hurry() {
+	latest := time.Now().Add(2 * c.host.net.delay)
+	for i := range c.incoming {
+		if c.incoming[i].arrives.After(latest) {
+			c.incoming[i].arrives = latest
+		}
+	}
 }
 
 func (n *Network) passes(from, to *Host) bool {
@@ -208,7 +237,7 @@ func (h *Host) Dial(ctx context.Context, to string) (net.Conn, error) {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return nil, &net.OpError{Op: "dial", Net: "sim", Err: ctx.Err()}
 		}
 		if c, err := h.connect(to); c != nil || err != nil {
 			return c, err
@@ -287,13 +316,14 @@ type segment struct {
 
 // conn is one end of a connection. Its buffer has no limit, so a write waits only for bandwidth.
 type conn struct {
-	host     *Host
-	peer     *conn
-	dialed   bool // This end opened the connection.
-	incoming []segment
-	closed   bool
-	wake     chan struct{}
-	timer    *time.Timer // wakes the reader
+	host      *Host
+	peer      *conn
+	dialed    bool // This end opened the connection.
+	incoming  []segment
+	closed    bool
+	forgotten bool // Nothing arrives any more.
+	wake      chan struct{}
+	timer     *time.Timer // wakes the reader
 
 	readDeadline, writeDeadline time.Time
 }
@@ -377,7 +407,7 @@ func (c *conn) tryRead(b []byte) (n int, next time.Time, err error) {
 		return 0, next, net.ErrClosed
 	case !c.readDeadline.IsZero() && !now.Before(c.readDeadline):
 		return 0, next, os.ErrDeadlineExceeded
-	case len(c.incoming) == 0 || !c.host.net.passes(c.peer.host, c.host),
+	case len(c.incoming) == 0 || c.forgotten || !c.host.net.passes(c.peer.host, c.host),
 		len(c.incoming[0].data) > MTU && c.host.net.link(c.peer.host.name, c.host.name).narrow:
 		return 0, c.readDeadline, nil
 	}

@@ -84,6 +84,8 @@ It is 4 if a request for the status is refused.`,
 			return exit.Failure{Err: fmt.Errorf("not every node is healthy after %v: %s", time.Duration(wait), problems(o))}
 		case !o.Healthy && onlyLacksSpace(o):
 			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". See docs/operations/capacity.md#the-disk-is-full")}
+		case !o.Healthy && o.Leader != "" && !slices.ContainsFunc(o.Nodes, isLost) && certificateProblemOf(o) == "":
+			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". See docs/operations/health.md")}
 		case !o.Healthy && o.ClusterID != "" && certificateProblemOf(o) == "":
 			return exit.Failure{Err: errors.New("the cluster has no healthy quorum: " + problems(o) + ". " + storage.SeeRecovery)}
 		case !o.Healthy: // The node's own warning says what it waits for, or which certificate is rejected.
@@ -100,9 +102,10 @@ func allHealthy(o client.Cluster) bool {
 
 // onlyLacksSpace reports whether some disks are full while all nodes run, which is no case for a recovery.
 func onlyLacksSpace(o client.Cluster) bool {
-	isLost := func(n client.Node) bool { return !n.Reachable }
 	return slices.ContainsFunc(o.Nodes, func(n client.Node) bool { return n.DiskFull }) && !slices.ContainsFunc(o.Nodes, isLost)
 }
+
+func isLost(n client.Node) bool { return !n.Reachable }
 
 // weakened reports whether a broken link or a slow disk lets fewer voters fail than the healthy ones would allow.
 func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) }
@@ -110,6 +113,11 @@ func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) 
 // clocksSetBack reports whether deadlines pass late. That can last for hours, and is no reason to delay a restart.
 func clocksSetBack(o client.Cluster) bool {
 	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "log time is ahead") })
+}
+
+// hasWrongClock reports whether a node's clock is far from the cluster's time.
+func hasWrongClock(o client.Cluster) bool {
+	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "the clock of ") })
 }
 
 // hasRefusedFiles reports whether a node cannot apply one of its queue files.
@@ -160,6 +168,8 @@ func stateOf(n client.Node) string {
 			state += ", short of disk space"
 		}
 		return state
+	case n.Role == client.RoleNonVoter && max(n.ClockOffsetMs, -n.ClockOffsetMs) > maxClockOffsetMs:
+		return "without a vote until its clock agrees with the voters'"
 	case n.Role == client.RoleNonVoter || n.LagEntries > maxVoterLag:
 		return strings.TrimSuffix(fmt.Sprintf("catching up (%d entries to go): %s", n.LagEntries, n.BehindDetail), ": ")
 	case n.Behind != "":
@@ -176,6 +186,9 @@ func stateOf(n client.Node) string {
 // maxVoterLag is the lag beyond which a voter is shown as catching up. Earlier releases count it as
 // unhealthy.
 const maxVoterLag = 4096
+
+// maxClockOffsetMs is how far the clock of a node may be off if the node is to become a voter.
+const maxClockOffsetMs = 5000
 
 func printCluster(c *cobra.Command, o client.Cluster) error {
 	out := c.OutOrStdout()
@@ -210,7 +223,7 @@ func describe(o client.Cluster) string {
 		return "There is no cluster yet, as " + o.SeenBy + " sees it."
 	case o.Healthy:
 		how := "is well"
-		isImpaired := o.Well < o.Voters || weakened(o) || clocksSetBack(o) || certificateProblemOf(o) != ""
+		isImpaired := o.Well < o.Voters || weakened(o) || clocksSetBack(o) || hasWrongClock(o) || certificateProblemOf(o) != ""
 		hasMetAnother := splitOf(o) != "" || otherDataWaits(o)
 		if isImpaired || hasMetAnother || hasRefusedFiles(o) {
 			how = "goes on, but not all is well"

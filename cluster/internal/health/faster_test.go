@@ -36,63 +36,6 @@ func TestLeadershipLeavesASlowDiskOnce(t *testing.T) {
 	}
 }
 
-func TestAStuckLeaderGivesWayToAVoterThatCanWin(t *testing.T) {
-	for n := 1; n <= 5; n++ {
-		everyNetwork(n, func(vs Voters, broken map[[2]int]bool) {
-			vs[0].Stalled, vs[0].Last = stallGrace, 2
-			for logs := range uint64(1) << (n - 1) {
-				for i := 1; i < n; i++ {
-					vs[i].Last = logs >> (i - 1) & 1
-				}
-				var winners []member.ID
-				for c := 1; c < n; c++ {
-					votes := 0
-					for i := range n {
-						if !broken[[2]int{c, i}] && vs[i].Last <= vs[c].Last {
-							votes++
-						}
-					}
-					if 2*votes > n {
-						winners = append(winners, vs[c].ID)
-					}
-				}
-				if to := vs.Unstuck(); !slices.Equal(to, winners) {
-					t.Fatalf("%+v: the candidates are %q, but %v can win", vs, to, winners)
-				}
-			}
-		})
-	}
-}
-
-func TestAStuckLeaderStaysUnlessTheOthersCanDoBetter(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(a, b, c *Voter)
-		want   string
-	}{
-		"the stall is brief":            {func(a, _, _ *Voter) { a.Stalled-- }, ""},
-		"a follower cannot write":       {func(_, _, c *Voter) { c.Obstacle = "quota" }, ""},
-		"a follower is unfit":           {func(_, _, c *Voter) { c.Unfit = true }, ""},
-		"a follower's disk slows down":  {func(_, _, c *Voter) { c.FsyncHigh = 4 * time.Second }, ""},
-		"a follower is dead":            {func(_, b, c *Voter) { c.Reachable, b.Unreached = false, []member.ID{c.ID} }, ""},
-		"only the leader has lost one":  {func(_, _, c *Voter) { c.Reachable = false }, "b"},
-		"one has just given way":        {func(_, b, _ *Voter) { b.Resting = true }, "c"},
-		"the stall lasts":               {func(a, b, c *Voter) { a.Stalled, b.Resting, c.Resting = time.Minute, true, true }, "b"},
-		"they run an earlier release":   {func(_, b, c *Voter) { b.Report, c.Report = Report{}, Report{} }, "b"},
-		"nobody applies the entry":      {func(a, _, _ *Voter) { a.Committed = 1 }, ""},
-		"only the followers applied it": {func(a, b, c *Voter) { a.Committed, b.Applied, c.Applied = 1, 1, 1 }, "b"},
-	} {
-		vs := withDisks(ms, ms, ms)
-		vs[0].Stalled, vs[0].Last = stallGrace, 1
-		var got member.ID
-		if c.change(&vs[0], &vs[1], &vs[2]); vs[0].Stuck() {
-			got = cmp.Or(vs.Unstuck()...)
-		}
-		if got.Node() != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
-	}
-}
-
 func TestAttemptsToGiveWayBecomeRare(t *testing.T) {
 	var a Backoff
 	now := time.Unix(0, 0)

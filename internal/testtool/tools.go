@@ -66,6 +66,10 @@ var (
 	FUSE = Tool{Name: "fusermount3", check: opensFUSE, advice: "run on Linux with /dev/fuse, as root or with fusermount3 (on Debian: apt-get install fuse3)"}
 	// Mount is the mount program, with permission to mount a tmpfs.
 	Mount = Tool{Name: "mount", check: mounts, advice: "run as root on Linux"}
+	// IP is the ip program, with permission to create a network namespace. Its package also has tc and ss.
+	IP = Tool{Name: "ip", Debian: "iproute2", elsewhere: []string{"/usr/sbin/ip"}, check: createsNetworks, advice: "run as root on Linux"}
+	// NFT is the program of the packet filter.
+	NFT = Tool{Name: "nft", Debian: "nftables", elsewhere: []string{"/usr/sbin/nft"}}
 	// Unshare is the unshare program, with permission to create a user namespace and mount a
 	// tmpfs in it.
 	Unshare = Tool{Name: "unshare", advice: "run on Linux with user namespaces enabled",
@@ -77,7 +81,7 @@ var (
 // All lists every tool, so that scripts and manual pages can request one by name.
 var All = []Tool{
 	Cargo, Chromium, Curl, Dpkg, Java, JavaCompiler, Maven, Node, NPM, OpenSSL, Prometheus, Promtool, Redis, ShellCheck, SystemdAnalyze,
-	CgroupV1, CNIPlugins, Containerd, CoreDNS, CurrentCompose, IPTables, Kubelet,
+	CgroupV1, CNIPlugins, Containerd, CoreDNS, CurrentCompose, IP, IPTables, Kubelet, NFT,
 	Etcd, Helm, KubeAPIServer, KubeControllerManager, Kubectl, OpenTofu, RabbitMQ, Rclone, SeaweedFS,
 	HAProxy, MariaDB, MkfsBtrfs, MkfsExt4, MkfsXFS, Nginx, Python, Python312, PostgreSQL, Docker, DockerCompose, FUSE, Mount, Unshare,
 }
@@ -132,6 +136,12 @@ func opensFUSE(path string) (string, error) {
 		return "", err
 	}
 	return path, device.Close()
+}
+
+// createsNetworks tries to create a bridge, in a network namespace that ends with the attempt.
+func createsNetworks(path string) (string, error) {
+	_, err := output(lookPath("unshare"), "--net", path, "link", "add", "hub", "type", "bridge")
+	return path, err
 }
 
 // mounts tries to mount a tmpfs. It uses a separate mount namespace, so no mount is left

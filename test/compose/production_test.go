@@ -98,8 +98,6 @@ func (s *site) operate(format string, args ...any) string {
 	return s.run("%s\n%s", functions, fmt.Sprintf(format, args...))
 }
 
-const installAll = "for n in n1 n2 n3; do install_node $n; done"
-
 // testPage follows the page as it is typed, and then examines the machines.
 func testPage(t *testing.T) {
 	s := newSite(t, os.Getenv(currentBinary))
@@ -117,12 +115,12 @@ func testPage(t *testing.T) {
 		}
 	}
 
-	s.operate("for n in n1 n2 n3; do compose $n down --volumes; done; %s; healthy", installAll)
+	s.operate("for n in n1 n2 n3; do compose $n down --volumes; done; install_all; healthy")
 	s.checkOrder()
 
 	for _, step := range []string{"add", "use", "finish"} {
 		s.machines["n3"].awaitNewBackup(func() { // The backups restart with the new CAs.
-			s.operate("spoolraft cluster prepare prod --new-ca %s; %s; sleep 3", step, installAll) // The runbook has this pause.
+			s.operate("spoolraft cluster prepare prod --new-ca %s; install_all; sleep 3", step) // The runbook has this pause.
 		})
 	}
 	s.operate("healthy")
@@ -210,6 +208,7 @@ func testFaults(t *testing.T) {
 	s := newSite(t, os.Getenv(currentBinary))
 	image := currentImage(t)
 	s.run(`mkdir -p released/data && cp $%s released && docker build --file $REPO/tools/prebuilt.Dockerfile --tag %s released`, releasedBinary, releasedImage)
+	// The page still builds the current image, but installs the released one.
 	parts.RunPage(t, s.shell(), productionPage, 10, strings.NewReplacer("IMAGE="+image, "IMAGE="+image, image, releasedImage))
 	if t.Failed() {
 		return
@@ -291,11 +290,10 @@ func (s *site) versions() (all []string) {
 	return slices.Compact(all)
 }
 
-// changeImage upgrades or rolls back with the page's loop.
+// changeImage upgrades or rolls back.
 func (s *site) changeImage(image string) {
 	s.t.Helper()
-	loop := strings.ReplaceAll(fromPage(s.t, "Run `(for n in .* done)`")[0], `\|`, "|")
-	s.operate("spoolraft cluster prepare prod --compose %s; %s", image, loop)
+	s.operate("spoolraft cluster prepare prod --compose %s; healthy; upgrade n1 n2 n3", image)
 }
 
 // rebootWithout cuts the power, and attaches a part only after the node has failed without it.
@@ -322,7 +320,7 @@ func (s *site) renewCertificates() {
 	s.t.Helper()
 	const starts = `for n in n1 n2 n3; do ssh root@$n docker inspect -f {{.State.StartedAt}} spoolraft-$n-node-1; done`
 	started := s.run(starts)
-	s.operate("spoolraft cluster prepare prod --new-keys; %s", installAll)
+	s.operate("spoolraft cluster prepare prod --new-keys; install_all")
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(s.run("cat prod/ca.crt")))
 	for _, name := range services {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -98,30 +99,7 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	case err != nil:
 		return exit.Partly(err, "only some nodes were prepared; run the same command again")
 	}
-	for _, name := range result.Dropped {
-		term.Notef(c.ErrOrStderr(), "the directory of node %s is missing, so the node was left out and got no certificate", name)
-	}
-	for _, dir := range result.Outside {
-		term.Notef(c.ErrOrStderr(), "kept the certificate in %s, which this command did not issue; renew it with its issuer", dir)
-	}
-	if len(result.Outside) > 0 && len(result.Added) > 0 {
-		term.Notef(c.ErrOrStderr(), "the new nodes have certificates from the cluster's CA; give them your own before you install them")
-	}
-	if result.Bootstrap == "" && !result.IsForChart() {
-		term.Notef(c.ErrOrStderr(), "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
-	}
-	if request.Bootstrap != "" && len(result.Previous) > 0 {
-		term.Notef(c.ErrOrStderr(), "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
-	}
-	if !result.SeparateKeys {
-		term.Notef(c.ErrOrStderr(), "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
-	}
-	needsDirectories := len(result.Added) > 0 || request.Compose.Data != "" || request.Compose.Backups != ""
-	for _, dir := range []string{result.Compose.Data, result.Compose.Backups} {
-		if dir != "" && needsDirectories {
-			term.Notef(c.ErrOrStderr(), "on the machine of each node NAME, first mount any disk for %s, and run: install -d -m 700 -o 65532 -g 65532 %[1]s/NAME", dir)
-		}
-	}
+	notePrepared(c.ErrOrStderr(), request, result)
 	// Update the addresses in the saved context (the CLI's connection settings for this cluster) only if they
 	// are still node addresses. The operator may have replaced them with the address of a load balancer or a
 	// forwarded port.
@@ -138,26 +116,62 @@ func prepareCluster(c *cobra.Command, request prepare.Request, context string) e
 	if err := all.write(); err != nil {
 		return exit.Partly(err, "the nodes were prepared, but the context was not saved")
 	}
-	var b strings.Builder
-	nodes := filepath.Join(request.Dir, prepare.NodesDir)
-	report := func(did string, names []string, install string) {
-		if result.Compose.IsUsed() {
-			install = "" // The line about the Compose files says what to do.
-		}
-		if len(names) > 0 {
-			fmt.Fprintf(&b, did+"%s\n", strings.Join(names, ", "), nodes, install)
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%sSaved the context %s. To use it, run: spoolraft context use %[2]s\n", describePrepared(request, result), context)
+	return exit.OutputError(err)
+}
+
+// notePrepared tells the operator what was left out, and what still needs attention.
+func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
+	for _, name := range result.Dropped {
+		term.Notef(w, "the directory of node %s is missing, so the node was left out and got no certificate", name)
+	}
+	for _, dir := range result.Outside {
+		term.Notef(w, "kept the certificate in %s, which this command did not issue; renew it with its issuer", dir)
+	}
+	if len(result.Outside) > 0 && len(result.Added) > 0 {
+		term.Notef(w, "the new nodes have certificates from the cluster's CA; give them your own before you install them")
+	}
+	if result.Bootstrap == "" && !result.IsForChart() {
+		term.Notef(w, "these nodes create an empty cluster if they all lose their disks; --bootstrap manual prevents that")
+	}
+	if request.Bootstrap != "" && len(result.Previous) > 0 {
+		term.Notef(w, "an installed node keeps its bootstrap mode until its own config.yaml has the new one and it restarts")
+	}
+	if !result.SeparateKeys {
+		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
+	}
+	needsDirectories := len(result.Added) > 0 || request.Compose.Data != "" || request.Compose.Backups != ""
+	for _, dir := range []string{result.Compose.Data, result.Compose.Backups} {
+		if dir != "" && needsDirectories {
+			term.Notef(w, "on the machine of each node NAME, first mount any disk for %s, and run: install -d -m 700 -o 65532 -g 65532 %[1]s/NAME", dir)
 		}
 	}
-	report("Prepared %s in %s.", result.Added, " Install each directory as /etc/spoolraft on its machine.")
-	report("Renewed the certificates of %s in %s.", result.Renewed, " Install each directory again.")
-	report("Removed %s from %s.", request.Remove, " Install the other directories again.")
+}
+
+// describePrepared says what has changed, and how it gets to the machines.
+func describePrepared(request prepare.Request, result prepare.Result) string {
+	var b strings.Builder
+	for _, change := range []struct {
+		nodes         []string
+		text, install string
+	}{
+		{result.Added, "Prepared %s in %s.", "Install each directory as /etc/spoolraft on its machine."},
+		{result.Renewed, "Renewed the certificates of %s in %s.", "Install each directory again."},
+		{request.Remove, "Removed %s from %s.", "Install the other directories again."},
+	} {
+		if len(change.nodes) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, change.text, strings.Join(change.nodes, ", "), filepath.Join(request.Dir, prepare.NodesDir))
+		if !result.Compose.IsUsed() {
+			b.WriteString(" " + change.install)
+		}
+		b.WriteString("\n")
+	}
 	if result.Compose.IsUsed() {
 		fmt.Fprintf(&b, "Copy each directory in %s to its machine, and run docker compose up -d in it.\n", filepath.Join(request.Dir, prepare.ComposeDir))
 	}
-	b.WriteString(afterCAStep[request.NewCA])
-	fmt.Fprintf(&b, "Saved the context %s. To use it, run: spoolraft context use %[1]s\n", context)
-	_, err = fmt.Fprint(c.OutOrStdout(), b.String())
-	return exit.OutputError(err)
+	return b.String() + afterCAStep[request.NewCA]
 }
 
 // afterCAStep says what the operator must do after each step in a change of the CA.

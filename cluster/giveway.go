@@ -52,7 +52,9 @@ func (n *Node) watchUse(stop <-chan struct{}) {
 func (n *Node) dropUnreached() {
 	if own := n.healthReport(); own.Stalled >= health.ResignAfter {
 		for _, id := range own.Unreached {
-			n.transport.Disconnect(id)
+			if !slices.Contains(own.Lossy, id) { // That link may only be busy with a slow snapshot.
+				n.transport.Disconnect(id)
+			}
 		}
 	}
 }

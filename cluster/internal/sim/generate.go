@@ -263,11 +263,10 @@ func (g *generator) badLink() {
 // brokenMinority adds a round in which the leader breaks, while the clients are busy or idle, or a follower catches up.
 func (g *generator) brokenMinority() {
 	g.write("check")
-	preludes := []string{"idle", "wait 1ms", "kill follower; flood; idle; mtu leader it; start it; wait 1s"}
 	if g.Spill > 0 && g.Explorers == 0 { // The followers lack payloads, and cannot fetch them from the leader.
-		preludes = append(preludes, "flood; idle; mtu leader followers; delete-file followers; backup follower")
+		g.write("flood; idle; black-hole leader; delete-file followers; backup followers; heal-quorum leader; check")
 	}
-	g.write("%s", g.pick(preludes...))
+	g.write("%s", g.pick("idle", "wait 1ms", "kill follower; flood; idle; mtu leader it; start it; wait 1s"))
 	if g.Voters == maxMachines {
 		g.write("%s follower", g.pick("black-hole", "black-hole", "forget", "fill-quota", "power"))
 	}

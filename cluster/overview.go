@@ -26,7 +26,7 @@ type Overview struct {
 	SeenBy    string // the node that reported this overview: the leader or, if the leader was unreachable, the node that was asked
 	Voters    int
 	Well      int      // the number of healthy voters: reachable, up to date, compatible, with disk space and able to restart
-	Healthy   bool     // whether there is a leader whose writes are not stalled, and a quorum of healthy voters
+	Healthy   bool     // whether there is a leader that a quorum can use, and a quorum of healthy voters
 	MayFail   int      // how many more voters can fail without a loss of quorum
 	Warnings  []string // problems that need an operator, as sentences
 	Members   []Member

@@ -32,9 +32,9 @@ func sendCommand() *cobra.Command {
 		Long: `Send a message. The payload is the argument, a file, or standard input.
 
 With --dedup-key (an idempotency key), the message is stored once however often it is
-sent within the queue's deduplication window. If a response is lost, the command retries
-for --retry-for, which must be shorter than that window. Without a key it never resends
-a message that may be stored, and exits with code 5 instead.
+sent within the queue's deduplication window. If a response is lost, or a node is silent
+for 5 seconds, the command retries for --retry-for, which must be shorter than that window.
+Without a key it never resends a message that may be stored, and exits with code 5 instead.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key
@@ -134,7 +134,7 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 			term.Notef(c.ErrOrStderr(), "--key sets the API key and does not deduplicate; to store a message only once, use --dedup-key")
 		}
 		if many.Many() {
-			return imports.Run(c, api, imports.Target{Name: args[0], IsTopic: to.isTopic}, file, many, m, r.json)
+			return imports.Run(c, api, r.failingOverSoon(api), imports.Target{Name: args[0], IsTopic: to.isTopic}, file, many, m, r.json)
 		}
 		payload, err := readPayload(c.InOrStdin(), args[1:], file)
 		if err != nil {
@@ -202,6 +202,14 @@ func setMetadata(m *client.Message, attributes []string) error {
 
 // attemptTimeout limits a stall unless --timeout is given, so that a hung server leaves time for retries.
 const attemptTimeout = term.Seconds(5 * time.Second)
+
+// failingOverSoon returns a client that leaves a silent node after attemptTimeout, for requests that it can repeat.
+func (r *remote) failingOverSoon(api *client.Client) *client.Client {
+	if r.retryFor == 0 || r.wholeTimeout > 0 {
+		return api
+	}
+	return api.WithRetries(r.retryFor, time.Duration(attemptTimeout), r.onRetry)
+}
 
 // adviseSend tells the user whether it is safe to repeat a send whose outcome is unknown.
 func adviseSend(err error, keyed bool) error {

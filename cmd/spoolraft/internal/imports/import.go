@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -109,6 +110,7 @@ type Target struct {
 type importer struct {
 	Flags
 	api      *client.Client
+	keyedAPI *client.Client // for a request in which every message has a key
 	to       Target
 	template client.Message
 	keys     importKeys
@@ -116,10 +118,11 @@ type importer struct {
 	report   importReport
 }
 
-// Run sends many messages from one input, for the flags --lines and --batch.
-func Run(c *cobra.Command, api *client.Client, to Target, file string, flags Flags, template client.Message, asJSON bool) error {
+// Run sends many messages from one input, for the flags --lines and --batch. A request that is safe to repeat
+// goes through keyedAPI, which may give up on a silent node sooner than api.
+func Run(c *cobra.Command, api, keyedAPI *client.Client, to Target, file string, flags Flags, template client.Message, asJSON bool) error {
 	im := importer{
-		Flags: flags, api: api, to: to, template: template,
+		Flags: flags, api: api, keyedAPI: keyedAPI, to: to, template: template,
 		keys:   newImportKeys(template.Key),
 		report: importReport{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), json: asJSON, byPosition: flags.keyBy == keyByPosition},
 	}
@@ -138,16 +141,12 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 	// After a signal, give the request in flight exit.StopGrace to finish, so that its outcome is known.
 	inFlight, cancel := exit.Outlive(ctx, exit.StopGrace)
 	defer cancel()
-	sendBatch := im.api.SendBatch
-	if im.to.IsTopic {
-		sendBatch = im.api.PublishBatch
-	}
 	for len(entries) > 0 && stop == nil {
 		if ctx.Err() != nil {
 			return entries, context.Cause(ctx)
 		}
 		messages := nextRequest(entries)
-		results, err := sendBatch(inFlight, im.to.Name, messages)
+		results, err := im.sendBatch(inFlight, messages)
 		if len(results) == 0 {
 			return entries, err
 		}
@@ -160,6 +159,17 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 		entries = entries[len(results):]
 	}
 	return entries, stop
+}
+
+func (im *importer) sendBatch(ctx context.Context, messages []client.Message) ([]client.Result, error) {
+	api := im.keyedAPI
+	if slices.ContainsFunc(messages, func(m client.Message) bool { return m.Key+m.KeyHash == "" }) {
+		api = im.api
+	}
+	if im.to.IsTopic {
+		return api.PublishBatch(ctx, im.to.Name, messages)
+	}
+	return api.SendBatch(ctx, im.to.Name, messages)
 }
 
 // nextRequest returns the leading messages that fit into one request.

@@ -307,3 +307,26 @@ func TestALostReceiveKeepsItsLease(t *testing.T) {
 		t.Errorf("%d commands followed the receive", n)
 	}
 }
+
+func TestARuleCountsTheKeysOfItsSends(t *testing.T) {
+	const keyed, keyless = `{"payload":"a","dedupString":"k"}`, `{"payload":"b"}`
+	for _, tt := range []struct {
+		path, body string
+		header     []string
+		want       keyCounts
+	}{
+		{sendPath, "x", nil, keyCounts{Keyless: 1}},
+		{sendPath, "x", []string{"Spooler-Dedup-String", "k", "Idempotency-Key", "k"}, keyCounts{Keyed: 1}},
+		{sendPath, "x", []string{"Idempotency-Key", "k"}, keyCounts{Keyless: 1, IgnoredKeys: 1}},
+		{sendPath + "-batch", `{"items":[` + keyed + `]}`, nil, keyCounts{Keyed: 1}},
+		{sendPath + "-batch", `{"items":[` + keyed + "," + keyless + `]}`, nil, keyCounts{Keyless: 1}},
+		{"/v1/spools/default/queues/orders/recv", "", nil, keyCounts{}},
+	} {
+		s := newServer(t)
+		s.add(`{"fault":"503"}`)
+		s.mustCall("POST", tt.path, tt.body, 503, tt.header...)
+		if got := s.rules()[0].keyCounts; got != tt.want {
+			t.Errorf("%+v: got %+v", tt, got)
+		}
+	}
+}

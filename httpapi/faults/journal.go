@@ -81,6 +81,7 @@ func (i *Injector) restore(line []byte) error {
 	}
 	r := newRule(id, e.spec)
 	r.matched, r.injected, r.hidden = e.Matched, e.Injected, e.HiddenSuccesses
+	r.keys = e.keyCounts
 	r.longestWait = time.Duration(e.LongestWaitMs) * time.Millisecond
 	if e.Ended {
 		close(r.ended)

@@ -134,7 +134,7 @@ func TestAnEndedRuleReleasesItsRequestsAndKeepsItsCounters(t *testing.T) {
 	if held, later := <-status, d.call("POST", sendPath, "x").Code; held != 201 || later != 201 {
 		t.Errorf("the sends got %d and %d", held, later)
 	}
-	if want := `"matched":1,"injected":1,"hiddenSuccesses":0,"ended":true}`; !strings.Contains(d.state(), want) {
+	if want := `"matched":1,"injected":1,"hiddenSuccesses":0,"ended":true,"keyless":1}`; !strings.Contains(d.state(), want) {
 		t.Errorf("the rules are %s, want %s", d.state(), want)
 	}
 }

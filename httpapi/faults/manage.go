@@ -29,6 +29,7 @@ type ruleJSON struct {
 	HiddenSuccesses uint64 `json:"hiddenSuccesses"`
 	LongestWaitMs   int64  `json:"longestWaitMs,omitempty"`
 	Ended           bool   `json:"ended,omitempty"`
+	keyCounts
 }
 
 // stateJSON is the response to a list request. PendingSends lets a test program wait until no send is in
@@ -43,7 +44,7 @@ type stateJSON struct {
 }
 
 func (r *rule) json() ruleJSON {
-	return ruleJSON{ID: r.name(), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds(), Ended: r.hasEnded()}
+	return ruleJSON{ID: r.name(), spec: r.spec, Matched: r.matched, Injected: r.injected, HiddenSuccesses: r.hidden, LongestWaitMs: r.longestWait.Milliseconds(), Ended: r.hasEnded(), keyCounts: r.keys}
 }
 
 // errorJSON has the form of the API's errors.

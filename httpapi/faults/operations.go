@@ -56,6 +56,8 @@ func (o *operation) keyed() bool {
 	return o.name == "send" || o.name == "publish" || o.name == "ack_and_send"
 }
 
+func (o *operation) sendsBatch() bool { return o.name == "send_batch" || o.name == "publish_batch" }
+
 // operations lists all operations under /v1.
 var operations = func() (all []operation) {
 	for _, r := range httpapi.Routes() {
@@ -105,6 +107,8 @@ type target struct {
 	key       string // the deduplication key, if there is one
 	attempts  []attempt
 
+	hasIdempotencyKey bool // whether the request has that header, which queues ignore
+
 	contentType []string  // of a native request
 	body        []byte    // of a native request
 	sqs         *sqs.Call // nil for a native request
@@ -126,6 +130,7 @@ func targetOf(r *http.Request) target {
 		}
 		// Concatenating the two headers gives the key, because a valid request has at most one of them.
 		t := target{operation: op, key: r.Header.Get("Spooler-Dedup-String") + r.Header.Get("Spooler-Dedup-Hash")}
+		t.hasIdempotencyKey = r.Header["Idempotency-Key"] != nil
 		t.spool, t.queue, t.topic = names[":spool"], names[":queue"], names[":topic"]
 		if op.name == "ack_and_send" {
 			t.queue, t.topic = r.Header.Get(headerQueue), r.Header.Get(headerTopic)

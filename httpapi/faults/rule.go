@@ -93,10 +93,11 @@ type rule struct {
 	spec
 	id          uint64
 	random      *rand.Rand
-	matched     uint64             // requests that matched the rule
-	injected    uint64             // requests into which the rule injected its fault
-	hidden      uint64             // requests that succeeded, but whose success the fault hid from the client
-	longestWait time.Duration      // the longest injected delay during which the client of a send neither disconnected nor retried
+	matched     uint64        // requests that matched the rule
+	injected    uint64        // requests into which the rule injected its fault
+	hidden      uint64        // requests that succeeded, but whose success the fault hid from the client
+	longestWait time.Duration // the longest injected delay during which the client of a send neither disconnected nor retried
+	keys        keyCounts
 	attempts    map[attempt]uint64 // injected faults by key, if FirstOfKey is set
 	ended       chan struct{}      // closed once the rule injects nothing more and delays no request
 }
@@ -171,6 +172,7 @@ func (r *rule) fires(t target) bool {
 		return false
 	}
 	r.injected++
+	r.keys.count(t)
 	if r.FirstOfKey > 0 {
 		for _, a := range attempts {
 			r.attempts[a]++

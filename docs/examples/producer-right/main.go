@@ -29,7 +29,7 @@ const (
 	attemptTimeout = 5 * time.Second
 	// orderTimeout limits all attempts for one order. The queue's deduplication window must be
 	// longer.
-	orderTimeout = 10 * time.Minute
+	orderTimeout = time.Minute
 
 	firstPause = 50 * time.Millisecond
 	maxPause   = 2 * time.Second
@@ -48,22 +48,17 @@ func main() {
 	for node := range strings.SplitSeq(os.Getenv("SPOOLER_API"), ",") {
 		urls = append(urls, strings.TrimSuffix(node, "/v1")+"/v1/spools/default/queues/"+queue+"/send")
 	}
-	failed := false
 	orders := bufio.NewScanner(os.Stdin)
 	for orders.Scan() {
 		// The key is the order number. It is the same in every attempt, and in every run of
 		// this program.
 		key, _, _ := strings.Cut(orders.Text(), " ")
 		if err := send(urls, key, orders.Text()); err != nil {
-			log.Printf("%s: %v", key, err)
-			failed = true
+			log.Fatalf("%s: %v; fix the cause and run this again: no order will be stored twice", key, err)
 		}
 	}
 	if err := orders.Err(); err != nil {
 		log.Fatal(err)
-	}
-	if failed {
-		log.Fatal("some orders are not known to be stored; fix the cause and run this again: none will be stored twice")
 	}
 }
 

@@ -179,7 +179,7 @@ func topicSubscribeCommand() *cobra.Command {
 		Long: `Copy a topic's later messages to an existing queue. If the queue already subscribes, the
 command replaces its options, so omitting --filter removes the filter. A warning names
 the options that it has removed.
-See docs/guides/topics.md for the syntax of filters.`,
+See docs/reference/http-topics.md#filters for the syntax of filters.`,
 		Example: `  spoolraft topic subscribe orders billing --filter '{"type": ["paid"]}'
   spoolraft topic subscribe orders review --filter '{"total": [{"numeric": [">=", 100]}]}' --filter-on payload`,
 		Args: cobra.ExactArgs(2),

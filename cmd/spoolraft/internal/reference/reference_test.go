@@ -92,9 +92,19 @@ func (p *cliPage) addCommands(parent *cobra.Command) {
 				c.Description = c.Description[:i]
 			}
 		}
-		p.addOptions(c)
 		p.Commands = append(p.Commands, c)
 		p.addCommands(sub)
+	}
+}
+
+// addAllOptions describes each flag in the first section that has it, except that send comes first: publish follows it.
+func (p *cliPage) addAllOptions() {
+	send := p.find(func(c *command) bool { return c.Path() == "send" })
+	p.addOptions(send)
+	for _, c := range p.Commands {
+		if c != send {
+			p.addOptions(c)
+		}
 	}
 }
 
@@ -145,6 +155,7 @@ func TestPagesMatchTheCode(t *testing.T) {
 		ExitCodes: root.Long[strings.Index(root.Long, "Exit codes:"):],
 	}
 	commands.addCommands(root)
+	commands.addAllOptions()
 	for page, data := range map[string]any{"cli": commands, "configuration": map[string]any{"Settings": flagsOf("serve")}} {
 		want := bytes.NewBufferString("<!-- Generated. To update: " + regenerate + " -->\n")
 		if err := template.Must(template.ParseFiles(page+".tmpl")).Execute(want, data); err != nil {

@@ -54,10 +54,10 @@ func (tr trial) writeOrders(count int) {
 }
 
 type trialCase struct {
-	Case, Outcome, Mistake, Remedy, Reason, Repeat string
-	Sent, Stored, Injected                         int
-	Unproven                                       bool
-	Lost, Repeated                                 []string
+	Case, Outcome, Mistake, Remedy, Reason, Repeat, Seen, Output string
+	Sent, Stored, Injected                                       int
+	Unproven                                                     bool
+	Lost, Repeated                                               []string
 }
 
 func (tr trial) run(flags, producerArgs string, passes bool) []trialCase {
@@ -129,6 +129,8 @@ func TestFaultsTestNamesEachMistake(t *testing.T) {
 	for _, tt := range []struct{ producer, flags, outcome, mistake string }{
 		{"no-key", "--case drop", "repeated", "no deduplication key"},
 		{"key-per-attempt", "--case drop", "repeated", "a new key for each attempt"},
+		{"wrong-header", "--case drop", "repeated", "Spooler-Dedup-String"},
+		{"-gzip no-key", "--case drop --decode gunzip", "repeated", "no deduplication key"},
 		{"lost-connection-is-success", "--case reset", "lost", "treated as success"},
 		{"gives-up", "--case refuse", "error", "does not fail over, or gives up too soon"},
 		{"-batch reads-body-outside-loop", "--case cut", "error", "outside the retry loop"},

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,17 +25,22 @@ import (
 
 // faultTestFlags are the flags that "faults test" and "faults test-consumer" share.
 type faultTestFlags struct {
-	options *faulttest.Options
-	role    string // producer or consumer
-	cases   []string
-	sent    string
-	asJSON  bool
+	options       *faulttest.Options
+	role          string // producer or consumer
+	cases         []string
+	only, skipped []string
+	sent          string
+	junit         string
+	asJSON        bool
 }
 
 func (t *faultTestFlags) register(f *pflag.FlagSet) {
 	f.SetInterspersed(false)
 	f.StringVar(&t.sent, "sent", "", "file that lists the payloads to send, one per line; - is standard input")
-	f.StringVar(&t.options.Only, "case", "", "run only this case, and show the "+t.role+"'s output: "+strings.Join(t.cases, ", "))
+	f.StringSliceVar(&t.only, "case", nil, "run only these `cases`, separated by commas; a single one shows the "+t.role+"'s output: "+strings.Join(t.cases, ", "))
+	f.StringSliceVar(&t.skipped, "skip", nil, "do not run these `cases`, separated by commas")
+	f.StringVar(&t.junit, "junit", "", "also write the report to this `file`, as JUnit XML")
+	f.StringVar(&t.options.Decode, "decode", "", "shell `command` that reads one of the producer's payloads and prints its line, for a format such as gzip or Protocol Buffers")
 	f.Uint32Var(&t.options.Seed, "seed", 0, "random seed; the same seed selects the same faults (default: random)")
 	f.BoolVar(&t.options.FIFO, "fifo", false, "use FIFO queues, for an SQS "+t.role+" that uses message groups")
 	f.DurationVar(&t.options.Outage, "outage", 15*time.Second, "length of an outage; make it longer than the "+t.role+" retries, to see how it gives up")
@@ -47,10 +55,11 @@ func (t *faultTestFlags) complete(c *cobra.Command, argv []string) error {
 		return exit.Usagef("the %s is missing: put its command after --", t.role)
 	case t.sent == "":
 		return exit.Usagef("--sent is required before the command: it names the file that lists the payloads to send")
-	case o.Only != "" && !slices.Contains(t.cases, o.Only):
-		return exit.Usagef("--case must be one of %s", strings.Join(t.cases, ", "))
 	case o.Outage < time.Second || o.Outage > 30*time.Minute:
 		return exit.Usagef("--outage must be from 1s to 30m")
+	}
+	if err := t.selectCases(); err != nil {
+		return err
 	}
 	if _, err := exec.LookPath(argv[0]); err != nil {
 		return exit.Usagef("the %s cannot be run: %v", t.role, err)
@@ -65,10 +74,31 @@ func (t *faultTestFlags) complete(c *cobra.Command, argv []string) error {
 	if !c.Flags().Changed("seed") {
 		o.Seed = rand.Uint32N(1_000_000)
 	}
-	if o.Only != "" {
+	if len(o.Cases) == 1 {
 		o.Output = c.ErrOrStderr()
 	}
 	o.Command, o.Warn = argv, func(text string) { term.Notef(c.ErrOrStderr(), "warning: %s", cell(text)) }
+	return nil
+}
+
+// selectCases applies --case and --skip.
+func (t *faultTestFlags) selectCases() error {
+	isUnknown := func(name string) bool { return !slices.Contains(t.cases, name) }
+	switch {
+	case slices.ContainsFunc(t.only, isUnknown):
+		return exit.Usagef("--case must be one of %s", strings.Join(t.cases, ", "))
+	case slices.ContainsFunc(t.skipped, isUnknown):
+		return exit.Usagef("--skip must be one of %s", strings.Join(t.cases, ", "))
+	}
+	for _, name := range t.cases {
+		isWanted := len(t.only) == 0 || slices.Contains(t.only, name)
+		if isWanted && !slices.Contains(t.skipped, name) {
+			t.options.Cases = append(t.options.Cases, name)
+		}
+	}
+	if len(t.options.Cases) == 0 {
+		return exit.Usagef("--skip leaves no case to run")
+	}
 	return nil
 }
 
@@ -91,36 +121,66 @@ func (t *faultTestFlags) runTest(c *cobra.Command, report *faulttest.Report, tes
 	if t.asJSON {
 		progress = c.ErrOrStderr()
 	}
+	if err := t.writeJUnit(report); err != nil {
+		return err
+	}
 	fmt.Fprintf(progress, "%s\n\n", report.Heading)
 	var unwritten error
 	t.options.Report = func(r faulttest.Result) error {
 		r.Repeat = t.repeatCommand(c, r.Case)
-		_, unwritten = io.WriteString(progress, term.Visible(report.Add(r)))
+		_, err := io.WriteString(progress, term.Visible(report.Add(r)))
+		unwritten = cmp.Or(unwritten, exit.OutputError(err), t.writeJUnit(report))
 		return unwritten
 	}
 	err := test(ctx, hurry)
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx)
+		err = context.Cause(ctx)
 	case unwritten != nil:
-		return exit.OutputError(unwritten)
+		err = unwritten
 	case err != nil:
-		return exit.Failure{Err: err}
-	}
-	if err = report.Conclude(progress); err != nil {
 		err = exit.Failure{Err: err}
 	}
+	return t.conclude(c, progress, report, err)
+}
+
+// conclude ends the report in each of its forms. stopped is the error that has ended the test early, or nil.
+func (t *faultTestFlags) conclude(c *cobra.Command, progress io.Writer, report *faulttest.Report, stopped error) error {
+	if stopped != nil {
+		report.Stopped = stopped.Error()
+	}
+	err := report.Conclude(progress)
+	if err != nil {
+		err = cmp.Or[error](stopped, exit.Failure{Err: err})
+	}
+	err = errors.Join(err, t.writeJUnit(report))
 	if t.asJSON {
 		err = errors.Join(err, term.PrintJSON(c.OutOrStdout(), report))
 	}
 	return err
 }
 
+// writeJUnit writes the file of --junit. It is written before the test and after each case too, so that a test that
+// is killed leaves its results, and never the file of an earlier run.
+func (t *faultTestFlags) writeJUnit(report *faulttest.Report) error {
+	if t.junit == "" {
+		return nil
+	}
+	err := os.MkdirAll(filepath.Dir(t.junit), 0o777)
+	if err == nil {
+		err = os.WriteFile(t.junit, report.JUnit(), 0o666)
+	}
+	if err != nil {
+		return exit.Failure{Err: fmt.Errorf("the file of --junit could not be written: %w", err)}
+	}
+	return nil
+}
+
 // repeatCommand returns the command line that runs one case again. It omits the API key.
 func (t *faultTestFlags) repeatCommand(c *cobra.Command, name string) string {
 	words := strings.Fields(c.CommandPath())
 	c.Flags().Visit(func(f *pflag.Flag) {
-		if !slices.Contains([]string{"case", "seed", "json", "key"}, f.Name) {
+		if !slices.Contains([]string{"case", "skip", "parallel", "seed", "json", "junit", "key"}, f.Name) {
 			words = append(words, "--"+f.Name+"="+f.Value.String())
 		}
 	})

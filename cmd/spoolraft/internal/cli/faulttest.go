@@ -47,8 +47,8 @@ that this shows.
 
 COMMAND gets the lines of FILE on standard input, except blank ones. It must send each as
 one message, unchanged or inside JSON or base64, and exit with 0 only if all are stored.
-If it prints a failure instead, give that wording to --reports. Its environment says
-where to send:
+If it prints a failure instead, give that wording to --reports. For another format, give
+--decode a command that prints the line. The producer's environment says where to send:
 
   SPOOLER_API       the addresses of all nodes, separated by commas
   SPOOLER_KEY       the API key
@@ -59,11 +59,16 @@ where to send:
 
 With --topic, it publishes to SPOOLER_TOPIC, SPOOLER_PUBLISH_URL or SNS_TOPIC_ARN.
 
+--parallel runs eight cases at a time, each in a cluster of its own. SPOOLER_TEST_PROCESS
+is then a number from 0 to 7 that no other running copy of COMMAND has. Derive the
+producer's port or database from it.
+
 --api or --context selects a running cluster that has --faults; SPOOLER_API does not. The
 test then removes its own queues and rules afterwards, and kills no node.
 
 The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 		Example: `  spoolraft faults test --strict --sent orders.txt -- python3 producer.py
+  spoolraft faults test --strict --sent orders.txt --parallel --junit faults.xml -- ./producer
   spoolraft faults test --strict --sent orders.txt --case drop --seed 7 -- ./producer
   spoolraft faults test --strict --sent orders.txt --api http://127.0.0.1:8081 --key dev -- ./producer`,
 		Args: cobra.ArbitraryArgs,
@@ -75,6 +80,7 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 	outage.DefValue, outage.Usage = "0", "fixed length of an outage (default: until the producer gives up; see --hang-after)"
 	f.BoolVar(&t.test.Strict, "strict", false, "count every missing line as lost, unless the producer exits with an error or matches --reports")
 	f.StringVar(&t.reports, "reports", "", "regular expression `pattern` for a line of output that reports a failed send; implies --strict")
+	f.BoolVar(&t.test.Parallel, "parallel", false, "run cases side by side, for a producer of which several copies can run at once")
 	f.BoolVar(&t.test.Topic, "topic", false, "test publishes to a topic instead of sends to a queue")
 	f.DurationVar(&t.test.AttemptTimeout, "attempt-timeout", 30*time.Second, "longest time that the producer may wait for one response, up to 80s")
 	f.DurationVar(&t.test.HangAfter, "hang-after", 0, "stop a producer that stores nothing new for this long; raise it to lengthen the outages (default: 30s more than --attempt-timeout)")
@@ -101,6 +107,8 @@ func (t *trialFlags) run(c *cobra.Command, argv []string) (err error) {
 		return exit.Usagef("--hang-after must be longer than the injected delay, which is %v", t.test.AttemptTimeout+faulttest.DelayMargin)
 	case !t.usesRunningCluster() && slices.ContainsFunc([]string{"key", "spool", "sqs"}, f.Changed):
 		return exit.Usagef("--key, --spool and --sqs describe a running cluster, so they need --api or --context")
+	case t.usesRunningCluster() && t.test.Parallel:
+		return exit.Usagef("--parallel needs temporary clusters, because cases would disturb each other in one: omit --api and --context")
 	case t.sqs != "" && !strings.HasPrefix(t.sqs, "http://") && !strings.HasPrefix(t.sqs, "https://"):
 		return exit.Usagef("--sqs must be a URL, like http://127.0.0.1:9324")
 	}

@@ -45,6 +45,8 @@ The exit code is 0 if every case that applies has passed, and 1 otherwise.`,
 			switch {
 			case blank(test.Effects):
 				return exit.Usagef("--effects is required before the consumer: it is a shell command that prints one line for each effect")
+			case test.Decode != "" && test.Producer == "":
+				return exit.Usagef("--decode reads the payloads of --producer, which is missing")
 			case test.KillFor < time.Second:
 				return exit.Usagef("--kill-for must be at least 1s")
 			case test.HangAfter < time.Second:

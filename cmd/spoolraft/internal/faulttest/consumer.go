@@ -1,14 +1,10 @@
 package faulttest
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -36,7 +32,7 @@ type Consumer struct {
 
 // NewReport returns the test's empty report.
 func (t *Consumer) NewReport() *Report {
-	return &Report{Seed: t.Seed, role: "consumer", width: 14, Heading: fmt.Sprintf("Dividing %d lines among the cases, with --seed %d.", len(t.Lines), t.Seed)}
+	return &Report{Seed: t.Seed, Cases: []Result{}, NotRun: ConsumerCases(), role: "consumer", width: 14, Heading: fmt.Sprintf("Dividing %d lines among the cases, with --seed %d.", len(t.Lines), t.Seed)}
 }
 
 // CheckLines returns an error unless each case can have lines of its own.
@@ -66,17 +62,15 @@ func (t *Consumer) Run(ctx context.Context) error {
 		for _, c := range consumerCases(len(t.Lines)) {
 			lines := unused[:c.lines]
 			unused = unused[c.lines:]
-			selected := t.Only == "" || t.Only == c.name
-			if !selected && c.name != caseNone { // That case always runs, because it times the handler.
+			if !t.selects(c.name) && c.name != caseNone { // That case always runs, because it times the handler.
 				continue
 			}
 			result, err := t.runCase(ctx, c, lines)
 			if err != nil {
 				return fmt.Errorf("the case %s could not be run: %w", c.name, err)
 			}
-			if selected || result.failed() {
-				err = t.Report(result)
-			}
+			result.isCheck = !t.selects(c.name) && !result.failed()
+			err = t.Report(result)
 			if err != nil || c.name == caseNone && result.failed() {
 				return err
 			}
@@ -124,21 +118,26 @@ func (t *Consumer) makeMessages(ctx context.Context) error {
 		return nil
 	}
 	env := t.endpoints.environment(t.endpoints.API[0], t.queue, "")
-	if _, err := t.shell(ctx, "--producer", t.Producer, command{env: env, input: t.Lines}); err != nil {
+	if _, err := t.shell(ctx, "--producer", t.Producer, command{env: env, input: inputOf(t.Lines)}); err != nil {
 		return err
 	}
 	stored, err := inspectQueue(ctx, t.cluster.admin, t.queue)
 	if err != nil {
 		return err
 	}
+	reader := newPayloadReader(&t.Options)
 	for _, m := range stored {
-		if lines := t.lineSet.inPayload(strings.TrimSuffix(string(m.Payload), "\n")); len(lines) == 1 {
-			t.messages[lines[0]] = client.Message{Payload: m.Payload, Attributes: m.Attributes, Group: m.Group, Tenant: m.Tenant}
+		content := reader.read(ctx, m.Payload)
+		if content.failure != nil {
+			return content.failure
+		}
+		if len(content.lines) == 1 {
+			t.messages[content.lines[0]] = client.Message{Payload: m.Payload, Attributes: m.Attributes, Group: m.Group, Tenant: m.Tenant}
 		}
 	}
 	for _, line := range t.Lines {
 		if _, ok := t.messages[line]; !ok {
-			return fmt.Errorf("--producer stored no message of its own for the line %.40q: send each line to SPOOLER_QUEUE, unchanged or inside JSON or base64", line)
+			return fmt.Errorf("--producer stored no message of its own for the line %.40q: send each line to SPOOLER_QUEUE, unchanged or inside JSON or base64, or give --decode a command that prints it", line)
 		}
 	}
 	return t.emptyQueue(ctx)
@@ -153,22 +152,6 @@ func (t *Consumer) effectsOf(ctx context.Context, lines []string) (effectList, e
 // asUser returns a command that gets the test's cluster but keeps the user's AWS identity, because effects may be in DynamoDB or S3.
 func (t *Consumer) asUser() command {
 	return command{env: t.endpoints.addresses(t.endpoints.API[0], t.queue, "")}
-}
-
-// shell runs the script of a flag with the environment and input of c, and returns its output.
-func (t *Consumer) shell(ctx context.Context, flag, script string, c command) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, max(t.HangAfter, time.Minute), errors.New("it did not finish in time; see --hang-after"))
-	defer cancel()
-	var output bytes.Buffer
-	c.argv, c.stdout, c.stderr = []string{"sh", "-c", script}, &output, t.Output
-	p, err := c.start()
-	if err != nil {
-		return "", fmt.Errorf("the command of %s could not be started: %w", flag, err)
-	}
-	if err := p.finish(ctx, ctx); err != nil {
-		return "", fmt.Errorf("the command of %s failed (%w): %s", flag, err, cmp.Or(p.complaint(), "it printed no error, but it must exit with 0"))
-	}
-	return output.String(), nil
 }
 
 // handlerTime is the median time from a delivery to its ack.

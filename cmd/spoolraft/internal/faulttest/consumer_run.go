@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
@@ -27,7 +28,18 @@ func (t *Consumer) runCase(ctx context.Context, c consumerCase, lines []string) 
 		return leftOut(c.name, "Windows has no SIGTERM."), nil
 	}
 	r := &consumerRun{supervisor: supervisor{Consumer: t, events: make(chan *event), restarts: func(error) bool { return true }}, unsent: lines, began: time.Now()}
-	defer r.killAll()
+	output := &outputTail{forward: t.Output}
+	pipe, closePipe, err := pipeTo(output)
+	if err != nil {
+		return Result{}, err
+	}
+	r.stdout = pipe
+	r.stderr = output
+	stop := sync.OnceFunc(func() {
+		r.killAll()
+		closePipe()
+	})
+	defer stop()
 	if err := r.start(ctx, 0); err != nil {
 		return Result{}, err
 	}
@@ -44,12 +56,15 @@ func (t *Consumer) runCase(ctx context.Context, c consumerCase, lines []string) 
 	if ending == errStalled {
 		r.complaint = cmp.Or(r.complaint, r.instances[0].complaint())
 	}
-	r.killAll()
+	stop()
 	effects, err := t.effectsOf(ctx, r.sent)
 	if err != nil && ending == nil { // Otherwise the consumer's failure may be the cause.
 		return Result{}, err
 	}
-	return c.judge(r, effects, ending), t.emptyQueue(ctx)
+	result := c.judge(r, effects, ending)
+	result.keepOutput(output)
+	result.took(time.Since(r.began))
+	return result, t.emptyQueue(ctx)
 }
 
 // send sends the case's next n lines in one batch.

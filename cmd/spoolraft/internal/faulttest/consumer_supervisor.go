@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 )
@@ -33,9 +33,10 @@ type instance struct {
 // the case's goroutine uses it.
 type supervisor struct {
 	*Consumer
-	instances [2]*instance
-	events    chan *event
-	restarts  func(exit error) bool // whether a process that exits by itself is started again
+	instances      [2]*instance
+	events         chan *event
+	stdout, stderr io.Writer             // of all processes
+	restarts       func(exit error) bool // whether a process that exits by itself is started again
 
 	exit      error  // of the last process that exited by itself
 	complaint string // of that process
@@ -48,8 +49,8 @@ func (s *supervisor) start(ctx context.Context, number int) error {
 	if err != nil {
 		return err
 	}
-	env := append(g.environment(g.API[0], s.queue, ""), "SPOOLER_TEST_PROCESS="+strconv.Itoa(number))
-	p, err := command{argv: s.Command, env: env, stdout: s.Output, stderr: s.Output}.start()
+	env := append(g.environment(g.API[0], s.queue, ""), processVariable(number))
+	p, err := command{argv: s.Command, env: env, stdout: s.stdout, stderr: s.stderr}.start()
 	if err != nil {
 		g.close()
 		return fmt.Errorf("the consumer could not be started: %w", err)

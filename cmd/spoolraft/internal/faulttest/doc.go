@@ -6,5 +6,5 @@
 //
 // The files that start with producer or consumer belong to one test, and those that end in cases say what it
 // does. The others serve both: cluster.go has the temporary cluster, process.go and environment.go run the
-// user's command, lines.go recognizes lines, and verdict.go and report.go have the results.
+// user's command, lines.go and payloads.go recognize lines, and verdict.go, report.go and junit.go have the results.
 package faulttest

@@ -5,10 +5,14 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spoolraft/spoolraft/client"
 )
+
+// processVariable tells apart the copies of the user's program that run at the same time.
+func processVariable(number int) string { return "SPOOLER_TEST_PROCESS=" + strconv.Itoa(number) }
 
 // Endpoints say how the user's program reaches a cluster.
 type Endpoints struct {

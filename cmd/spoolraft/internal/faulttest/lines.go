@@ -33,18 +33,6 @@ func newLineSet(lines []string) lineSet {
 	return s
 }
 
-// unwrap replaces each payload with the lines that it carries, unless it carries none.
-func (s lineSet) unwrap(payloads []string) (all []string) {
-	for _, payload := range payloads {
-		lines := s.inPayload(payload)
-		if len(lines) == 0 {
-			lines = []string{payload}
-		}
-		all = append(all, lines...)
-	}
-	return all
-}
-
 // inPayload returns the lines that a payload is, or carries inside JSON or base64. Each counts once, because
 // envelopes repeat their content, as Celery's does in a header.
 func (s lineSet) inPayload(payload string) []string {

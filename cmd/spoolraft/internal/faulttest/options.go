@@ -3,6 +3,7 @@ package faulttest
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -10,7 +11,8 @@ import (
 type Options struct {
 	Command   []string // the user's program
 	Lines     []string
-	Only      string // the one case to run, or "" for all
+	Cases     []string // the names of the cases to run
+	Decode    string   // a shell command that turns a payload into text; may be empty
 	Seed      uint32
 	FIFO      bool
 	HangAfter time.Duration // how long the program may make no progress
@@ -18,8 +20,10 @@ type Options struct {
 
 	Output io.Writer // receives what the program prints; nil discards that
 	Warn   func(text string)
-	Report func(Result) error // is called after each case
+	Report func(Result) error // is called for each finished case, in the order of the cases
 }
+
+func (o *Options) selects(name string) bool { return slices.Contains(o.Cases, name) }
 
 // queueName returns the name of a queue or topic. It is the same in each run with one seed, because the random
 // choices of a fault rule depend on it.

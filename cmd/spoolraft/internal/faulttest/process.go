@@ -1,13 +1,13 @@
 package faulttest
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"os/exec"
 	"regexp"
 	"runtime"
@@ -28,8 +28,26 @@ const (
 // command is a program of the user.
 type command struct {
 	argv, env      []string
-	input          []string  // the lines of its standard input
+	input          []byte    // its standard input
 	stdout, stderr io.Writer // nil discards the output
+}
+
+func inputOf(lines []string) []byte { return []byte(strings.Join(lines, "\n") + "\n") }
+
+// shell runs the script of a flag with the environment and input of c, and returns its output.
+func (o *Options) shell(ctx context.Context, flag, script string, c command) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, max(o.HangAfter, time.Minute), errors.New("it did not finish in time; see --hang-after"))
+	defer cancel()
+	var output bytes.Buffer
+	c.argv, c.stdout, c.stderr = []string{"sh", "-c", script}, &output, o.Output
+	p, err := c.start()
+	if err != nil {
+		return "", fmt.Errorf("the command of %s could not be started: %w", flag, err)
+	}
+	if err := p.finish(ctx, ctx); err != nil {
+		return "", fmt.Errorf("the command of %s failed (%w): %s", flag, err, cmp.Or(p.complaint(), "it printed no error, but it must exit with 0"))
+	}
+	return output.String(), nil
 }
 
 // process is a run of a command. Its owner must call finish or kill.
@@ -37,23 +55,21 @@ type process struct {
 	cmd    *exec.Cmd
 	tree   *proctree.Tree
 	tail   *proctree.StderrTail
+	stderr *outputTail
 	exited chan struct{}
 	err    error // how it exited; it may be read once exited is closed
 }
 
 func (c command) start() (*process, error) {
-	p := &process{cmd: exec.Command(c.argv[0], c.argv[1:]...), tail: proctree.NewStderrTail(cmp.Or(c.stderr, io.Discard)), exited: make(chan struct{})}
+	p := &process{cmd: exec.Command(c.argv[0], c.argv[1:]...), stderr: &outputTail{forward: c.stderr}, exited: make(chan struct{})}
+	p.tail = proctree.NewStderrTail(p.stderr)
 	p.cmd.Env, p.cmd.Stdout, p.cmd.WaitDelay = c.env, c.stdout, outputWait
-	var input []byte
-	for _, line := range c.input {
-		input = append(input, line+"\n"...)
-	}
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // Linux kills the command when the thread that started it ends.
 		defer runtime.UnlockOSThread()
 		var err error
-		p.tree, err = proctree.StartWithPipes(p.cmd, input, p.tail, slog.New(slog.DiscardHandler))
+		p.tree, err = proctree.StartWithPipes(p.cmd, c.input, p.tail, slog.New(slog.DiscardHandler))
 		if started <- err; err != nil {
 			return
 		}
@@ -91,18 +107,19 @@ func (p *process) kill() {
 }
 
 // complaint returns the line of standard error that most likely says what went wrong.
-func (p *process) complaint() string { return errorLine(p.tail.Last(math.MaxInt)) }
+func (p *process) complaint() string { return errorLine(p.stderr.String()) }
 
-// uncaught matches the line with which Python, Node, Java or Go reports an uncaught error.
-var uncaught = regexp.MustCompile(`(?m)^([\w.]*(Error|Exception)\b|panic: ).*`)
+// uncaught matches the line with which Python, Node, Java or Go reports an uncaught error. Node puts a
+// mark before an error that refers to itself.
+var uncaught = regexp.MustCompile(`(?m)^(?:<ref \*\d+> )?((?:[\w.]*(?:Error|Exception)\b|panic: ).*)`)
 
 var stackFrame = regexp.MustCompile(`(?m)^\s+at .*`)
 
 // errorLine returns the last uncaught error, which a stack trace or a version may follow, or else the last line.
 func errorLine(stderr string) string {
 	line := lastLine(stackFrame.ReplaceAllString(stderr, ""))
-	if found := uncaught.FindAllString(stderr, -1); found != nil {
-		line = strings.TrimSpace(found[len(found)-1])
+	if found := uncaught.FindAllStringSubmatch(stderr, -1); found != nil {
+		line = strings.TrimSpace(found[len(found)-1][1])
 	}
 	return fmt.Sprintf("%.*s", maxErrorRunes, line)
 }

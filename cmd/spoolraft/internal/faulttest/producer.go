@@ -12,7 +12,11 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 )
 
-var errHung = errors.New("the producer hung")
+var (
+	errHung = errors.New("the producer hung")
+	// errSetupFailed ends a test whose case without faults has failed.
+	errSetupFailed = errors.New("the producer fails even without faults")
+)
 
 // Node is a node that has fault rules of its own. Its client must outlast a closed port.
 type Node struct {
@@ -44,6 +48,7 @@ type Producer struct {
 	Options
 	Target         *Target // nil selects a temporary cluster
 	Topic          bool    // whether the producer publishes
+	Parallel       bool    // whether cases run side by side, which needs temporary clusters
 	AttemptTimeout time.Duration
 	Hurry          context.Context // once it ends, a stopped producer gets no time to clean up
 
@@ -53,58 +58,96 @@ type Producer struct {
 	// spool. If they are zero, the length of such a fault follows from Outage.
 	Patience, FullPatience time.Duration
 
-	cluster *tempCluster // nil if the user's cluster is used
-	routine *printed     // see routineOutput
+	cluster  *tempCluster // nil if the user's cluster is used
+	routine  *printed     // see routineOutput
+	payloads *payloadReader
+	lane     int  // the number of the cluster
+	crowded  bool // whether other cases may be running
 }
 
 // NewReport returns the test's empty report.
 func (t *Producer) NewReport() *Report {
-	return &Report{Seed: t.Seed, strict: t.Strict, role: "producer", width: 12, Heading: fmt.Sprintf("Sending %s in each case, with --seed %d.", howMany(len(t.Lines), "line"), t.Seed)}
+	return &Report{Seed: t.Seed, Cases: []Result{}, NotRun: ProducerCases(), strict: t.Strict, outlastRemedy: t.outlastRemedy(), role: "producer", width: 12, Heading: fmt.Sprintf("Sending %s in each case, with --seed %d.", howMany(len(t.Lines), "line"), t.Seed)}
+}
+
+func (t *Producer) outlastRemedy() string {
+	if t.Patience == 0 {
+		return "Omit --outage, or make it longer than the producer's retries."
+	}
+	return fmt.Sprintf("Make the producer give up and exit within %.0f seconds, or raise --hang-after beyond its retries.", t.Patience.Seconds())
 }
 
 // Run runs the cases. It returns an error only if the test itself failed.
 func (t *Producer) Run(ctx context.Context) error {
-	if t.Target != nil {
-		return t.runAll(ctx)
+	t.payloads = newPayloadReader(&t.Options)
+	a := newAgenda(t.plan(), t.Report)
+	var err error
+	switch {
+	case t.Target != nil:
+		err = t.runInTurn(ctx, a)
+	case t.Parallel:
+		err = t.runSideBySide(ctx, a)
+	default:
+		err = t.withLane(ctx, 0, func(lane *Producer) error { return lane.runInTurn(ctx, a) })
 	}
-	return withTempCluster(ctx, t.Warn, func(cluster *tempCluster) (err error) {
-		t.cluster = cluster
-		if t.Target, err = cluster.target(); err != nil {
-			return err
-		}
-		return t.runAll(ctx)
+	if errors.Is(err, errSetupFailed) {
+		err = nil
+	}
+	return errors.Join(err, a.reportRest())
+}
+
+// plan returns the selected cases, and the case without faults if another one depends on it.
+func (t *Producer) plan() []producerCase {
+	checksSetup := t.Reports != nil || t.selects(caseUnreachable) // There, any error looks like a report.
+	return slices.DeleteFunc(producerCases(t.AttemptTimeout, t.Seed), func(c producerCase) bool {
+		isCheck := c.name == caseNone && checksSetup
+		return !t.selects(c.name) && !isCheck
 	})
 }
 
-func (t *Producer) runAll(ctx context.Context) error {
-	lacksKey := false
-	for _, c := range producerCases(t.AttemptTimeout, t.Seed) {
-		selected := t.Only == "" || t.Only == c.name
-		checksPattern := c.name == caseNone && t.Reports != nil
-		checksSetup := c.name == caseNone && t.Only == caseUnreachable // There, any error looks like a report.
-		if !selected && !checksPattern && !checksSetup {
-			continue
-		}
-		if lacksKey { // Such a producer repeats messages under most faults, which is not their own mistake.
-			c.repeats = mistakeNoKey
-		}
-		result, err := t.runAndGuess(ctx, c)
-		if err == nil && c.name == caseItems && result.Passed {
-			result, err = t.addPartialBatches(ctx, result)
-		}
-		if err != nil {
-			return fmt.Errorf("the case %s could not be run: %w", c.name, err)
-		}
-		if checksPattern && result.Passed && result.report != "" {
-			return fmt.Errorf("--reports matches a run without faults, so it would excuse any loss: make it match only a failure, and not %q", result.report)
-		}
-		if !selected && result.Passed {
-			continue
-		}
-		lacksKey = lacksKey || c.name == caseDrop && result.Outcome == outcomeRepeated
-		if err := t.Report(result); err != nil || c.name == caseNone && result.failed() {
+// withLane calls run with a copy of the test that has a temporary cluster of its own.
+func (t *Producer) withLane(ctx context.Context, number int, run func(lane *Producer) error) error {
+	return withTempCluster(ctx, t.Warn, func(cluster *tempCluster) (err error) {
+		lane := *t
+		lane.cluster = cluster
+		lane.lane = number
+		if lane.Target, err = cluster.target(); err != nil {
 			return err
 		}
+		return run(&lane)
+	})
+}
+
+// runInTurn runs the unfinished cases one after another.
+func (t *Producer) runInTurn(ctx context.Context, a *agenda) error {
+	for _, c := range a.unfinished() {
+		if err := t.complete(ctx, a, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete runs a case, and gives its result to the agenda.
+func (t *Producer) complete(ctx context.Context, a *agenda, c producerCase) error {
+	began := time.Now()
+	result, err := t.runAndGuess(ctx, c)
+	if err == nil && c.name == caseItems && result.Passed {
+		result, err = t.addPartialBatches(ctx, result)
+	}
+	if err != nil {
+		return fmt.Errorf("the case %s could not be run: %w", c.name, err)
+	}
+	if c.name == caseNone && result.Passed && result.report != "" {
+		return fmt.Errorf("--reports matches a run without faults, so it would excuse any loss: make it match only a failure, and not %q", result.report)
+	}
+	result.took(time.Since(began))
+	result.isCheck = !t.selects(c.name) && result.Passed
+	if err := a.finish(result); err != nil {
+		return err
+	}
+	if c.name == caseNone && result.failed() {
+		return errSetupFailed
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package faulttest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -18,10 +19,16 @@ import (
 // maxWordRunes separates words from random keys that happen to have no digit.
 const maxWordRunes = 15
 
+// errCrowded means that a case must run again by itself, because the guess cannot tell which run wrote a file.
+var errCrowded = errors.New("other cases were running")
+
 // excuseIfLogged judges a loss again if the producer's output reports it.
 func (t *Producer) excuseIfLogged(ctx context.Context, c producerCase, lost Result) (Result, error) {
 	if lost.printed == (printed{}) {
 		return lost, nil
+	}
+	if t.crowded {
+		return lost, errCrowded
 	}
 	routine, err := t.routineOutput(ctx)
 	if routine == nil {
@@ -29,6 +36,9 @@ func (t *Producer) excuseIfLogged(ctx context.Context, c producerCase, lost Resu
 	}
 	result := c.judge(lost.Verdict, ending{report: lost.printed.reportOf(lost.Lost, *routine, t.Lines)}, t.AttemptTimeout)
 	result.Unproven = result.Passed
+	if result.failed() {
+		result.Output = lost.Output
+	}
 	return result, nil
 }
 

@@ -79,9 +79,10 @@ func (r *producerRun) createDestination(ctx context.Context) error {
 
 // produce runs the producer, and judges it.
 func (r *producerRun) produce(ctx context.Context) (Result, error) {
-	env := r.Target.environment(r.Target.Nodes[0].Address, r.queue, r.topic)
-	stdout, stderr := &transcript{forward: r.Output}, &transcript{forward: r.Output}
-	pipe, closePipe, err := stdout.pipe()
+	env := append(r.Target.environment(r.Target.Nodes[0].Address, r.queue, r.topic), processVariable(r.lane))
+	both := &outputTail{forward: r.Output}
+	stdout, stderr := &transcript{forward: both}, &transcript{forward: both}
+	pipe, closePipe, err := pipeTo(stdout)
 	if err != nil {
 		return Result{}, err
 	}
@@ -93,7 +94,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 		r.cluster.killAllBut("")
 		r.killed = true
 	}
-	p, err := command{argv: r.Command, env: env, input: r.Lines, stdout: pipe, stderr: stderr}.start()
+	p, err := command{argv: r.Command, env: env, input: inputOf(r.Lines), stdout: pipe, stderr: stderr}.start()
 	if err != nil {
 		closePipe()
 		return Result{}, fmt.Errorf("the producer could not be started: %w", err)
@@ -115,6 +116,7 @@ func (r *producerRun) produce(ctx context.Context) (Result, error) {
 	output := printed{stdout.String(), stderr.String(), written()}
 	result := r.judge(v, ending{exit: failure, report: r.reportIn(output), outlasted: r.outlasted && r.Patience > 0, sawRecovery: r.outlasted && r.Patience == 0}, r.AttemptTimeout)
 	result.printed = output
+	result.keepOutput(both)
 	if r.Output != nil {
 		result.printed.dropRedirected()
 	}
@@ -261,9 +263,25 @@ func (r *producerRun) compare(ctx context.Context) (v Verdict, err error) {
 	if r.killed || r.metQuota {
 		v.Injected++
 	}
-	stored, err := Payloads(ctx, r.Target.Admin, r.queue)
-	v.Compare(slices.Clone(r.Lines), newLineSet(r.Lines).unwrap(stored))
-	return v, err
+	messages, err := inspectQueue(ctx, r.Target.Admin, r.queue)
+	if err != nil {
+		return v, err
+	}
+	var stored []string
+	var changed []content
+	for _, m := range messages {
+		c := r.payloads.read(ctx, m.Payload)
+		stored = append(stored, c.lines...)
+		if len(c.lines) == 0 {
+			stored = append(stored, c.text)
+			changed = append(changed, c)
+		}
+	}
+	v.Compare(slices.Clone(r.Lines), stored)
+	if len(changed) > 0 {
+		v.change = describeChange(changed[0], r.Lines)
+	}
+	return v, context.Cause(ctx)
 }
 
 // cleanUp removes a case's rules, topic and queue, even after a signal. It may have to wait for a closed port.

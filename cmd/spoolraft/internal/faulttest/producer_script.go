@@ -127,6 +127,7 @@ func (p placed) holder() int {
 // count returns the statistics of the faults.
 func (p placed) count() (v Verdict) {
 	for _, r := range slices.Concat(p...) {
+		v.countKeys(r)
 		if hasStruck(r) {
 			v.Count(r)
 		}

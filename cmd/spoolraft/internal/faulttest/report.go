@@ -1,10 +1,12 @@
 package faulttest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 )
 
 // These are the outcomes of a case.
@@ -29,22 +31,35 @@ type Result struct {
 	Case    string `json:"case"`
 	Outcome string `json:"outcome"`
 	Verdict
-	Unproven  bool   `json:"unproven,omitempty"`  // whether it passed only by a guess, which --strict does not make
-	Outlasted bool   `json:"outlasted,omitempty"` // whether it was left out only because the producer never gave up
-	Attempts  int    `json:"attempts,omitempty"`  // how many timings the case sampled; Injected of them hit the handler
-	Exit      string `json:"exit,omitempty"`      // how the program ended, unless it exited with 0
-	Stderr    string `json:"stderr,omitempty"`    // the error that it printed
-	Mistake   string `json:"mistake,omitempty"`   // why the case failed
-	Remedy    string `json:"remedy,omitempty"`
-	Reason    string `json:"reason,omitempty"` // why the case was left out, or how it passed
-	Repeat    string `json:"repeat"`           // the command that runs this case again
+	Unproven  bool    `json:"unproven,omitempty"`  // whether it passed only by a guess, which --strict does not make
+	Outlasted bool    `json:"outlasted,omitempty"` // whether it was left out only because the producer never gave up
+	Attempts  int     `json:"attempts,omitempty"`  // how many timings the case sampled; Injected of them hit the handler
+	Exit      string  `json:"exit,omitempty"`      // how the program ended, unless it exited with 0
+	Stderr    string  `json:"stderr,omitempty"`    // the error that it printed
+	Seen      string  `json:"seen,omitempty"`      // what the cluster saw, which is no guess
+	Mistake   string  `json:"mistake,omitempty"`   // why the case failed
+	Remedy    string  `json:"remedy,omitempty"`
+	Reason    string  `json:"reason,omitempty"`    // why the case was left out, or how it passed
+	Unchecked string  `json:"unchecked,omitempty"` // the mistake that the case could not look for, because the producer never gave up
+	Output    string  `json:"output,omitempty"`    // the end of what the program printed in a failed case
+	Seconds   float64 `json:"seconds"`
+	Repeat    string  `json:"repeat"` // the command that runs this case again
 
 	facts   string  // the counts, in words
 	printed printed // by a producer
 	report  string  // see [ending]
+	isCheck bool    // whether the case was not selected, and has passed as a check of the setup
 }
 
 func (r Result) failed() bool { return !r.Passed && r.Outcome != outcomeLeftOut }
+
+func (r *Result) keepOutput(output *outputTail) {
+	if r.failed() {
+		r.Output = output.String()
+	}
+}
+
+func (r *Result) took(d time.Duration) { r.Seconds = float64(d.Milliseconds()) / 1000 }
 
 func leftOut(name, reason string) Result {
 	r := Result{Case: name, Outcome: outcomeLeftOut, Reason: reason}
@@ -62,20 +77,34 @@ func some(messages []string, what string) string {
 
 // Report is the result of a test.
 type Report struct {
-	Passed bool     `json:"passed"`
-	Seed   uint32   `json:"seed"`
-	Cases  []Result `json:"cases"`
+	Passed  bool     `json:"passed"`
+	Seed    uint32   `json:"seed"`
+	Cases   []Result `json:"cases"`
+	NotRun  []string `json:"notRun"`            // the cases that were not selected, or did not finish
+	Stopped string   `json:"stopped,omitempty"` // why the test ended early, unless a case says so
 
-	Heading string `json:"-"` // the text before the first case
-	strict  bool
-	role    string // producer or consumer
-	width   int    // of the column with the cases' names
+	Heading       string `json:"-"` // the text before the first case
+	strict        bool
+	concluded     bool
+	outlastRemedy string // what to change if the producer never gave up
+	role          string // producer or consumer
+	width         int    // of the column with the cases' names
 }
 
 // Add records a case, and returns its text. That may quote the program's output.
 func (t *Report) Add(r Result) string {
+	t.NotRun = slices.DeleteFunc(t.NotRun, func(name string) bool { return name == r.Case })
+	if r.isCheck {
+		return ""
+	}
 	t.Cases = append(t.Cases, r)
-	outcome, notes := strings.ReplaceAll(r.Outcome, "-", " "), []string{r.facts, r.Reason}
+	outcome, notes := t.describe(r)
+	return fmt.Sprintf("%-*s %-11s %s\n", t.width, r.Case, outcome, strings.Join(notes, "\n"+strings.Repeat(" ", t.width+1)))
+}
+
+// describe returns a case's outcome and the lines that explain it.
+func (t *Report) describe(r Result) (outcome string, notes []string) {
+	outcome, notes = strings.ReplaceAll(r.Outcome, "-", " "), []string{r.facts, r.Reason}
 	switch {
 	case r.Outcome == outcomeLeftOut:
 		notes = []string{r.Reason}
@@ -92,18 +121,15 @@ func (t *Report) Add(r Result) string {
 	if r.failed() {
 		outcome = strings.ToUpper(outcome)
 	}
-	notes = slices.DeleteFunc(append(notes, r.Mistake, r.Remedy), blank)
-	return fmt.Sprintf("%-*s %-11s %s\n", t.width, r.Case, outcome, strings.Join(notes, "\n"+strings.Repeat(" ", t.width+1)))
+	return outcome, slices.DeleteFunc(append(notes, r.Seen, r.Mistake, r.Remedy), blank)
 }
 
 // Conclude sets t.Passed and prints the summary. It returns an error unless the program passed.
+// The caller first sets t.Stopped if the test has ended early.
 func (t *Report) Conclude(w io.Writer) error {
 	var passed, failed []Result
-	var unproven, outlasted []string
+	var unproven []string
 	for _, r := range t.Cases {
-		if r.Outlasted {
-			outlasted = append(outlasted, r.Case)
-		}
 		if r.Unproven {
 			unproven = append(unproven, r.Case)
 		}
@@ -114,26 +140,57 @@ func (t *Report) Conclude(w io.Writer) error {
 		}
 	}
 	fmt.Fprintf(w, "\n%d passed, %d failed, %d left out.\n", len(passed), len(failed), len(t.Cases)-len(passed)-len(failed))
+	if len(t.NotRun) > 0 {
+		fmt.Fprintf(w, "Not run: %s.\n", strings.Join(t.NotRun, ", "))
+	}
 	if slices.ContainsFunc(passed, func(r Result) bool { return r.Attempts > 0 }) {
 		fmt.Fprintln(w, "Cases with attempts sample timings, so they can miss a short gap. Other seeds, or more lines with a longer --kill-for, try more timings.")
-	}
-	if len(outlasted) > 0 {
-		fmt.Fprintf(w, "How the producer gives up is not tested, because it was still retrying in these cases: %s. Raise --hang-after.\n", strings.Join(outlasted, ", "))
 	}
 	if len(unproven) > 0 {
 		fmt.Fprintf(w, "These passes are unproven, because lines were lost and the producer exited with 0: %s.\n", strings.Join(unproven, ", "))
 		fmt.Fprintln(w, "Add --strict, and either exit with an error or give the wording of a failure to --reports.")
 	}
-	keepsReleasedExitCode := !t.strict && len(outlasted) > 0
-	switch {
-	case len(failed) > 0:
+	if len(failed) > 0 {
 		fmt.Fprintf(w, "To repeat a case and see the %s's output:\n  %s\n", t.role, failed[0].Repeat)
+	}
+	t.printUnchecked(w)
+	t.concluded = true
+	switch {
+	case t.problem() != "":
+		return errors.New(t.problem())
+	case len(failed) > 0:
 		return fmt.Errorf("the %s failed %s", t.role, howMany(len(failed), "case"))
-	case len(passed) == 0 && !keepsReleasedExitCode:
-		return fmt.Errorf("the case %s was left out, so nothing was tested", t.Cases[0].Case)
 	}
 	t.Passed = true
 	return nil
+}
+
+// problem returns why the test cannot pass even if no case has failed, or "".
+func (t *Report) problem() string {
+	hasVerdict := slices.ContainsFunc(t.Cases, func(r Result) bool { return r.Outcome != outcomeLeftOut })
+	keepsReleasedExitCode := !t.strict && slices.ContainsFunc(t.Cases, func(r Result) bool { return r.Outlasted })
+	switch {
+	case !t.concluded:
+		return "the test did not finish"
+	case t.Stopped != "":
+		return t.Stopped
+	case !hasVerdict && !keepsReleasedExitCode:
+		return fmt.Sprintf("the case %s was left out, so nothing was tested", t.Cases[0].Case)
+	}
+	return ""
+}
+
+// printUnchecked names the mistakes that a producer may have hidden by outlasting their cases.
+func (t *Report) printUnchecked(w io.Writer) {
+	unchecked := slices.DeleteFunc(slices.Clone(t.Cases), func(r Result) bool { return r.Unchecked == "" })
+	if len(unchecked) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "The producer was still retrying when these cases ended, so these mistakes went unchecked:")
+	for _, r := range unchecked {
+		fmt.Fprintf(w, "  %-*s %s\n", t.width, r.Case, r.Unchecked)
+	}
+	fmt.Fprintln(w, t.outlastRemedy)
 }
 
 func howMany(n int, noun string) string {

@@ -18,6 +18,9 @@ type Verdict struct {
 	Injected        uint64   `json:"injected"`
 	HiddenSuccesses uint64   `json:"hiddenSuccesses"`
 	LongestWaitMs   int64    `json:"longestWaitMs"` // the longest injected delay that the client of a send waited through without giving up
+
+	keyed, keyless, ignoredKeys uint64 // see [client.FaultRule]
+	change                      string // where the first unexpected payload differs from its line
 }
 
 // Compare records in v which of the sent payloads were lost or stored too often, and which of the stored
@@ -57,6 +60,13 @@ func (v *Verdict) Count(rule client.FaultRule) {
 	v.Injected += rule.Injected
 	v.HiddenSuccesses += rule.HiddenSuccesses
 	v.LongestWaitMs = max(v.LongestWaitMs, rule.LongestWaitMs)
+}
+
+// countKeys adds what a rule has seen of the producer's keys.
+func (v *Verdict) countKeys(rule client.FaultRule) {
+	v.keyed += rule.Keyed
+	v.keyless += rule.Keyless
+	v.ignoredKeys += rule.IgnoredKeys
 }
 
 func blank(text string) bool { return strings.TrimSpace(text) == "" }

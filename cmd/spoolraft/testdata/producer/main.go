@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,7 @@ var (
 	timeout  = flag.Duration("timeout", 20*time.Second, "the limit of one attempt")
 	batch    = flag.Bool("batch", false, "send each line as a batch, whose response has a body")
 	wrap     = flag.Bool("wrap", false, "put each line into JSON")
+	zip      = flag.Bool("gzip", false, "compress each line")
 	echo     = flag.Bool("echo", false, "log each attempt")
 	together = flag.Bool("together", false, "send all lines in one batch")
 	sentOne  bool
@@ -89,6 +91,14 @@ func send(line string) {
 	if *wrap {
 		line = fmt.Sprintf(`{"order":%q}`, line)
 	}
+	if *zip {
+		var packed strings.Builder
+		w := gzip.NewWriter(&packed)
+		w.Comment = rand.Text() // A time in the header also differs in each run.
+		_, _ = io.WriteString(w, line)
+		_ = w.Close()
+		line = packed.String()
+	}
 	for attempt := 1; ; attempt++ {
 		status, body, err := try(key, line)
 		if *echo {
@@ -138,7 +148,9 @@ func try(key, line string) (status int, body []byte, err error) {
 		log.Fatal(err)
 	}
 	req.Header.Set("Authorization", "Bearer "+os.Getenv("SPOOLER_KEY"))
-	if key != "" {
+	if makes("wrong-header") {
+		req.Header.Set("Idempotency-Key", key)
+	} else if key != "" {
 		req.Header.Set("Spooler-Dedup-String", key)
 	}
 	res, err := (&http.Client{Timeout: *timeout}).Do(req)

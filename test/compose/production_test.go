@@ -61,7 +61,7 @@ func runInNamespaces(t *testing.T) {
 		selection += "/" + subtests
 	}
 	cmd := exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", os.Args[0], "-test.v", "-test.timeout=40m", "-test.run="+selection)
-	cmd.Env = append(testtool.Unhidden(), releasedBinary+"="+released, currentBinary+"="+parts.Build(t, "-trimpath"))
+	cmd.Env = append(testtool.Unhidden(), "GOPROXY=off", releasedBinary+"="+released, currentBinary+"="+parts.Build(t, "-trimpath"))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil {

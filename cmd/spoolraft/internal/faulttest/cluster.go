@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,8 +88,12 @@ func (t *tempCluster) start(ctx context.Context) (err error) {
 	return t.awaitHealthy(ctx)
 }
 
+// tempTransport closes idle connections early. A node closes one that has never carried a request after ten seconds,
+// which is also when many producers end a delay. A request that changes a rule could then be lost, and is not retried.
+var tempTransport = &http.Transport{MaxIdleConnsPerHost: parallelReads, IdleConnTimeout: 5 * time.Second}
+
 func tempClient(addresses ...string) (*client.Client, error) {
-	return client.New(client.Config{Nodes: addresses, InOrder: true, Key: tempKey, StallTimeout: clusterPatience / 2, RetryFor: clusterPatience})
+	return client.New(client.Config{Nodes: addresses, InOrder: true, Key: tempKey, StallTimeout: clusterPatience / 2, RetryFor: clusterPatience, Transport: tempTransport})
 }
 
 func (t *tempCluster) endpoints() Endpoints {

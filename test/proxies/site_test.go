@@ -32,6 +32,8 @@ type site struct {
 	dir      string // holds the certificate of the proxy and the nodes
 	api, sqs string // the proxy's addresses
 	client   *http.Client
+
+	shippedTimeouts bool // whether the proxy gives up connecting as soon as the shipped configuration says
 }
 
 // backend holds the addresses of a node.
@@ -85,7 +87,9 @@ func (s *site) writeCertificate() *x509.CertPool {
 // start runs the shipped configuration with other addresses and paths, as one process of the test's user.
 func (s *site) start(nodes [3]backend) {
 	local := []string{"*:8443", s.api, "*:9324", s.sqs, "/etc/spoolraft-proxy", s.dir, "/run/", s.dir + "/", "/var/log/nginx/error.log", "stderr"}
-	local = append(local, "connect 5s", "connect 3m", "connect_timeout 5s", "connect_timeout 3m") // for slow machines
+	if !s.shippedTimeouts {
+		local = append(local, "connect 5s", "connect 3m", "connect_timeout 5s", "connect_timeout 3m") // for slow machines
+	}
 	for i, n := range nodes {
 		local = append(local, fmt.Sprintf("10.0.1.%d:8443", i+1), n.api, fmt.Sprintf("10.0.1.%d:9324", i+1), n.sqs)
 	}

@@ -33,7 +33,7 @@ func (c *Claim) Check(r *http.Request, now time.Time) error {
 		return errors.New(headerDate + " must have the form " + timeLayout)
 	}
 	lifetime := maxSkew
-	if c.presigned {
+	if c.presigned && c.expires != "" {
 		seconds, err := strconv.ParseUint(c.expires, 10, 32)
 		if err != nil || seconds > maxExpires {
 			return fmt.Errorf("X-Amz-Expires must be 0 to %d seconds", maxExpires)

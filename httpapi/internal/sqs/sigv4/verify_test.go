@@ -96,6 +96,11 @@ func TestLifetimes(t *testing.T) {
 			t.Errorf("after %v, the header and the URL are valid: %v", age, got)
 		}
 	}
+	unlimited := presigned(strings.Replace(presignedQuery, "&X-Amz-Expires=3600", "", 1))
+	claim, err := Parse(unlimited)
+	if err != nil || claim.Check(unlimited, signedAt.Add(maxSkew)) != nil || claim.Check(unlimited, signedAt.Add(maxSkew+time.Second)) == nil {
+		t.Errorf("a URL without a lifetime does not last exactly 15 minutes (%v)", err)
+	}
 	tooLong := presigned(strings.Replace(presignedQuery, "3600", "604801", 1))
 	if err := verify(tooLong, "", secret, signedAt); err == nil || !strings.Contains(err.Error(), "X-Amz-Expires") {
 		t.Errorf("a URL for more than a week: %v", err)

@@ -103,6 +103,7 @@ type response struct {
 	instant    bool  // whether its leases last 0 seconds
 	takesTurns bool  // whether the tenant scheduler chooses its messages
 	wary       bool  // whether the scheduler's rules for hanging jobs apply
+	prompt     bool  // whether the rule [PromptRetries] applies
 	consumers  Consumers
 
 	hasSuspect bool
@@ -170,6 +171,8 @@ func (q *queue) open(r *response, c *Command) bool {
 	if r.instant = c.HasLease && c.LeaseSeconds == 0; !r.instant {
 		r.untilMs = q.leaseEndMs(c, r.nowMs)
 	}
+	unlimited := r.forever || q.settings.UnlimitedRetries
+	r.prompt = q.rules >= PromptRetries && c.options()&optNoFailedState != 0 && unlimited
 	r.takesTurns, r.consumers = takesTurns, q.consumersAfter(c, r.count, r.nowMs)
 	r.wary = c.fromWorker() || !r.consumers.lone(r.nowMs)
 	return true
@@ -182,7 +185,7 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 	next.why, next.run = byGroup, next.run+1
 	if wantsRun := next.x.group != nil && next.run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(0)) {
 		next.number, next.x, next.found = q.visibleSuccessor(next.x.group, next.number, r.nowMs, r.work)
-		if next.found && (next.x.suspicion == 0 || r.instant) {
+		if next.found && !q.isSuspect(next, r) {
 			return
 		}
 	}
@@ -201,11 +204,13 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 // has next, or postpones next because another suspect is leased.
 func (q *queue) isolate(next *choice, r *response) (limit int, postponed bool) {
 	considered := next.found || q.rules < DeliverableSuspects
-	if next.suspect = considered && next.x.suspicion > 0 && !r.instant; !next.suspect {
+	next.suspect = considered && q.isSuspect(next, r)
+	if !next.suspect {
 		return r.count, false
 	}
 	followsSuspect := r.hasSuspect && q.rules >= Probations // It joins this response, or waits for the next.
-	if !followsSuspect && q.postponeSuspect(next.number, next.x, r.nowMs) {
+	mayPostpone := !followsSuspect && !r.prompt
+	if mayPostpone && q.postponeSuspect(next.number, next.x, r.nowMs) {
 		return 0, true
 	}
 	return min(r.count, q.responseLimit(&next.x, r.forever)), false

@@ -97,3 +97,73 @@ func TestOnlyLastAttemptsShrinkResponses(t *testing.T) {
 		}
 	}
 }
+
+// receiveAll returns the sizes of the responses that c gets until it finds no message.
+func (r *rig) receiveAll(c fsm.Command) (sizes []int) {
+	for got := r.do(c); got.Code == fsm.CodeOK; got = r.do(c) {
+		sizes = append(sizes, len(got.Deliveries))
+	}
+	return sizes
+}
+
+func TestOnlyAnSQSReceiveWithUnlimitedRetriesPostponesNoSuspect(t *testing.T) {
+	for _, tt := range []struct {
+		rules                fsm.Version
+		sqs, dead, unlimited bool
+		postpones            bool
+	}{
+		{rules: fsm.PromptRetries, sqs: true},
+		{rules: fsm.PromptRetries, sqs: true, dead: true, unlimited: true},
+		{rules: fsm.PromptRetries, sqs: true, dead: true, postpones: true},
+		{rules: fsm.PromptRetries, unlimited: true, postpones: true},
+		{rules: fsm.Overdrafts, sqs: true, postpones: true},
+	} {
+		r := newRig(t)
+		r.ok(fsm.AdoptRules(tt.rules, false))
+		r.create("dead", nil)
+		r.create("q", func(s *fsm.Settings) { s.LeaseTimeoutSeconds, s.MaxRetries, s.UnlimitedRetries = 10, 10, tt.unlimited })
+		if tt.dead {
+			r.patch("q", fsm.FieldDeadLetterQueue, fsm.Settings{DeadLetterQueue: "dead"})
+		}
+		for range 3 {
+			r.ok(send("q", ""))
+		}
+		receive := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 10, MaxBytes: 1 << 20, NoFailedState: tt.sqs}
+		for range 2 {
+			r.ok(receive)
+			r.nowMs += 10_000
+		}
+		want := []int{1, 1, 1} // They still go alone, so that one that crashes a consumer does not hold up the others for ever.
+		if tt.postpones {
+			want = []int{1}
+		}
+		if got := r.receiveAll(receive); !slices.Equal(got, want) {
+			t.Errorf("%+v: the responses have the sizes %v", tt, got)
+		}
+	}
+}
+
+func TestEveryLookOverSQSShowsAllDeadLetters(t *testing.T) {
+	r := newRig(t)
+	r.ok(fsm.AdoptRules(fsm.PromptRetries, false))
+	r.create("dead", nil)
+	r.create("q", func(s *fsm.Settings) { s.MaxRetries, s.DeadLetterQueue = 0, "dead" })
+	for range 10 {
+		r.ok(send("q", ""))
+	}
+	look := fsm.Command{Op: fsm.OpReceiveMany, Queue: "q", Count: 10, MaxBytes: 1 << 20, NoFailedState: true, HasLease: true, LeaseSeconds: 3}
+	r.ok(look)
+	r.nowMs += 3_000
+	r.want(fsm.CodeEmpty, look) // This moves the messages.
+	look.Queue = "dead"
+	for i := range 20 {
+		if got := r.receiveAll(look); !slices.Equal(got, []int{10}) {
+			t.Fatalf("the responses to look %d have the sizes %v", i+1, got)
+		}
+		r.nowMs += 60_000
+	}
+	look.NoFailedState = false
+	if got := r.receiveAll(look); !slices.Equal(got, []int{1}) {
+		t.Errorf("the responses to a native receive have the sizes %v", got)
+	}
+}

@@ -15,7 +15,7 @@ const (
 	// LastVersion is the latest version that this program supports. The first change after a
 	// release raises it by one, and all further changes share that number until the next
 	// release.
-	LastVersion Version = 32
+	LastVersion Version = 33
 )
 
 // These constants name the changes to the machine's rules, each with the version that
@@ -206,6 +206,13 @@ const (
 
 	// Overdrafts lets consumers pass their messages on through topics while the spool is at its quotas.
 	Overdrafts Version = 32
+
+	// PromptRetries concerns a receive with [Command.NoFailedState] whose leases have unlimited retries. It postpones no
+	// suspect, and treats no dead letter as one.
+	PromptRetries Version = 33
+
+	// ReceiptHandles lets nodes give SQS clients receipt handles in hexadecimal. It changes nothing in the log.
+	ReceiptHandles Version = 33
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

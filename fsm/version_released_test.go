@@ -288,6 +288,9 @@ func TestGoldenSession31(t *testing.T) { golden(t, "session31.golden", session(t
 // TestGoldenSession32 has no topics, so TestTheLimitsOfAnOverdraft pins this version's rule.
 func TestGoldenSession32(t *testing.T) { golden(t, "session32.golden", session(t, 32)) }
 
+// TestGoldenSession33 has no SQS receives, so the tests in receive_suspect_test.go pin this version's rule.
+func TestGoldenSession33(t *testing.T) { golden(t, "session33.golden", session(t, 33)) }
+
 func session(t *testing.T, rules fsm.Version) []goldenLine {
 	m := fsm.New()
 	source := rand.NewPCG(1, 2)

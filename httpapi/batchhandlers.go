@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/batch"
+	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs"
 )
 
@@ -123,7 +124,7 @@ func settleBatch(c *request) *problem {
 			b.reject(i, problemOfInput(item.Err))
 			continue
 		}
-		token, err := c.sealer.Open(fsm.Lease, item.Lease)
+		token, err := c.sealer.Open(fsm.Lease, receipt.Token(item.Lease))
 		if err != nil {
 			b.reject(i, problemInvalidToken)
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
+	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
 )
 
 // These are the API's headers, in the canonical form that net/http uses as map keys.
@@ -189,7 +190,7 @@ func (c *request) readTokens(takes headerSet) *problem {
 		return problemNoState
 	}
 	var err error
-	if c.token, err = c.sealer.Open(sort, input.Trim(values[0])); err != nil {
+	if c.token, err = c.sealer.Open(sort, receipt.Token(input.Trim(values[0]))); err != nil {
 		return problemInvalidToken
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
@@ -88,7 +89,7 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 		body = base64.StdEncoding.EncodeToString([]byte(body))
 	}
 	w.Text("MessageId", id)
-	w.Text("ReceiptHandle", c.Sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves}))
+	w.Text("ReceiptHandle", c.receiptHandle(d))
 	w.Text("MD5OfBody", md5Of([]byte(body)))
 	w.Text("Body", body)
 	if len(c.Request.AttributeNames) > 0 {
@@ -99,6 +100,15 @@ func (c *Call) writeMessage(d *fsm.Delivery) {
 		w.OptionalText("MD5OfMessageAttributes", md5OfAttributes(attributes))
 		w.Attributes(wire.Name{JSON: "MessageAttributes", Element: "MessageAttribute", Key: "Name"}, attributes)
 	}
+}
+
+// receiptHandle returns the lease token itself as long as a member may accept no other form.
+func (c *Call) receiptHandle(d *fsm.Delivery) string {
+	token := c.Sealer.Seal(fsm.Token{Sort: fsm.Lease, Queue: d.ID.Queue, Message: d.ID.Message, Moves: d.Moves})
+	if c.Rules < fsm.ReceiptHandles {
+		return token
+	}
+	return receipt.Handle(token)
 }
 
 // systemAttributes returns the requested system attributes that the message has.

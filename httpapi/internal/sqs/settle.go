@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/receipt"
 	"github.com/spoolraft/spoolraft/httpapi/internal/sqs/wire"
 )
 
@@ -97,7 +98,7 @@ func (s settlement) command(c *Call, token fsm.Token, e *wire.Entry) fsm.Command
 // check validates an entry and returns the lease token from its receipt handle. It also checks that the
 // token belongs to the queue q, because the state machine checks only the token's spool.
 func (s settlement) check(c *Call, q queue, e *wire.Entry) (fsm.Token, *wire.Error) {
-	token, err := c.Sealer.Open(fsm.Lease, e.ReceiptHandle)
+	token, err := c.Sealer.Open(fsm.Lease, receipt.Token(e.ReceiptHandle))
 	switch {
 	case e.ReceiptHandle == "":
 		return token, missing("ReceiptHandle")

@@ -49,7 +49,7 @@ packages_of() {
     cmd/spoolraft/internal/cli | cmd/spoolraft/internal/server) owner=packages ;;
     fsm/internal/effort | fsm/internal/planted) owner=model ;;
     jepsen | jepsen/* | internal/proxy | internal/dice) owner=harness ;;
-    test/disks) owner=disks ;;
+    test/disks | test/networks) owner=disks ;;
     test/workers) owner=workers ;;
     test/monitoring) owner=alerts ;;
     test/operations | cmd/spoolraft/internal/reference) owner=manual ;;
@@ -148,7 +148,7 @@ packages) ## All tests of the product's packages, including the slow ones
   packages_of packages | test_packages "$@" ;;
 scenarios) ## Example applications, proxies and full nodes, under faults
   packages_of scenarios | test_packages "$@" ;;
-disks) ## Failed fsyncs, bad blocks, full volumes and late mounts, on real ext4, XFS and Btrfs
+disks) ## Failed fsyncs, bad blocks, full volumes and late mounts, on real ext4, XFS and Btrfs, and broken networks
   packages_of disks | test_packages -parallel 4 "$@" ;;
 browser) ## The console in Chromium
   go_test . -tags browser ./test/console "$@" ;;
@@ -280,6 +280,8 @@ pods) ## The chart's runbooks with real pods, on three kubelets of its own or on
   ;;
 restore) ## A backup and a restore of 1 GiB, in containers with 128 MiB of memory
   long_test . -tags docker ./test/compose -run '^TestRestoreInImage$' -backup-mib 1024 "$@" ;;
+compose-production) ## The page on Compose in production, and its runbooks under traffic, on three Docker engines
+  long_test . -tags docker ./test/compose -run '^TestProduction$' "$@" ;;
 soak) ## An hour of mixed load and an operator's steps, on containers with 512 MiB of memory, with a plot in out/soak
   long_test . -tags docker ./test/soak -timeout 0 "$@" ;;
 

@@ -21,7 +21,7 @@ stages_of() {
   nightly-planted) echo model planted-fsm planted ;;
   nightly-faults) echo faults faults-delayed race-slow schedules webhooks ;;
   nightly-releases) echo releases upgrades npm-git ;;
-  nightly-operations) echo runbooks kubernetes restore limits kafka ;;
+  nightly-operations) echo runbooks kubernetes restore compose-production limits kafka ;;
   nightly-pods) echo pods ;;
   nightly-clients) echo sqs-clients workers-long django traces mistakes ;;
   nightly-loads) echo generated overload fanout applications django-outage ;;

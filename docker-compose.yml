@@ -53,7 +53,7 @@ services:
     build:
       context: .
       args:
-        GO_IMAGE: "${GO_IMAGE:-golang:1.26}"
+        GO_IMAGE: "${GO_IMAGE:-golang:1.26.12}"
         SPOOLRAFT_IMAGE: "${SPOOLRAFT_IMAGE:-source}"
     environment:
       <<: *environment

@@ -61,3 +61,18 @@ func directModules(t *testing.T) map[string]string {
 		modules[p.Module.Path] = p.Module.Version
 	}
 }
+
+func TestImagesAreBuiltWithThePatchedGo(t *testing.T) {
+	script, err := os.ReadFile("../../tools/patched-go.sh")
+	patched := regexp.MustCompile(`patched=\(go([0-9.]+)`).FindSubmatch(script)
+	if patched == nil {
+		t.Fatalf("the script names no release (%v)", err)
+	}
+	want := "golang:" + string(patched[1])
+	for _, file := range []string{"Dockerfile", "docker-compose.yml", "docs/guides/compose.md"} {
+		text, err := os.ReadFile("../../" + file)
+		if got := regexp.MustCompile(`golang:[0-9.]+`).Find(text); string(got) != want {
+			t.Errorf("%s names %q, want %s (%v)", file, got, want, err)
+		}
+	}
+}

@@ -34,7 +34,7 @@ func (e DiskError) Error() string {
 		return fmt.Sprintf("%s cannot be written: the disk is full (%v). Free some space, then start the node again", e.path, e.err)
 	case errors.Is(e.err, syscall.EACCES):
 		return fmt.Sprintf("%s cannot be used: the user %d, as whom the node runs, lacks permission (%v). "+
-			"Make that user the owner of the data directory and its files, then start the node again", e.path, os.Getuid(), e.err)
+			"Check that the right volume is mounted, make that user the owner of the data directory and its files, and then start the node again", e.path, os.Getuid(), e.err)
 	case errors.Is(e.err, syscall.ENODEV):
 		return fmt.Sprintf("%s cannot be used: its device is gone, or its file system does not support a shared mmap (%v). "+
 			"Put the data directory on a local disk, then start the node again", e.path, e.err)

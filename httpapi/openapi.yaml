@@ -4051,8 +4051,8 @@ components:
         leader: { $ref: "#/components/schemas/NodeName" }
         seenBy: { $ref: "#/components/schemas/NodeName" }
         voters: { $ref: "#/components/schemas/Count" }
-        votersWell: { type: integer, format: int64, minimum: 0, description: "The number of healthy voters, which are reachable, receive the log, are up to date and have disk space." }
-        healthy: { type: boolean, description: True if there is a leader whose writes are not stalled and a quorum of voters is healthy. }
+        votersWell: { type: integer, format: int64, minimum: 0, description: "The number of healthy voters, which are reachable, receive the log, are up to date, have disk space and could restart." }
+        healthy: { type: boolean, description: "True if there is a leader that a quorum can use and whose writes are not stalled, and a quorum of voters is healthy." }
         mayFail: { type: integer, format: int64, minimum: 0, description: How many more voters can fail without losing quorum. }
         warnings: { type: array, items: { type: string }, description: "Problems that need an operator's attention, as sentences. Absent if there are none." }
         nodes: { type: array, items: { $ref: "#/components/schemas/ClusterNode" } }

@@ -33,8 +33,9 @@ func sendCommand() *cobra.Command {
 
 With --dedup-key (an idempotency key), the message is stored once however often it is
 sent within the queue's deduplication window. If a response is lost, or a node is silent
-for 5 seconds, the command retries for --retry-for, which must be shorter than that window.
-Without a key it never resends a message that may be stored, and exits with code 5 instead.
+for 5 seconds (8 in an import), the command retries for --retry-for, which must be shorter
+than that window. Without a key it never resends a message that may be stored, and exits
+with code 5 instead.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key
@@ -203,12 +204,15 @@ func setMetadata(m *client.Message, attributes []string) error {
 // attemptTimeout limits a stall unless --timeout is given, so that a hung server leaves time for retries.
 const attemptTimeout = term.Seconds(5 * time.Second)
 
-// failingOverSoon returns a client that leaves a silent node after attemptTimeout, for requests that it can repeat.
+// importTimeout is attemptTimeout for an import, whose batches take longer to commit. It leaves little of repeatFor.
+const importTimeout = 8 * time.Second
+
+// failingOverSoon returns a client that leaves a silent node after importTimeout, if there is then time for a retry.
 func (r *remote) failingOverSoon(api *client.Client) *client.Client {
-	if r.retryFor == 0 || r.wholeTimeout > 0 {
+	if r.retryFor <= importTimeout || r.wholeTimeout > 0 {
 		return api
 	}
-	return api.WithRetries(r.retryFor, time.Duration(attemptTimeout), r.onRetry)
+	return api.WithRetries(r.retryFor, importTimeout, r.onRetry)
 }
 
 // adviseSend tells the user whether it is safe to repeat a send whose outcome is unknown.

@@ -266,7 +266,13 @@ func (g *generator) brokenMinority() {
 	if g.Spill > 0 && g.Explorers == 0 { // The followers lack payloads, and cannot fetch them from the leader.
 		g.write("flood; idle; black-hole leader; delete-file followers; backup followers; heal-quorum leader; check")
 	}
-	g.write("%s", g.pick("idle", "wait 1ms", "kill follower; flood; idle; mtu leader it; start it; wait 1s"))
+	if g.oneIn(3) { // A snapshot stands still. With little disk space, the leader keeps no log in its place.
+		g.FreeMiB = 1500
+		g.write("kill n1; wait 2s; flood; idle; transfer follower; wait 2s") // A new leader's first request is small enough to arrive.
+		g.write("mtu leader n1; start n1; wait 1s")
+	} else {
+		g.write("%s", g.pick("idle", "wait 1ms"))
+	}
 	if g.Voters == maxMachines {
 		g.write("%s follower", g.pick("black-hole", "black-hole", "forget", "fill-quota", "power"))
 	}

@@ -40,6 +40,18 @@ func (r *run) healQuorum(s Step) {
 	}
 }
 
+// idle pauses the clients until the next check. The machines that are down stay so.
+func (r *run) idle(Step) {
+	down := r.where(func(m *machine) bool { return m.running() == nil })
+	for _, m := range down {
+		m.heldDown = true
+	}
+	r.pauseClients()
+	for _, m := range down {
+		m.heldDown = false
+	}
+}
+
 // pickQuorum returns a random quorum with as few of the given machines as possible.
 func (r *run) pickQuorum(avoided []*machine) (quorum []*machine) {
 	for len(quorum) <= r.count(voter)/2 {

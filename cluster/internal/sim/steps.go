@@ -27,7 +27,7 @@ var verbs = map[string]verb{
 
 	"check-without": {"NODES", fault(checkWithout)},
 	"heal-quorum":   {"NODES", (*run).healQuorum},
-	"idle":          {"", func(r *run, _ Step) { r.pauseClients() }},
+	"idle":          {"", (*run).idle},
 	"failover":      {"DURATION", (*run).awaitFailover},
 	"endure":        {"", (*run).endure},
 	"serve":         {"[DURATION]", (*run).serve},

@@ -60,12 +60,13 @@ func (c *Config) gossipAddress(m machine) (string, error) {
 	name, port, _ := net.SplitHostPort(c.Gossip)
 	own := m.resolve(name)
 	announced := c.announcedHost()
+	isAlias := name != "localhost" // Debian resolves a machine's own name to 127.0.1.1, so only localhost means loopback.
 	switch {
 	case !own.IsValid():
 		return c.Gossip, errors.New("the name does not resolve")
 	case !m.has(own):
 		return c.Gossip, fmt.Errorf("the name resolves to %s, which is not an address of this machine", own)
-	case own.IsLoopback() && c.maySpanMachines(m, name):
+	case own.IsLoopback() && (isAlias || c.joinsElsewhere(m)):
 		return c.Gossip, fmt.Errorf("the name resolves to %s, which other machines cannot reach", own)
 	case announced != "" && m.resolve(announced) != own:
 		return c.Gossip, fmt.Errorf("the name resolves to %s, but the other nodes reach this one at %s", own, announced)
@@ -89,14 +90,10 @@ func (c *Config) announcedHost() string {
 	return host
 }
 
-// maySpanMachines reports whether the cluster may have nodes on other machines, although the name in --gossip resolves
-// to a loopback address. Only localhost means that by itself: Debian also resolves a machine's own name to 127.0.1.1.
-func (c *Config) maySpanMachines(m machine, name string) bool {
-	if m.onLoopback(c.Peer) {
-		return false
-	}
+// joinsElsewhere reports whether a node of the cluster may be on another machine.
+func (c *Config) joinsElsewhere(m machine) bool {
 	isElsewhere := func(address string) bool { return !m.onLoopback(address) }
-	return name != "localhost" || slices.ContainsFunc(c.Join, isElsewhere)
+	return !m.onLoopback(c.Peer) && slices.ContainsFunc(c.Join, isElsewhere)
 }
 
 // joinedAt returns the addresses of this machine to which --join leads with the given port.

@@ -31,7 +31,6 @@ func TestGossipResolvesANameUnlessThatCouldCutNodesOff(t *testing.T) {
 		{gossip: "localhost:7946", peer: ":7000", want: "127.0.0.1:7946"},
 		{gossip: "localhost:7946", peer: "0.0.0.0:7000", join: "localhost:7947", want: "127.0.0.1:7946"},
 		{gossip: "localhost:7946", peer: "localhost:7000", join: "127.0.0.1:7946 own:7947", want: "127.0.0.1:7946"},
-		{gossip: "own:7946", peer: "own:7000", join: "own:7946", want: "127.0.1.1:7946"},
 		{gossip: "n1:7946", peer: ":7000", join: "n1:7946 n2:7946 n3:7946", want: "10.0.0.1:7946"},
 		{gossip: "n1:7946", peer: ":7000", advertise: "10.0.0.1:7000", join: "n2:7946", want: "10.0.0.1:7946"},
 
@@ -43,7 +42,8 @@ func TestGossipResolvesANameUnlessThatCouldCutNodesOff(t *testing.T) {
 		{gossip: "localhost:7946", peer: ":7000", advertise: "n1", reason: "reach this one at n1"},
 		{gossip: "office:7946", peer: "n1:7000", reason: "reach this one at n1"},
 		{gossip: "office:7946", peer: ":7000", join: "n1:7946 n2:7946", reason: "--join reaches this node at 10.0.0.1"},
-		{gossip: "own:7946", peer: "own:7000", join: "localhost:7946", reason: "--join reaches this node at 127.0.0.1"},
+		{gossip: "own:7946", peer: "own:7000", reason: "other machines cannot reach"},
+		{gossip: "localhost:7946", peer: "localhost:7000", join: "own:7946", reason: "--join reaches this node at 127.0.1.1"},
 	} {
 		config := Config{Gossip: c.gossip, Peer: c.peer, Advertise: c.advertise, Join: strings.Fields(c.join)}
 		got, err := config.gossipAddress(debian)

@@ -185,7 +185,7 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 	next.why, next.run = byGroup, next.run+1
 	if wantsRun := next.x.group != nil && next.run < c.PerGroup; wantsRun && !q.coalesces() && !q.limited(q.load(0)) {
 		next.number, next.x, next.found = q.visibleSuccessor(next.x.group, next.number, r.nowMs, r.work)
-		if next.found && !q.isSuspect(next, r) {
+		if next.found && (next.x.suspicion == 0 || r.instant) {
 			return
 		}
 	}
@@ -204,7 +204,7 @@ func (q *queue) chooseNext(next *choice, c *Command, r *response, last bool) {
 // has next, or postpones next because another suspect is leased.
 func (q *queue) isolate(next *choice, r *response) (limit int, postponed bool) {
 	considered := next.found || q.rules < DeliverableSuspects
-	next.suspect = considered && q.isSuspect(next, r)
+	next.suspect = considered && next.x.suspicion > 0 && !r.instant
 	if !next.suspect {
 		return r.count, false
 	}

@@ -30,20 +30,6 @@ func (x *message) suspicionAtExpiry() uint8 {
 	return 0
 }
 
-// isSuspect reports whether the receive r must keep a message apart from other suspects. An SQS client can look at dead
-// letters only by letting their leases expire, so that is no sign of a crash.
-func (q *queue) isSuspect(next *choice, r *response) bool {
-	if next.x.suspicion == 0 || r.instant {
-		return false
-	}
-	return !r.prompt || !q.isDeadLetter(next.number)
-}
-
-func (q *queue) isDeadLetter(number uint64) bool {
-	origin := q.origin(number)
-	return origin != nil && origin.DeadLettered
-}
-
 // Probation counts the acks that show that suspects had a common cause which has passed, such as an outage.
 // It is zero before log version [Probations].
 type Probation struct {

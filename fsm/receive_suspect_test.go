@@ -157,13 +157,17 @@ func TestEveryLookOverSQSShowsAllDeadLetters(t *testing.T) {
 	r.want(fsm.CodeEmpty, look) // This moves the messages.
 	look.Queue = "dead"
 	for i := range 20 {
-		if got := r.receiveAll(look); !slices.Equal(got, []int{10}) {
-			t.Fatalf("the responses to look %d have the sizes %v", i+1, got)
+		seen := 0
+		for _, size := range r.receiveAll(look) {
+			seen += size
+		}
+		if seen != 10 {
+			t.Fatalf("look %d shows %d messages", i+1, seen)
 		}
 		r.nowMs += 60_000
 	}
-	look.NoFailedState = false
-	if got := r.receiveAll(look); !slices.Equal(got, []int{1}) {
-		t.Errorf("the responses to a native receive have the sizes %v", got)
+	look.LeaseSeconds = 0
+	if got := r.ok(look).Deliveries; len(got) != 10 {
+		t.Errorf("a look with a visibility timeout of 0 shows %d messages at once", len(got))
 	}
 }

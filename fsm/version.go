@@ -207,8 +207,7 @@ const (
 	// Overdrafts lets consumers pass their messages on through topics while the spool is at its quotas.
 	Overdrafts Version = 32
 
-	// PromptRetries concerns a receive with [Command.NoFailedState] whose leases have unlimited retries. It postpones no
-	// suspect, and treats no dead letter as one.
+	// PromptRetries makes a receive with [Command.NoFailedState] postpone no suspect if its leases have unlimited retries.
 	PromptRetries Version = 33
 
 	// ReceiptHandles lets nodes give SQS clients receipt handles in hexadecimal. It changes nothing in the log.

@@ -47,7 +47,7 @@ func (m *Model) receive(c *fsm.Command) fsm.Result {
 			break
 		}
 		out.room = min(out.room-1, companions-len(granted))
-		if m.suspectFor(q, c, msg) {
+		if msg.suspectFor(c) {
 			q.lastSuspect, out.hasSuspect = msg.number, true
 			if m.rules >= 31 && msg.retriedAtMs > q.probationMs {
 				q.probationMs, q.acquitted = m.nowMs, 0
@@ -99,7 +99,7 @@ type response struct {
 func (m *Model) companions(q *queue, c *fsm.Command, msg *message) int {
 	hasSpareRetry := msg.retries < q.settings.MaxRetries || q.settings.UnlimitedRetries || c.NoFailedState && !m.canDeadLetter(q)
 	switch {
-	case !m.suspectFor(q, c, msg), hasSpareRetry && msg.postponements == 0:
+	case !msg.suspectFor(c), hasSpareRetry && msg.postponements == 0:
 		return math.MaxInt
 	case hasSpareRetry && msg.postponements == 1 && msg.retriedAtMs <= q.probationMs:
 		return q.acquitted
@@ -183,7 +183,7 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 	return func(yield func(*message, bool) bool) {
 		for head, waited := next(); head != nil; head, waited = next() {
 			mayWait := (m.rules < 31 || !out.hasSuspect) && !m.neverWaits(q, c)
-			if m.suspectFor(q, c, head) && mayWait && m.postpone(q, head) {
+			if head.suspectFor(c) && mayWait && m.postpone(q, head) {
 				continue
 			}
 			if !yield(head, waited) {
@@ -191,7 +191,7 @@ func (m *Model) deliveryOrder(q *queue, c *fsm.Command, out *response) iter.Seq2
 			}
 			for i, next := range q.successors(head) {
 				runIsOver := i+2 > int(c.PerGroup) || q.settings.Coalesce != 0
-				if runIsOver || !m.visible(next) || q.limited(next.tenant()) || m.suspectFor(q, c, next) {
+				if runIsOver || !m.visible(next) || q.limited(next.tenant()) || next.suspectFor(c) {
 					break
 				}
 				if !yield(next, false) {
@@ -219,10 +219,7 @@ func (m *Model) neverWaits(q *queue, c *fsm.Command) bool {
 	return m.rules >= 33 && c.NoFailedState && (q.settings.UnlimitedRetries || !m.canDeadLetter(q))
 }
 
-func (m *Model) suspectFor(q *queue, c *fsm.Command, msg *message) bool {
-	isOnlyLookedAt := m.neverWaits(q, c) && msg.origin != nil && msg.origin.DeadLettered
-	return msg.suspect && !instant(c) && !isOnlyLookedAt
-}
+func (msg *message) suspectFor(c *fsm.Command) bool { return msg.suspect && !instant(c) }
 
 // postpone delays a suspect while the previous one is leased, unless it could expire as a result.
 func (m *Model) postpone(q *queue, msg *message) bool {
@@ -260,7 +257,7 @@ func (m *Model) postponeUndeliverable(q *queue, c *fsm.Command) bool {
 		return false
 	}
 	next := slices.MinFunc(waiting, func(a, b *message) int { return cmp.Compare(a.readyAtMs(), b.readyAtMs()) })
-	return m.suspectFor(q, c, next) && m.postpone(q, next)
+	return next.suspectFor(c) && m.postpone(q, next)
 }
 
 // deliverable lists the visible messages that are first in their group or have no group. They are sorted

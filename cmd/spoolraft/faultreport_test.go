@@ -101,3 +101,21 @@ func TestAKeyedImportRetriesAfterATimeout(t *testing.T) {
 		})
 	}
 }
+
+func TestAKeyedImportWaitsForASlowCluster(t *testing.T) {
+	testtier.Need(t, testtier.All, "waits for a slow response")
+	env := []string{"SPOOLER_API=" + newTrial(t).dev(), "SPOOLER_KEY=k"}
+	orders := filepath.Join(t.TempDir(), "orders.txt")
+	if err := os.WriteFile(orders, []byte("a\nb\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"queue create orders --dedup-window 1h", "faults add delay --delay 25s --when after --operation send_batch"} {
+		if r := runCLI(t, env, strings.Fields(command)...); r.code != 0 {
+			t.Fatalf("%s: %+v", command, r)
+		}
+	}
+	r := runCLI(t, env, "send", "orders", "--lines", "--file", orders, "--dedup-key", "run")
+	if r.code != 0 || r.stdout != "2 sent, 2 stored, 0 of them already there\n" {
+		t.Errorf("got %+v", r)
+	}
+}

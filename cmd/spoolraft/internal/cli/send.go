@@ -33,15 +33,16 @@ func sendCommand() *cobra.Command {
 
 With --dedup-key (an idempotency key), the message is stored once however often it is
 sent within the queue's deduplication window. If a response is lost, or a node is silent
-for 5 seconds (8 in an import), the command retries for --retry-for, which must be shorter
+for 5 seconds (30 in an import), the command retries for --retry-for, which must be shorter
 than that window. Without a key it never resends a message that may be stored, and exits
 with code 5 instead.
 
 --lines sends each non-blank line as a message. --batch sends the items of a JSON batch,
 {"items": [{"payload": "hello"}]}, or the output of recv --json. In both, --dedup-key
 names the import, and each message gets a key derived from its content. You can then
-correct the file and import it again without losing or duplicating a message.
-See docs/guides/imports.md.
+correct the file and import it again without losing or duplicating a message. Unless you
+give --retry-for or --timeout, an import also repeats a request that timed out, if less
+than half of the window has passed. See docs/guides/imports.md.
 
 ` + exitCodesHelp,
 		Example: `  spoolraft send jobs 'hello'
@@ -135,7 +136,8 @@ func sendingCommand(to destination, c *cobra.Command) *cobra.Command {
 			term.Notef(c.ErrOrStderr(), "--key sets the API key and does not deduplicate; to store a message only once, use --dedup-key")
 		}
 		if many.Many() {
-			return imports.Run(c, api, r.failingOverSoon(api), imports.Target{Name: args[0], IsTopic: to.isTopic}, file, many, m, r.json)
+			many.RepeatsTimeouts = !c.Flags().Changed("retry-for") && !c.Flags().Changed("timeout")
+			return imports.Run(c, api, imports.Target{Name: args[0], IsTopic: to.isTopic}, file, many, m, r.json)
 		}
 		payload, err := readPayload(c.InOrStdin(), args[1:], file)
 		if err != nil {
@@ -203,17 +205,6 @@ func setMetadata(m *client.Message, attributes []string) error {
 
 // attemptTimeout limits a stall unless --timeout is given, so that a hung server leaves time for retries.
 const attemptTimeout = term.Seconds(5 * time.Second)
-
-// importTimeout is attemptTimeout for an import, whose batches take longer to commit. It leaves little of repeatFor.
-const importTimeout = 8 * time.Second
-
-// failingOverSoon returns a client that leaves a silent node after importTimeout, if there is then time for a retry.
-func (r *remote) failingOverSoon(api *client.Client) *client.Client {
-	if r.retryFor <= importTimeout || r.wholeTimeout > 0 {
-		return api
-	}
-	return api.WithRetries(r.retryFor, importTimeout, r.onRetry)
-}
 
 // adviseSend tells the user whether it is safe to repeat a send whose outcome is unknown.
 func adviseSend(err error, keyed bool) error {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -22,6 +21,8 @@ type Flags struct {
 	keepTimes, dropTimes bool
 	dropProvenance       bool
 	keyBy                string
+
+	RepeatsTimeouts bool // whether the user has left the limits on retries at their defaults; see [importer.sendOrRepeat]
 }
 
 // Many reports whether the flags ask for an import.
@@ -110,7 +111,6 @@ type Target struct {
 type importer struct {
 	Flags
 	api      *client.Client
-	keyedAPI *client.Client // for a request in which every message has a key
 	to       Target
 	template client.Message
 	keys     importKeys
@@ -118,11 +118,10 @@ type importer struct {
 	report   importReport
 }
 
-// Run sends many messages from one input, for the flags --lines and --batch. A request that is safe to repeat
-// goes through keyedAPI, which may give up on a silent node sooner than api.
-func Run(c *cobra.Command, api, keyedAPI *client.Client, to Target, file string, flags Flags, template client.Message, asJSON bool) error {
+// Run sends many messages from one input, for the flags --lines and --batch.
+func Run(c *cobra.Command, api *client.Client, to Target, file string, flags Flags, template client.Message, asJSON bool) error {
 	im := importer{
-		Flags: flags, api: api, keyedAPI: keyedAPI, to: to, template: template,
+		Flags: flags, api: api, to: to, template: template,
 		keys:   newImportKeys(template.Key),
 		report: importReport{stdout: c.OutOrStdout(), stderr: c.ErrOrStderr(), json: asJSON, byPosition: flags.keyBy == keyByPosition},
 	}
@@ -146,7 +145,7 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 			return entries, context.Cause(ctx)
 		}
 		messages := nextRequest(entries)
-		results, err := im.sendBatch(inFlight, messages)
+		results, err := im.sendOrRepeat(inFlight, messages)
 		if len(results) == 0 {
 			return entries, err
 		}
@@ -162,14 +161,10 @@ func (im *importer) send(ctx context.Context, entries []entry) (unsent []entry, 
 }
 
 func (im *importer) sendBatch(ctx context.Context, messages []client.Message) ([]client.Result, error) {
-	api := im.keyedAPI
-	if slices.ContainsFunc(messages, func(m client.Message) bool { return m.Key+m.KeyHash == "" }) {
-		api = im.api
-	}
 	if im.to.IsTopic {
-		return api.PublishBatch(ctx, im.to.Name, messages)
+		return im.api.PublishBatch(ctx, im.to.Name, messages)
 	}
-	return api.SendBatch(ctx, im.to.Name, messages)
+	return im.api.SendBatch(ctx, im.to.Name, messages)
 }
 
 // nextRequest returns the leading messages that fit into one request.

@@ -73,6 +73,18 @@ func TestAStoppedFaultsTestReportsItsFinishedCases(t *testing.T) {
 	}
 }
 
+func TestAFaultsTestThatCannotRunPrintsNoJSON(t *testing.T) {
+	tr := newTrial(t)
+	junit := filepath.Join(t.TempDir(), "faults.xml")
+	r := runCLI(t, nil, "faults", "test", "--json", "--junit", junit, "--sent", tr.sent, "--api", tr.dev(), "--key", "k", "--reports", "attempt", "--", tr.producer, "-echo")
+	if r.code != 1 || r.stdout != "" {
+		t.Errorf("got %+v", r)
+	}
+	if file, err := os.ReadFile(junit); !strings.Contains(string(file), `<error message="--reports matches`) {
+		t.Errorf("got %s (%v)", file, err)
+	}
+}
+
 func TestCasesSideBySideHaveTheSameVerdicts(t *testing.T) {
 	testtier.Need(t, testtier.All, "starts many clusters")
 	for producer, passes := range map[string]bool{"key-per-attempt": false, "logs-refusals": true} {

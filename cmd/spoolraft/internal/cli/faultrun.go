@@ -154,7 +154,9 @@ func (t *faultTestFlags) conclude(c *cobra.Command, progress io.Writer, report *
 		err = cmp.Or[error](stopped, exit.Failure{Err: err})
 	}
 	err = errors.Join(err, t.writeJUnit(report))
-	if t.asJSON {
+	// Scripts tell an error of the test from a verdict by the missing JSON.
+	hasBrokenDown := stopped != nil && !errors.As(stopped, new(exit.Interruption))
+	if t.asJSON && !hasBrokenDown {
 		err = errors.Join(err, term.PrintJSON(c.OutOrStdout(), report))
 	}
 	return err

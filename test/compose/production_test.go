@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -16,7 +17,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/internal/releases"
@@ -144,11 +147,37 @@ func (m *machine) checkPorts() {
 	if !slices.Equal(got, want) {
 		t.Errorf("%s listens on %q, want %q", m.name, got, want)
 	}
-	conn, err := net.Dial("tcp", m.publicAddress()+":8443")
-	if err != nil {
-		t.Fatal(err)
+	for address, want := range map[string]error{
+		m.address() + ":7000":       nil,
+		m.address() + ":7946":       nil,
+		m.publicAddress() + ":7000": syscall.ECONNREFUSED,
+		m.publicAddress() + ":7946": syscall.ECONNREFUSED,
+		m.publicAddress() + ":8443": nil,
+	} {
+		if err := dial("tcp", address); !errors.Is(err, want) {
+			t.Errorf("dialing %s returns %v, want %v", address, err, want)
+		}
 	}
-	conn.Close()
+	if err := dial("udp", m.publicAddress()+":7946"); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("a datagram to the public gossip port of %s returns %v, want a refusal", m.name, err)
+	}
+}
+
+// dial connects to an address. With UDP, it also sends a datagram and waits for the answer, which may be a refusal.
+func dial(network, address string) error {
+	const timeout = 10 * time.Second
+	conn, err := net.DialTimeout(network, address, timeout)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if network == "udp" {
+		_, sendErr := conn.Write([]byte{0})
+		deadlineErr := conn.SetReadDeadline(time.Now().Add(timeout))
+		_, readErr := conn.Read(make([]byte, 1))
+		return errors.Join(sendErr, deadlineErr, readErr)
+	}
+	return nil
 }
 
 // checkKeys checks that the node is unprivileged, and that another user can read no secret, even in a home directory that is open to all.

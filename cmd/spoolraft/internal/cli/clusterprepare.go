@@ -140,6 +140,9 @@ func notePrepared(w io.Writer, request prepare.Request, result prepare.Result) {
 	if !result.SeparateKeys {
 		term.Notef(w, "these nodes serve clients with a TLS key that can join the cluster; --separate-keys prevents that")
 	}
+	if result.LeavesData {
+		term.Notef(w, "these Compose files keep the data in a new place, where a node starts empty; if the cluster already runs, install one node at a time, and run spoolraft cluster add NAME after each")
+	}
 	needsDirectories := len(result.Added) > 0 || request.Compose.Data != "" || request.Compose.Backups != ""
 	for _, dir := range []string{result.Compose.Data, result.Compose.Backups} {
 		if dir != "" && needsDirectories {

@@ -78,6 +78,25 @@ func TestPrepareKeepsComposeOptions(t *testing.T) {
 	}
 }
 
+func TestPrepareWarnsWhenNodesLeaveTheirData(t *testing.T) {
+	type step struct {
+		line  string
+		warns bool
+	}
+	for _, steps := range [][]step{
+		{{threeMachines, false}, {"prod --renew", false}, {"prod --compose s:1", true}, {"prod --compose s:2", false}, {"prod --compose-data /a", true}},
+		{{threeMachines + " --compose s --compose-data /a", false}, {"prod --compose-data /a/ --compose-backups /b", false}, {"prod --compose-data /c", true}, {"prod", false}},
+	} {
+		inEmptyHome(t)
+		for _, s := range steps {
+			got := runAlone("", strings.Fields("cluster prepare "+s.line))
+			if warns := strings.Contains(got.stderr, "a node starts empty"); got.code != exit.Done || warns != s.warns {
+				t.Errorf("%s: %+v, want a warning: %v", s.line, got, s.warns)
+			}
+		}
+	}
+}
+
 // After every kind of run, a project holds the node's current files. The container's user can read them, and
 // a directory that only its owner may enter lies above each of them.
 func TestComposeProjectsFollowTheNodes(t *testing.T) {

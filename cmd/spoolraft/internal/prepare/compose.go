@@ -40,22 +40,31 @@ type Compose struct {
 // IsUsed reports whether the nodes get Compose files.
 func (c Compose) IsUsed() bool { return c != Compose{} }
 
+// hasSameDataAs reports whether a node looks for its data in the same place under both sets of options.
+func (c Compose) hasSameDataAs(other Compose) bool {
+	return c.IsUsed() == other.IsUsed() && c.Data == other.Data
+}
+
 // These patterns admit no character that means something to YAML or to Compose inside double quotes.
 var (
 	imageName   = regexp.MustCompile(`^[a-z0-9][\w.:/@-]*$`)
 	machinePath = regexp.MustCompile(`^(/[\w.@+-]+)+$`)
 )
 
-// composeOptions returns the directory's saved options with those of the request applied, and checks them.
-func (r Request) composeOptions(nodes []Node) (Compose, error) {
-	var saved Compose
+// savedCompose returns the options of the earlier runs, or the zero value if they wrote no Compose files.
+func (r Request) savedCompose() (saved Compose, err error) {
 	text, err := textfile.Read(filepath.Join(r.Dir, composeOptionsFile))
 	if err == nil {
 		err = text.JSON(&saved)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return saved, err
+	if errors.Is(err, fs.ErrNotExist) {
+		return saved, nil
 	}
+	return saved, err
+}
+
+// composeOptions returns the saved options with those of the request applied, and checks them.
+func (r Request) composeOptions(saved Compose, nodes []Node) (Compose, error) {
 	if !saved.IsUsed() && !r.Compose.IsUsed() {
 		return saved, nil
 	}

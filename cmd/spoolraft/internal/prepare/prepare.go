@@ -56,6 +56,7 @@ type Result struct {
 	Layout
 	Safeguards
 	Compose        Compose
+	LeavesData     bool     // whether the existing nodes now look for their data in another place
 	Added, Renewed []string // the names of the nodes that were added, and of those whose certificates were renewed
 	Dropped        []string // the nodes that were left out because their directories are missing
 	Previous       []Node   // the nodes that cluster.json listed before this run
@@ -154,9 +155,15 @@ func (r Request) plan() (before Layout, result Result, err error) {
 	if r.SeparateKeys && !r.Renew && slices.ContainsFunc(before.Nodes, sharesKey) {
 		return before, result, inputErrorf("the existing nodes serve clients with their peer certificates: add --renew to change that")
 	}
-	if result.Compose, err = r.composeOptions(result.Nodes); err != nil {
+	saved, err := r.savedCompose()
+	if err != nil {
 		return before, result, err
 	}
+	result.Compose, err = r.composeOptions(saved, result.Nodes)
+	if err != nil {
+		return before, result, err
+	}
+	result.LeavesData = len(before.Nodes) > 0 && !result.Compose.hasSameDataAs(saved)
 	result.Safeguards = r.safeguards(before, result.Layout)
 	return before, result, nil
 }

@@ -111,6 +111,9 @@ func testPage(t *testing.T) {
 	for _, name := range services {
 		s.machines[name].checkPorts()
 		s.machines[name].checkKeys()
+		if volumes := s.machines[name].run("docker volume ls --quiet"); volumes != "" {
+			t.Errorf("%s keeps its data in directories, but has the volumes %s", name, volumes)
+		}
 	}
 	for _, node := range s.status().Nodes {
 		if limit := int64(2 << 30); node.MemoryBytes > limit || node.MemoryBytes < limit*8/10 {

@@ -37,7 +37,7 @@ func (n *Node) watchUse(stop <-chan struct{}) {
 		}
 		n.unusable.Store(lasted > step || voters.LosesSends()) // For one step, a report may be outdated.
 		now := time.Now()
-		if lasted <= health.ResignAfter || !attempts.Allows(now, term) || n.transport.HasResigned(term) {
+		if lasted <= n.healthReport().ResignAfter() || !attempts.Allows(now, term) || n.transport.HasResigned(term) {
 			return
 		}
 		attempts = attempts.After(now, term+1) // If this node leads the next term too, the attempt has failed.
@@ -50,7 +50,7 @@ func (n *Node) watchUse(stop <-chan struct{}) {
 // dropUnreached closes a stalled leader's connections to the voters that it cannot dial. Heartbeats on those would
 // keep it in office, although such a voter might lead with its vote.
 func (n *Node) dropUnreached() {
-	if own := n.healthReport(); own.Stalled >= health.ResignAfter {
+	if own := n.healthReport(); own.Stalled >= health.ReportDelay {
 		for _, id := range own.Unreached {
 			if !slices.Contains(own.Lossy, id) { // That link may only be busy with a slow snapshot.
 				n.transport.Disconnect(id)

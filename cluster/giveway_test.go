@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -159,4 +160,31 @@ func TestLeadershipDoesNotCircleIfAllLinksAreTooSlow(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Certificates that expire together have this effect. Each node notices it at its own next trial, so the followers
+// seem able to do without the leader for up to five seconds.
+func TestTheLeaderStaysIfNoNodeCanOpenAConnection(t *testing.T) {
+	for offset := range 5 {
+		t.Run(fmt.Sprint("after ", offset, " seconds"), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newAilingCluster(t)
+				refuse := func(a, b string) {
+					c.net.RefuseNew(a, b)
+					c.net.RefuseNew(b, a)
+				}
+				defer c.net.Heal()
+				time.Sleep(time.Duration(offset) * time.Second)
+				refuse("a", "b")
+				refuse("a", "c")
+				time.Sleep(4 * time.Second)
+				refuse("b", "c")
+				time.Sleep(time.Minute)
+				err := c.send("b", 2000, time.Second)
+				if term := c.nodes["a"].raft.Term(); err != nil || term != c.term {
+					t.Errorf("a send gives %v, and the term went from %d to %d", err, c.term, term)
+				}
+			})
+		})
+	}
 }

@@ -9,9 +9,21 @@ import (
 
 // This file judges a leader by whether a quorum can use it. DESIGN.md gives the reasons, under "Resigning".
 
-// ResignAfter is how long a leader must be in the way before it resigns. In that time, the reports of the
-// other voters catch up, such as that of a follower whose disk causes a stall.
-const ResignAfter = 2 * time.Second
+const (
+	// ReportDelay is the time in which the reports of the other voters catch up, such as that of a follower whose disk causes a stall.
+	ReportDelay = 2 * time.Second
+	// TrialInterval is the time between a voter's tests of a link that works.
+	TrialInterval = 5 * time.Second
+)
+
+// ResignAfter returns how long a leader must be in the way before it resigns. Unless its writes are stalled, its old
+// connections may still serve. It then waits until the others have tested their own links, which may have failed alike.
+func (r Report) ResignAfter() time.Duration {
+	if r.Stalled > 0 {
+		return ReportDelay
+	}
+	return TrialInterval + ReportDelay
+}
 
 // InTheWay reports whether a quorum cannot use a voter as its leader, while the others may have a quorum
 // without it. Such a voter resigns if it leads, and otherwise lets the others stand for election first.

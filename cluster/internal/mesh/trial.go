@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/health"
 	"github.com/spoolraft/spoolraft/cluster/member"
 )
 
@@ -18,7 +19,6 @@ import (
 
 const (
 	trialBytes       = 10 << 10 // more than a jumbo frame
-	trialInterval    = 5 * time.Second
 	trialsForAnError = 2
 )
 
@@ -35,7 +35,7 @@ func (m *Mesh) startTrial(id member.ID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[id]
-	if m.stopped || c.trials.running || time.Since(c.trials.passed) < trialInterval || c.View == nil || !c.View.Health.Measured() {
+	if m.stopped || c.trials.running || time.Since(c.trials.passed) < health.TrialInterval || c.View == nil || !c.View.Health.Measured() {
 		return
 	}
 	c.trials.running = true

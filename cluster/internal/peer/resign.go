@@ -10,9 +10,14 @@ import (
 
 // Resign ends this node's leadership of a term. The transport sends no more requests of that term, so the lease
 // expires, and the followers elect a leader as if this one had died. This node sits out that election.
+//
+// It keeps its idle connections. If the others elect nobody, those may be the only ones that it can still get.
 func (t *Transport) Resign(term uint64) {
 	t.resigned.Store(term)
-	t.stream.closeWhere(func(c *raftConn) bool { return !c.incoming })
+	t.stream.closeWhere(func(c *raftConn) bool {
+		isBusy := c.progress.Load() != 0
+		return !c.incoming && isBusy
+	})
 }
 
 // HasResigned reports whether this node has resigned in the given term or a later one.

@@ -150,6 +150,9 @@ func (n *Network) Refuse(from, to string) {
 	})
 }
 
+// RefuseNew is like [Network.Refuse], but lets the current connections continue.
+func (n *Network) RefuseNew(from, to string) { n.change(func() { n.link(from, to).refused = true }) }
+
 // Heal ends all partitions, bandwidth limits and extra delays, also for the data in transit. Forgotten connections work again.
 func (n *Network) Heal() {
 	n.change(func() {

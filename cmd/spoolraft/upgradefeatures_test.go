@@ -15,7 +15,7 @@ import (
 type features map[string]func(*testing.T, *api.Client) error
 
 // newFeatures lists the features that each log version added.
-var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31, 32: featuresOf32}
+var newFeatures = map[fsm.Version]features{26: featuresOf26, 27: featuresOf27, 28: featuresOf28, 29: featuresOf29, 30: featuresOf30, 31: featuresOf31, 32: featuresOf32, 33: featuresOf33}
 
 // featuresAfter returns the features that were added after the given log version.
 func featuresAfter(known fsm.Version) features {
@@ -237,3 +237,7 @@ var featuresOf32 = features{
 		return err
 	},
 }
+
+// featuresOf33 is empty, because that version changes no request of the native API. The tests of receipt handles in
+// httpapi and of suspects in fsm try its changes to the SQS API before and after its adoption.
+var featuresOf33 = features{}

@@ -15,10 +15,21 @@ import (
 type Key struct {
 	ID         string    `json:"id"` // see [KeyID]
 	Name       string    `json:"name"`
-	Scopes     []string  `json:"scopes"` // any of send, receive, read and admin
+	Scopes     []string  `json:"scopes"` // any of send, receive, read, peek and admin
 	Spools     []string  `json:"spools"` // the spools that the key may use; nil means all
 	CreatedAt  time.Time `json:"createdAt"`
 	LastUsedAt time.Time `json:"lastUsedAt"` // accurate to the hour; zero if the key was never used
+}
+
+// keyJSON is a [Key] as the API writes it, with the scopes that earlier clients do not know in a separate field.
+type keyJSON struct {
+	Key
+	ExtraScopes []string `json:"extraScopes"`
+}
+
+func (k keyJSON) merged() Key {
+	k.Scopes = append(k.Scopes, k.ExtraScopes...)
+	return k.Key
 }
 
 const keysPath = "/v1/keys"
@@ -43,12 +54,14 @@ func (c *Client) PutKey(ctx context.Context, k Key) (Key, error) {
 		Scopes []string `json:"scopes"`
 		Spools []string `json:"spools,omitzero"` // An empty list must be sent, because an omitted list means all spools.
 	}{k.Name, k.Scopes, k.Spools}
-	return fetch[Key](ctx, c, call{effect: once, method: http.MethodPut, path: keysPath + "/" + k.ID}.withJSON(terms))
+	stored, err := fetch[keyJSON](ctx, c, call{effect: once, method: http.MethodPut, path: keysPath + "/" + k.ID}.withJSON(terms))
+	return stored.merged(), err
 }
 
 // OwnKey returns the name, scopes and spools of the client's own key.
 func (c *Client) OwnKey(ctx context.Context) (Key, error) {
-	return fetch[Key](ctx, c, call{method: http.MethodGet, path: "/v1/key"})
+	own, err := fetch[keyJSON](ctx, c, call{method: http.MethodGet, path: "/v1/key"})
+	return own.merged(), err
 }
 
 // SQSCredentials sign requests to the Amazon SQS API with the permissions of an API key.
@@ -65,8 +78,15 @@ func (c *Client) SQSCredentials(ctx context.Context) (SQSCredentials, error) {
 // Keys returns the keys that the cluster stores. It does not include the keys that nodes read from their
 // --keys files.
 func (c *Client) Keys(ctx context.Context) ([]Key, error) {
-	page, err := fetch[struct{ Items []Key }](ctx, c, call{method: http.MethodGet, path: keysPath})
-	return page.Items, err
+	page, err := fetch[struct{ Items []keyJSON }](ctx, c, call{method: http.MethodGet, path: keysPath})
+	if err != nil {
+		return nil, err
+	}
+	keys := make([]Key, len(page.Items))
+	for i, k := range page.Items {
+		keys[i] = k.merged()
+	}
+	return keys, nil
 }
 
 // DeleteKey revokes a key.

@@ -18,7 +18,7 @@ type SpoolSettings struct {
 }
 
 // Spool describes an existing spool, which is a namespace of queues and topics with its own quotas. A
-// quota of 0 means no limit. Only API keys with the admin scope see quotas and usage. Other keys can get
+// quota of 0 means no limit. Only API keys with the admin or peek scope see quotas and usage. Other keys can get
 // counts from [Client.Stats].
 type Spool struct {
 	Name                string     `json:"name"`

@@ -212,6 +212,9 @@ const (
 
 	// ReceiptHandles lets nodes give SQS clients receipt handles in hexadecimal. It changes nothing in the log.
 	ReceiptHandles Version = 33
+
+	// PeekScope lets the document of an API key have the scope peek. Earlier releases reject such a key.
+	PeekScope Version = 33
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

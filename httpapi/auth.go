@@ -66,6 +66,9 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 		return problemBlocked
 	}
 	if missing := need &^ k.Scopes; missing != 0 && k.Scopes&c.op.orScope == 0 {
+		if c.op.orScope == ScopePeek {
+			return problemNoPayloads
+		}
 		return problemScope(missing)
 	}
 	return nil

@@ -220,6 +220,9 @@ func problemOfKeys(err error) *problem {
 	return unavailable(err)
 }
 
+var problemNoPayloads = &problem{status: 403, outcome: "forbidden",
+	message: "This API key lacks the scope receive, and also the scope peek, which can only read payloads. Nothing was changed. Use an API key with one of them."}
+
 func problemScope(need Scope) *problem {
 	return &problem{status: 403, outcome: "forbidden",
 		message: "This API key lacks the scope " + need.String() + ", which this request requires. Nothing was changed. Use an API key with that scope."}

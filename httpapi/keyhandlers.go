@@ -9,18 +9,29 @@ import (
 	"github.com/spoolraft/spoolraft/httpapi/internal/format"
 )
 
+// scopesJSON lists the scopes of an API key. Clients that were generated from a released OpenAPI document reject
+// a response with an unknown value in Scopes, so later scopes have their own field.
+type scopesJSON struct {
+	Scopes      []string `json:"scopes"`
+	ExtraScopes []string `json:"extraScopes,omitempty"`
+}
+
+func scopesOf(s Scope) scopesJSON {
+	return scopesJSON{apikey.Names(s & AllScopes), apikey.Names(s & ScopePeek)}
+}
+
 // keyJSON describes a stored API key. The server never knows the key itself.
 type keyJSON struct {
-	ID         string   `json:"id"`
-	Name       string   `json:"name"`
-	Scopes     []string `json:"scopes"`
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	scopesJSON
 	Spools     []string `json:"spools,omitempty"`
 	CreatedAt  string   `json:"createdAt"`
 	LastUsedAt string   `json:"lastUsedAt,omitempty"`
 }
 
 func keyOf(id string, d apikey.Document) keyJSON {
-	k := keyJSON{ID: id, Name: d.Name, Scopes: d.Scopes, Spools: d.Spools, CreatedAt: format.Time(d.CreatedAtMs)}
+	k := keyJSON{ID: id, Name: d.Name, scopesJSON: scopesOf(d.Scope()), Spools: d.Spools, CreatedAt: format.Time(d.CreatedAtMs)}
 	if d.LastUsedAtMs != 0 {
 		k.LastUsedAt = format.Time(d.LastUsedAtMs)
 	}
@@ -29,8 +40,8 @@ func keyOf(id string, d apikey.Document) keyJSON {
 
 // ownKeyJSON describes the API key that a request was sent with.
 type ownKeyJSON struct {
-	Name   string   `json:"name,omitempty"`
-	Scopes []string `json:"scopes"`
+	Name string `json:"name,omitempty"`
+	scopesJSON
 	Spools []string `json:"spools,omitempty"`
 }
 
@@ -42,11 +53,10 @@ func showKey(c *request) *problem {
 	if p := c.confirmKey(); p != nil {
 		return p
 	}
-	scopes := c.key.Scopes & AllScopes // Omit [apikey.Backup]. Released OpenAPI documents do not list that scope, so clients that were generated from them would reject the response.
-	if scopes == 0 {
+	if c.key.Scopes&AllScopes == 0 { // The response must list at least one of them.
 		return problemScope(ScopeRead)
 	}
-	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, strings.Split(scopes.String(), ","), c.key.Spools})
+	c.respondJSON(http.StatusOK, ownKeyJSON{c.key.Label, scopesOf(c.key.Scopes), c.key.Spools})
 	return nil
 }
 
@@ -82,6 +92,9 @@ func putKey(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
+	if c.r.Header.Get("If-Match") == "*" {
+		return c.updateKey(document)
+	}
 	command, created, err := c.s.keys.PutCommand(c.commandContext(), c.document, &document, c.start)
 	if err != nil {
 		return problemOfKeys(err)
@@ -97,6 +110,26 @@ func putKey(c *request) *problem {
 	}
 	c.respondJSON(status, keyOf(c.document, document))
 	return nil
+}
+
+// updateKey changes the permissions of a key only if it exists and is not revoked.
+func (c *request) updateKey(document apikey.Document) *problem {
+	for {
+		command, err := c.s.keys.UpdateCommand(c.commandContext(), c.document, &document)
+		if err != nil {
+			return problemOfKeys(err)
+		}
+		result, p := c.do(command)
+		if result.Code == fsm.CodeVersionConflict || result.Code == fsm.CodeDocumentNotFound {
+			continue // The key has changed since it was read.
+		}
+		if p != nil {
+			return p
+		}
+		c.awaitSpread()
+		c.respondJSON(http.StatusOK, keyOf(c.document, document))
+		return nil
+	}
 }
 
 func deleteKey(c *request) *problem {

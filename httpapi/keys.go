@@ -16,6 +16,7 @@ const (
 	ScopeRead    = apikey.Read    // read queues, statistics and message listings
 	ScopeAdmin   = apikey.Admin   // create, change and delete queues, and administer the cluster
 	ScopeBackup  = apikey.Backup  // make and confirm backups, which ScopeAdmin also permits
+	ScopePeek    = apikey.Peek    // read the contents of messages and schedules, and the quotas of spools
 
 	AllScopes = apikey.AllScopes
 )
@@ -30,7 +31,7 @@ type Keys = apikey.File
 
 // ParseKeys reads a key file, which has one key on each line:
 //
-//	KEY [blocked] [scopes=send,receive,read,admin,backup] [spools=NAME,...] [name=LABEL]
+//	KEY [blocked] [scopes=send,receive,read,peek,admin,backup] [spools=NAME,...] [name=LABEL]
 func ParseKeys(text io.Reader) (*Keys, error) {
 	k := new(Keys)
 	if _, err := k.Reload(text, false); err != nil {

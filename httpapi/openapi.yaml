@@ -115,7 +115,7 @@ paths:
       operationId: getSpool
       tags: [spools]
       summary: Get a spool and the totals of its queues.
-      description: Requires the scope `read`. Quotas and usage are included only for an administrator's API key.
+      description: Requires the scope `read`. Quotas and usage are included only for an administrator's API key, or one that may peek.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/consistency"
@@ -1176,7 +1176,7 @@ paths:
       operationId: inspect
       tags: [messages]
       summary: Read a message by its handle without changing it.
-      description: Requires the scope `receive`, because it returns a payload. The request has no body.
+      description: Requires the scope `peek` or `receive`, because it returns a payload. The request has no body.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/handleToken"
@@ -1231,7 +1231,7 @@ paths:
       operationId: preview
       tags: [messages]
       summary: Read a message by its handle, even if it has changed state since.
-      description: Requires the scope `receive`, because it returns a payload. The request has no body.
+      description: Requires the scope `peek` or `receive`, because it returns a payload. The request has no body.
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/handleToken"
@@ -2526,7 +2526,7 @@ paths:
       summary: Create an API key or change its permissions.
       description: |
         Requires the scope `admin` and access to all spools. The client generates a random key and sends only its digest, so the
-        request is safe to retry.
+        request is safe to retry. With `If-Match: *`, a missing or revoked key gets 404 instead of being created.
       parameters:
         - name: key
           in: path
@@ -2679,7 +2679,7 @@ components:
     key:
       type: http
       scheme: bearer
-      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read` and `admin`, and in a key file also `backup`.
+      description: An API key from the cluster or from a node's key file. The scopes are `send`, `receive`, `read`, `peek` and `admin`, and in a key file also `backup`.
 
   parameters:
     spoolName:
@@ -3591,7 +3591,7 @@ components:
         priority: { $ref: "#/components/schemas/Priority" }
         delaySeconds: { type: integer, minimum: 0, maximum: 604800 }
     Schedule:
-      description: Only a key with the scope `admin` gets the payload and the attributes.
+      description: Only a key with the scope `peek` or `admin` gets the payload and the attributes.
       type: object
       additionalProperties: true
       required: [name, missed, changedAt, state, nextTicks]
@@ -4024,6 +4024,7 @@ components:
     KeyId: { type: string, pattern: "^[0-9a-f]{64}$", description: The SHA-256 digest of the API key. }
     KeyName: { type: string, minLength: 1, maxLength: 64, pattern: "^[!-~]+$", description: A label for people and logs. }
     KeyScopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin] } }
+    KeyExtraScopes: { type: array, items: { type: string }, description: "The scopes that `scopes` cannot list, which is `peek` today." }
     KeySpools: { type: array, minItems: 1, maxItems: 100, items: { $ref: "#/components/schemas/Name" }, description: The spools that the API key may use. Absent if it may use all. }
     Key:
       type: object
@@ -4033,6 +4034,7 @@ components:
         id: { $ref: "#/components/schemas/KeyId" }
         name: { $ref: "#/components/schemas/KeyName" }
         scopes: { $ref: "#/components/schemas/KeyScopes" }
+        extraScopes: { $ref: "#/components/schemas/KeyExtraScopes" }
         spools: { $ref: "#/components/schemas/KeySpools" }
         createdAt: { type: string, format: date-time }
         lastUsedAt: { type: string, format: date-time, description: Accurate to the hour. Absent if the API key has never been used. }
@@ -4115,6 +4117,7 @@ components:
       properties:
         name: { $ref: "#/components/schemas/KeyName" }
         scopes: { $ref: "#/components/schemas/KeyScopes" }
+        extraScopes: { $ref: "#/components/schemas/KeyExtraScopes" }
         spools: { $ref: "#/components/schemas/KeySpools" }
     KeyList:
       type: object
@@ -4128,7 +4131,7 @@ components:
       required: [name, scopes]
       properties:
         name: { $ref: "#/components/schemas/KeyName" }
-        scopes: { $ref: "#/components/schemas/KeyScopes" }
+        scopes: { type: array, minItems: 1, items: { type: string, enum: [send, receive, read, admin, peek] }, description: "`peek` needs another scope beside it." }
         spools: { $ref: "#/components/schemas/KeySpools" }
     Health:
       type: object

@@ -117,8 +117,8 @@ var operations = []operation{
 	{name: "renew", method: http.MethodPost, path: spoolPath + "/renew", scope: ScopeReceive, headers: takesLease, query: paramLease.bit(), command: fsm.OpRenew, run: settle},
 	{name: "recover", method: http.MethodPost, path: spoolPath + "/recover", scope: ScopeReceive, headers: takesHandle | takesDelay, query: paramRestartRetention.bit(), command: fsm.OpRecover, run: settle},
 	{name: "run_now", method: http.MethodPost, path: spoolPath + "/run-now", scope: ScopeReceive, headers: takesHandle, command: fsm.OpRecover, run: settle},
-	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
-	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", scope: ScopeReceive, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
+	{name: "inspect", method: http.MethodPost, path: spoolPath + "/inspect", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
+	{name: "preview", method: http.MethodPost, path: spoolPath + "/preview", scope: ScopeReceive, orScope: ScopePeek, headers: takesHandle, query: paramConsistency.bit(), run: inspect},
 	{name: "ack_and_send", method: http.MethodPost, path: spoolPath + "/ack-and-send", scope: ScopeSend | ScopeReceive,
 		headers: takesLease | takesTarget | takesMessage, query: paramHandle.bit() | paramRepeatable.bit(), body: bodyPayload, run: ackAndSend},
 

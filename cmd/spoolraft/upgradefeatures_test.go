@@ -238,6 +238,11 @@ var featuresOf32 = features{
 	},
 }
 
-// featuresOf33 is empty, because that version changes no request of the native API. The tests of receipt handles in
-// httpapi and of suspects in fsm try its changes to the SQS API before and after its adoption.
-var featuresOf33 = features{}
+// featuresOf33 omits the changes to the SQS API. The tests of receipt handles in httpapi and of suspects in fsm try
+// them before and after the version's adoption.
+var featuresOf33 = features{
+	"key that may peek": func(t *testing.T, c *api.Client) error {
+		_, err := c.PutKey(t.Context(), api.Key{ID: api.KeyID("peeking"), Name: "peeking", Scopes: []string{"read", "peek"}})
+		return err
+	},
+}

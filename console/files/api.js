@@ -20,7 +20,11 @@ let terms = null; // what the key may do; null: not known, so that everything is
 export const may = scope => mayInSpools(scope) && !(scope === 'admin' && terms?.spools);
 
 /** Whether it has a scope in the spools that it may use. */
-export const mayInSpools = scope => !terms || terms.scopes.includes(scope);
+export const mayInSpools = scope => !terms || scopesOf(terms).includes(scope);
+
+export const scopesOf = ({ scopes, extraScopes = [] }) => [...scopes, ...extraScopes];
+
+export const mayReadPayloads = () => may('peek') || may('receive');
 
 /** An answer that is no success, or none at all (status 0). */
 export class Problem extends Error {
@@ -173,6 +177,7 @@ export const channelStatus = name => read(`${documentPath('channels', name)}/sta
 
 export const keys = signal => read('/v1/keys', { signal });
 export const putKey = (id, terms) => call('PUT', `/v1/keys/${id}`, { body: JSON.stringify(terms) });
+export const changeKey = (id, terms) => call('PUT', `/v1/keys/${id}`, { headers: { 'If-Match': '*' }, body: JSON.stringify(terms) });
 export const deleteKey = id => call('DELETE', `/v1/keys/${id}`);
 
 /** Reads the message of a handle, whose payload may be large. On a busy queue, it may have changed state since it was listed. */

@@ -1,13 +1,13 @@
-import { deleteKey, keys, putKey, sha256 } from './api.js';
+import { changeKey, deleteKey, keys, putKey, scopesOf, sha256 } from './api.js';
 import { button, confirm, copyButton, h, heading, moment, poll, problems, rows, set, table, tableRow } from './ui.js';
 import { field } from './forms.js';
 
-const scopes = { send: 'send messages', receive: 'receive, inspect, recover and discard messages', read: 'list queues and messages, without payloads', admin: 'manage queues and, unless restricted to spools, the whole cluster' };
+const scopes = { send: 'send messages', receive: 'receive, inspect, recover and discard messages', read: 'list queues and messages, without payloads', peek: 'with read, also see payloads and quotas', admin: 'manage queues and, unless restricted to spools, the whole cluster' };
 
 /** What a key may do, to be filled in. terms returns it as the API takes it. */
 function termFields(now) {
   const name = field('Name', { name: 'name', value: now?.name, required: true, maxlength: 64, pattern: '[!-~]+', title: 'Use printable ASCII characters without spaces', autocomplete: 'off', spellcheck: 'false' }, 'Identifies the key’s owner in logs.');
-  const boxes = Object.entries(scopes).map(([scope, means]) => h('label', { class: 'check' }, h('input', { type: 'checkbox', name: scope, checked: now?.scopes.includes(scope) }), h('span', {}, h('b', {}, scope), ` ${means}`)));
+  const boxes = Object.entries(scopes).map(([scope, means]) => h('label', { class: 'check' }, h('input', { type: 'checkbox', name: scope, checked: now && scopesOf(now).includes(scope) }), h('span', {}, h('b', {}, scope), ` ${means}`)));
   const spools = field('Spools', { name: 'spools', value: now?.spools?.join(' '), pattern: '[A-Za-z0-9_:, \\-]*', placeholder: 'all', autocomplete: 'off', spellcheck: 'false' }, 'Restricts the key to these spools. Separate names with spaces.');
   const terms = () => {
     const named = spools.querySelector('input').value.match(/[^, ]+/g);
@@ -38,7 +38,8 @@ function askForKey() {
 
 function askToChange({ id, ...now }) {
   const { element, terms } = termFields(now);
-  return confirm({ title: `Edit API key ${now.name}`, text: 'Changes apply immediately on every node.', field: element, verb: 'Save', act: async () => { await putKey(id, terms()); } });
+  const explain = error => Promise.reject(error.kind === 'key_not_found' ? new Error('This API key was revoked in the meantime, and stays revoked. Create a new key instead.') : error);
+  return confirm({ title: `Edit API key ${now.name}`, text: 'Changes apply immediately on every node.', field: element, verb: 'Save', act: async () => { await changeKey(id, terms()).catch(explain); } });
 }
 
 const askToRevoke = ({ id, name }) => confirm({
@@ -60,7 +61,7 @@ export function keysPage({ signal, refused }) {
       element,
       update(now) {
         latest = now;
-        [now.name, now.scopes.join(', '), now.spools?.join(', ') ?? 'all', moment(now.createdAt), now.lastUsedAt ? moment(now.lastUsedAt) : 'never'].forEach((text, i) => set(cells[i], text));
+        [now.name, scopesOf(now).join(', '), now.spools?.join(', ') ?? 'all', moment(now.createdAt), now.lastUsedAt ? moment(now.lastUsedAt) : 'never'].forEach((text, i) => set(cells[i], text));
         cells[0].title = `SHA-256 ${now.id}`;
       },
     };

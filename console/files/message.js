@@ -1,6 +1,6 @@
 // A message in a list, and what can be done to it.
 
-import { linkTo, may, pageOf, serverNow, settle, spool } from './api.js';
+import { linkTo, may, mayReadPayloads, pageOf, serverNow, settle, spool } from './api.js';
 import { button, confirm, count, h, moment, notice, plural, set, setNumber, stateNames, tableRow, until } from './ui.js';
 import { checkbox } from './forms.js';
 import { preview, reveal, showPayload } from './payload.js';
@@ -9,7 +9,8 @@ import { redriveAll } from './selection.js';
 export const columns = [['Message', 'name'], ['State', 'two'], ['Failure reason', 'wide reason'], ['Payload', 'wide preview'], ['Retries', 'n'], ['Sent'], ['Expires'], ['', 'wide actions']];
 
 /** Explains to a read-only API key why payloads and actions are missing. */
-export const onlyLooks = () => !may('receive') && h('p', { class: 'soft looks' }, 'Your API key can list messages. Reading payloads, recovering and discarding need the receive scope.');
+export const onlyLooks = () => !may('receive') && h('p', { class: 'soft looks' },
+  `Your API key can ${may('peek') ? 'read messages.' : 'list messages. Reading payloads needs the peek scope.'} Recovering and discarding need the receive scope.`);
 
 const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left', lease: 'lease expired, no retries left', expiry: 'retention ended' };
 
@@ -60,7 +61,7 @@ const detailsOf = (message, queue) => [
 const colours = { failed: 'bad', pending: 'good', delayed: 'warn', visible: 'info' };
 
 /** Whether the user can run, recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
-export const permits = (verb, { state, movedFrom }, queue) => ({
+export const permits = (verb, { state, movedFrom }, queue) => may('receive') && ({
   'run-now': state === 'delayed', recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
 })[verb];
 
@@ -82,11 +83,11 @@ export function messageRow(first, queue, refresh) {
   const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest, queue),
     verbs.filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
   const runNow = button('Run now', act('run-now')), recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
-  const actions = h('span', {}, button('Inspect', inspect), runNow, recover, redrive, button('Discard', act('discard'), true));
+  const actions = h('span', {}, button('Inspect', inspect), runNow, recover, redrive, may('receive') && button('Discard', act('discard'), true));
   const id = h('span'), group = h('small'), stateName = h('span'), stateDetail = h('small');
   name.append(id, ' ', group);
   state.append(stateName, ' ', stateDetail);
-  if (may('receive')) buttons.append(actions);
+  if (mayReadPayloads()) buttons.append(actions);
   let looked = false;
   row.update = now => {
     row.latest = now;
@@ -103,7 +104,7 @@ export function messageRow(first, queue, refresh) {
     set(sent, moment(now.createdAt));
     set(expires, until(now.expiresAt));
     expires.title = moment(now.expiresAt);
-    if (looked || !now.handle || !may('receive')) return;
+    if (looked || !now.handle || !mayReadPayloads()) return;
     looked = true;
     preview(payload, now.handle).then(found => group.replaceChildren(...labelOf(found ?? {}, queue)), () => { looked = false; });
   };

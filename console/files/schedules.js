@@ -65,7 +65,7 @@ function scheduleRow({ name }, refresh) {
   let latest;
   const pause = button('', () => askToPauseOrResume(latest).then(refresh));
   set(first, name);
-  if (mayInSpools('admin')) actions.append(button('Payload', () => showMessage(latest)));
+  if (mayInSpools('admin') || mayInSpools('peek')) actions.append(button('Payload', () => showMessage(latest)));
   if (mayInSpools('admin') && mayInSpools('send')) actions.append(button('Send now…', () => askToSend(latest)));
   if (mayInSpools('admin')) actions.append(pause, button('Delete…', () => askToDelete(name).then(refresh), true));
   return {

@@ -90,6 +90,15 @@ func manageKeys(b *browser, node *parts.Node, c *client.Client) {
 	if keys, err := c.Keys(t.Context()); err != nil || len(keys) != 1 || len(keys[0].Scopes) != 1 || keys[0].Scopes[0] != "read" {
 		t.Errorf("the cluster has %+v (%v)", keys, err)
 	}
+	late, err := c.PutKey(t.Context(), client.Key{ID: client.KeyID("late"), Name: "support", Scopes: []string{"read", "peek"}})
+	must(t, err)
+	b.see("read, peek")
+	b.pressIn("support", "Edit")
+	must(t, c.DeleteKey(t.Context(), late.ID))
+	b.press("Save")
+	b.see("was revoked in the meantime, and stays revoked")
+	b.press("Cancel")
+	b.await("only the other key", `!/support/.test(document.body.innerText)`)
 	b.pressIn("web-shop", "Revoke")
 	b.see("Revoke API key web-shop?")
 	b.click("dialog button.danger")

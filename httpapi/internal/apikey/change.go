@@ -23,6 +23,21 @@ func (s *Store) PutCommand(ctx context.Context, id string, d *Document, now time
 	return d.put(id, 0), !k.usable(), nil
 }
 
+// UpdateCommand is like [Store.PutCommand], but returns [ErrNotStored] for a key that is missing or revoked. The
+// command ends in a version conflict if the key changes first, so it cannot undo a revocation.
+func (s *Store) UpdateCommand(ctx context.Context, id string, d *Document) (*fsm.Command, error) {
+	k, err := s.read(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if !k.usable() {
+		return nil, ErrNotStored
+	}
+	d.CreatedAtMs = k.stored.document.CreatedAtMs
+	d.LastUsedAtMs = k.stored.document.LastUsedAtMs
+	return d.put(id, k.version()), nil
+}
+
 // RevokeCommand returns the command that revokes a key by removing its scopes.
 func (s *Store) RevokeCommand(ctx context.Context, id string) (*fsm.Command, error) {
 	k, err := s.read(ctx, id)

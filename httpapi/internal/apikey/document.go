@@ -48,8 +48,7 @@ func keyOf(d fsm.DocumentInfo) (Digest, *Key) {
 	}
 	stored.revoked = len(stored.document.Scopes) == 0
 	stored.usedAtMs.Store(stored.document.LastUsedAtMs)
-	scopes, _ := scopesOf(stored.document.Scopes)
-	return digest, &Key{Scopes: scopes, Spools: stored.document.Spools, Label: stored.document.Name, Permit: permit, stored: stored}
+	return digest, &Key{Scopes: stored.document.Scope(), Spools: stored.document.Spools, Label: stored.document.Name, Permit: permit, stored: stored}
 }
 
 // ListQuery reads the documents of all stored keys.
@@ -68,7 +67,17 @@ func Decode(d fsm.DocumentInfo) (Document, bool) {
 // document still has that version.
 func (d Document) put(id string, version uint64) *fsm.Command {
 	text, _ := json.Marshal(d) // It cannot fail for strings and numbers.
-	return &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	command := &fsm.Command{Op: fsm.OpPutDocument, Kind: fsm.APIKeyDocument, Name: id, Version: version, Payload: string(text) + "\n"}
+	if d.Scope()&Peek != 0 {
+		command.Since = fsm.PeekScope
+	}
+	return command
+}
+
+// Scope returns the key's scopes as a set, which is empty if this release does not know one of them.
+func (d Document) Scope() Scope {
+	scopes, _ := scopesOf(d.Scopes)
+	return scopes
 }
 
 var requestFields = []string{"name", "scopes", "spools"}
@@ -106,14 +115,17 @@ func ParseRequest(body string) (d Document, err error) {
 	if scopes&Backup != 0 {
 		return d, input.Errorf("Only a key in the nodes' key file can have the scope backup. Create one with spoolraft key create --file")
 	}
-	d.Scopes = strings.Split(scopes.String(), ",")
+	if scopes.peeksAlone() {
+		return d, input.Errorf("The scope %s", peekNeedsCompany)
+	}
+	d.Scopes = Names(scopes)
 	return d, nil
 }
 
 func fieldError(name string) error {
 	accepted := map[string]string{
 		"name":   fmt.Sprintf("1 to %d printable ASCII characters without spaces", maxLabelBytes),
-		"scopes": "a list of at least one of " + AllScopes.String(),
+		"scopes": "a list of at least one of " + (AllScopes | Peek).String(),
 		"spools": fmt.Sprintf("a list of 1 to %d spool names, or omitted to allow all spools", maxSpools),
 	}
 	return input.Errorf("The field %s must be %s", name, accepted[name])

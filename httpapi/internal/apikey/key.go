@@ -25,22 +25,46 @@ const (
 	// from an older OpenAPI document do not know the scope, and would reject that listing.
 	Backup
 
-	// AllScopes permits everything. It omits Backup, because Admin already permits backups.
+	// Peek permits reading what Read hides: the contents of messages and schedules, and the quotas of spools.
+	Peek
+
+	// AllScopes permits everything. It omits Backup and Peek, which permit nothing more.
 	AllScopes = Send | Receive | Read | Admin
 )
 
 // scopeNames[i] is the name of the scope 1<<i.
-var scopeNames = []string{"send", "receive", "read", "admin", "backup"}
+var scopeNames = []string{"send", "receive", "read", "admin", "backup", "peek"}
 
 // String returns the names of the scopes in s, joined by commas.
-func (s Scope) String() string {
+func (s Scope) String() string { return strings.Join(Names(s), ",") }
+
+// Names returns the names of the scopes in s.
+func Names(s Scope) []string {
 	var names []string
 	for i, name := range scopeNames {
 		if s&(1<<i) != 0 {
 			names = append(names, name)
 		}
 	}
-	return strings.Join(names, ",")
+	return names
+}
+
+// peeksAlone reports whether s has Peek without one of [AllScopes]. Such a key could find no message to read, and
+// the API could not describe it, because released clients expect at least one scope that they know.
+func (s Scope) peeksAlone() bool { return s&Peek != 0 && s&AllScopes == 0 }
+
+const peekNeedsCompany = "peek cannot find messages by itself, so add the scope read"
+
+// intersect returns the scopes that both s and other permit.
+func (s Scope) intersect(other Scope) Scope {
+	both := s & other
+	if s&AllScopes == AllScopes {
+		both |= other & Peek
+	}
+	if other&AllScopes == AllScopes {
+		both |= s & Peek
+	}
+	return both
 }
 
 // scopesOf converts scope names to a set of scopes. It reports false if names is empty or contains an
@@ -96,7 +120,7 @@ func (k *Key) usable() bool {
 // cluster (stored). The result allows only what both allow.
 func (k *Key) within(stored *Key) *Key {
 	both := *k
-	both.Scopes &= stored.Scopes
+	both.Scopes = k.Scopes.intersect(stored.Scopes)
 	both.stored, both.Permit = stored.stored, stored.Permit
 	if both.Spools == nil {
 		both.Spools = stored.Spools

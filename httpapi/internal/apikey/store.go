@@ -219,6 +219,6 @@ func (s *Store) update(k *storedKey, d Document, since fsm.Version) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	command := d.put(k.id, k.version)
-	command.Since = since
+	command.Since = max(command.Since, since)
 	_, _ = s.cluster.Do(ctx, command)
 }

@@ -35,7 +35,8 @@ omits gets its default, and a pause stays.
 
 The command checks all files and prints its plan before it changes anything. After an
 interruption, run it again. The API key needs the scopes read and admin, and send to
-store a schedule. See docs/guides/apply.md.`,
+store a schedule. For --dry-run and --check, read and peek are enough.
+See docs/guides/apply.md.`,
 		Example: `  spoolraft apply queues.d --dry-run
   spoolraft apply queues.d --prune
   spoolraft apply queues.d --check --spool staging`,
@@ -115,14 +116,19 @@ func reportMistakes(stderr io.Writer, mistakes []error) error {
 	return exit.Usagef("nothing was changed: correct the errors above")
 }
 
-// readSpool refuses a key without the scope admin. The API omits what such a key may not see, so its plan would be wrong.
+// readSpool refuses a key without the scope admin or peek. The API omits what such a key may not see, so its plan
+// would be wrong.
 func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spool, error) {
 	key, err := api.OwnKey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(key.Scopes, "admin") {
-		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, even for a dry run")
+	mayChange := slices.Contains(key.Scopes, "admin")
+	if !mayChange && !slices.Contains(key.Scopes, "peek") {
+		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, or read and peek for a dry run")
+	}
+	if !mayChange && !a.dryRun && !a.check {
+		return nil, exit.Usagef("nothing was changed: the API key lacks the scope admin, so it is enough only for --dry-run and --check")
 	}
 	quotas, err := api.Spool(ctx, a.spool)
 	if err != nil {

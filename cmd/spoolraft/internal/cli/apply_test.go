@@ -171,6 +171,20 @@ func TestApplyNeedsAnAdminKey(t *testing.T) {
 	}
 }
 
+func TestAKeyThatPeeksOnlyPlans(t *testing.T) {
+	key := reply{status: 200, body: `{"scopes":["read"],"extraScopes":["peek"]}`}
+	empty := reply{status: 200, body: `{"items":[]}`}
+	dir := queueFiles{"jobs": "", "s.schedule": yearly}.write(t)
+	got, _ := run(t, "", []string{"apply", dir, "--dry-run"}, key, empty, empty, empty, empty)
+	if got.code != exit.Done || !strings.Contains(got.stdout, "create schedule s") {
+		t.Errorf("the dry run ended with %+v", got)
+	}
+	got, requests := run(t, "", []string{"apply", dir}, key)
+	if got.code != exit.Usage || !strings.Contains(got.stderr, "only for --dry-run") || len(requests) != 1 {
+		t.Errorf("%+v after %d requests", got, len(requests))
+	}
+}
+
 func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
+	"github.com/spoolraft/spoolraft/httpapi"
 )
 
 func keyCommand() *cobra.Command {
@@ -50,11 +51,12 @@ in listings and logs.
 With --file, the command adds the key to a key file and contacts no server. Nodes reload
 their --keys file when it changes.`,
 		Example: `  spoolraft key create web-shop --scopes send --spools default
+  spoolraft key create support --scopes read,peek
   spoolraft key create ops --scopes admin,read --file /etc/spoolraft/keys`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := c.Flags()
-	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read and admin, and with --file also backup")
+	f.StringSliceVar(&scopes, "scopes", nil, "permissions of the key, separated by commas: any of send, receive, read, peek and admin, and with --file also backup")
 	f.StringSliceVar(&spools, "spools", nil, "spools that the key may access, separated by commas (default: all)")
 	f.StringVar(&file, "file", "", "add the key to this key file instead of the cluster")
 	create := r.spoolless(c, func(c *cobra.Command, api *client.Client, args []string) error {
@@ -76,7 +78,7 @@ their --keys file when it changes.`,
 	remotely := create.RunE
 	create.RunE = func(c *cobra.Command, args []string) error {
 		if len(scopes) == 0 {
-			return exit.Usagef("--scopes is required: use any of send, receive, read and admin")
+			return exit.Usagef("--scopes is required: use any of send, receive, read, peek and admin")
 		}
 		if file == "" {
 			return remotely(c, args)
@@ -86,6 +88,9 @@ their --keys file when it changes.`,
 		made.ID = client.KeyID(key)
 		if err := addToFile(file, made); err != nil {
 			return err
+		}
+		if slices.Contains(scopes, "peek") {
+			noteWarning(c.ErrOrStderr(), "a node of 0.9.0 or earlier rejects a key file with the scope peek, so give it to the nodes only after their upgrade is finished")
 		}
 		return r.printKey(c, key, made)
 	}
@@ -114,13 +119,16 @@ func addToFile(path string, k client.Key) error {
 		}
 	}
 	for _, s := range k.Scopes {
-		if !slices.Contains([]string{"send", "receive", "read", "admin", "backup"}, s) {
-			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, admin and backup", s)
+		if !slices.Contains([]string{"send", "receive", "read", "peek", "admin", "backup"}, s) {
+			return exit.Usagef("there is no scope %q: --scopes accepts send, receive, read, peek, admin and backup", s)
 		}
 	}
 	line := fmt.Sprintf("sha256:%s scopes=%s", k.ID, strings.Join(k.Scopes, ","))
 	if len(k.Spools) > 0 {
 		line += " spools=" + strings.Join(k.Spools, ",")
+	}
+	if _, err := httpapi.ParseKeys(strings.NewReader(line)); err != nil {
+		return exit.Usagef("the key was not added: %v", errors.Unwrap(err))
 	}
 	before, err := os.ReadFile(path)
 	switch {

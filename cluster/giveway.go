@@ -13,7 +13,7 @@ import (
 
 // This file decides when a leader leaves office unasked. DESIGN.md lists the rules.
 
-func (n *Node) inTheWay(id member.ID) bool { return n.voters().InTheWay(id) }
+func (n *Node) sitsOut() bool { return n.voters().SitsOut(n.self) }
 
 // watchUse makes this leader resign if no quorum can use it, and the other voters may do without it.
 func (n *Node) watchUse(stop <-chan struct{}) {
@@ -92,7 +92,7 @@ func (n *Node) giveWay(stop <-chan struct{}) {
 			return
 		}
 		for _, t := range n.troubles() {
-			wouldStay := func(id member.ID, v mesh.View) bool { return t.better(id, v) && !n.inTheWay(id) }
+			wouldStay := func(id member.ID, v mesh.View) bool { return t.better(id, v) && !n.voters().InTheWay(id) }
 			if to := n.leader.Successor(wouldStay); to != "" && n.raft.IsLeader() {
 				n.log.Warn("this leader gives way, because another voter can do better", "cause", t.cause, "to", to, "warnings", n.ownView().Warnings)
 				if err := n.leader.HandOver(context.Background(), mesh.OneOf(to)); err != nil {

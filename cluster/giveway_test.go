@@ -162,23 +162,18 @@ func TestLeadershipDoesNotCircleIfAllLinksAreTooSlow(t *testing.T) {
 	})
 }
 
-// Certificates that expire together have this effect. Each node notices it at its own next trial, so the followers
-// seem able to do without the leader for up to five seconds.
-func TestTheLeaderStaysIfNoNodeCanOpenAConnection(t *testing.T) {
-	for offset := range 5 {
-		t.Run(fmt.Sprint("after ", offset, " seconds"), func(t *testing.T) {
+// Certificates that expire have this effect, and so does a firewall that lets established connections continue.
+// The followers may notice it long after the leader, and seem able to do without it until then.
+func TestTheLeaderStaysWhileItsOldConnectionsServe(t *testing.T) {
+	for _, seconds := range []time.Duration{0, 4, 8, 10, 12, 40} {
+		t.Run(fmt.Sprintf("the followers' link fails %d seconds later", seconds), func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				c := newAilingCluster(t)
-				refuse := func(a, b string) {
-					c.net.RefuseNew(a, b)
-					c.net.RefuseNew(b, a)
-				}
 				defer c.net.Heal()
-				time.Sleep(time.Duration(offset) * time.Second)
-				refuse("a", "b")
-				refuse("a", "c")
-				time.Sleep(4 * time.Second)
-				refuse("b", "c")
+				c.refuseNew("a", "b")
+				c.refuseNew("a", "c")
+				time.Sleep(seconds * time.Second)
+				c.refuseNew("b", "c")
 				time.Sleep(time.Minute)
 				err := c.send("b", 2000, time.Second)
 				if term := c.nodes["a"].raft.Term(); err != nil || term != c.term {
@@ -187,4 +182,28 @@ func TestTheLeaderStaysIfNoNodeCanOpenAConnection(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestALeaderResignsWhenItsFollowersLoseTheirOldConnections(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		c := newAilingCluster(t)
+		defer c.net.Heal()
+		c.refuseNew("a", "b")
+		c.refuseNew("a", "c")
+		time.Sleep(20 * time.Second)
+		c.expect(true, 0, 0, "a cannot connect to b")
+		c.net.Refuse("b", "a")
+		c.net.Refuse("c", "a")
+		time.Sleep(15 * time.Second)
+		for _, follower := range []string{"b", "c"} {
+			if err := c.send(follower, 2000, time.Second); err != nil {
+				t.Errorf("a send through %s: %v", follower, err)
+			}
+		}
+	})
+}
+
+func (c *ailingCluster) refuseNew(a, b string) {
+	c.net.RefuseNew(a, b)
+	c.net.RefuseNew(b, a)
 }

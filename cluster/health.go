@@ -34,6 +34,8 @@ func (n *Node) healthReport() health.Report {
 			r.Unreached = append(r.Unreached, id)
 			if n.mesh.Lossy(id) {
 				r.Lossy = append(r.Lossy, id)
+			} else if n.mesh.Alive(id) {
+				r.StillLinked = append(r.StillLinked, id)
 			}
 			if text := peer.CertificateProblem(n.self.Node(), id.Node(), n.mesh.WhyUnreached(id)); text != "" {
 				r.Rejections = append(r.Rejections, health.Rejection{Peer: id, Text: text})

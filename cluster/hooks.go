@@ -114,10 +114,11 @@ func (n *Node) needsSnapshot(id member.ID) bool {
 }
 
 // acceptsPipeline reports whether a member's running process understands append streams, which are
-// connections that carry only pipelined AppendEntries requests in package peer's own encoding.
+// connections that carry only pipelined AppendEntries requests in package peer's own encoding. It is false while
+// new connections to the member fail, because Raft would wait for another attempt before each entry.
 func (n *Node) acceptsPipeline(id member.ID) bool {
 	l := n.mesh.Link(id)
-	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries
+	return l != nil && l.Process().LogVersion >= fsm.OverlappingEntries && !n.mesh.Unreached(id)
 }
 
 // appliedSnapshot returns the index and term of the last entry in the newest snapshot. It returns zeros

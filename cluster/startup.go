@@ -43,7 +43,7 @@ func (n *Node) open() error {
 		Grace: n.mesh.Grace, Voting: n.store.Stable.Voting, ExtendElections: n.raft.ExtendElections,
 		MayVote: func(id member.ID) bool { return n.mesh.MayVote(id, n.healthReport()) },
 		Lossy:   n.mesh.Lossy, Installing: func(id member.ID) bool { return n.statusOf(id).Obstacle.Reason == mesh.ReasonInstalling },
-		InTheWay: func() bool { return n.inTheWay(n.self) }, SitOutTime: func() time.Duration { return health.SitOutTime(n.mesh.StepTime()) },
+		SitsOut: n.sitsOut, SitOutTime: func() time.Duration { return health.SitOutTime(n.mesh.StepTime()) },
 	})
 	n.life.Tasks().Go(n.transport.Run)
 	n.life.Tasks().Go(n.watchRivals)

@@ -149,7 +149,7 @@ func (n *Node) wireBackground() {
 		Outranked:     n.outranked,
 		LastHeartbeat: func() time.Time { return n.transport.LastHeartbeat() },
 		IsCalledBy:    func(id member.ID) bool { return n.transport.IsCalledBy(id) },
-		StartElection: func() bool { return !n.inTheWay(n.self) && n.transport.StartElection() },
+		StartElection: func() bool { return !n.sitsOut() && n.transport.StartElection() },
 	})
 	n.membership = membership.NewManager(membership.Config{
 		Raft: n.raft, Mesh: n.mesh, Leader: n.leader, Confirmer: n.confirmer, Versions: n.versions, Discovery: n.discovery,

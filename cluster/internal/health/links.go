@@ -99,6 +99,11 @@ func (v Voter) connected(other Voter) bool {
 	return !slices.Contains(v.Unreached, other.ID) && !slices.Contains(other.Unreached, v.ID)
 }
 
+// hasConnection reports whether a voter has a working connection to another, or can open one.
+func (v Voter) hasConnection(to Voter) bool {
+	return !slices.Contains(v.Unreached, to.ID) || slices.Contains(v.StillLinked, to.ID)
+}
+
 // carries is weaker than [Voter.connected]. Two voters that cannot open new connections may still have old ones.
 func (v Voter) carries(other Voter) bool {
 	return !slices.Contains(v.Lossy, other.ID) && !slices.Contains(other.Lossy, v.ID)

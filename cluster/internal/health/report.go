@@ -26,8 +26,9 @@ type Report struct {
 	Stalled   time.Duration `json:",omitempty"` // how long the node, as the leader, has been overdue with a write
 	Resting   bool          `json:",omitempty"` // whether the node has recently given way, so that no leader should give way to it
 
-	Lossy      []member.ID `json:",omitempty"` // those of Unreached that accept a connection, on which a large request then gets lost
-	Rejections []Rejection `json:",omitempty"` // those of Unreached for which a certificate is to blame
+	Lossy       []member.ID `json:",omitempty"` // those of Unreached that accept a connection, on which a large request then gets lost
+	StillLinked []member.ID `json:",omitempty"` // the others of Unreached, if an old connection to them still works
+	Rejections  []Rejection `json:",omitempty"` // those of Unreached for which a certificate is to blame
 
 	Damaged []string `json:",omitempty"` // the files that would keep the node from starting again
 }

@@ -16,8 +16,8 @@ const (
 	TrialInterval = 5 * time.Second
 )
 
-// ResignAfter returns how long a leader must be in the way before it resigns. Unless its writes are stalled, its old
-// connections may still serve. It then waits until the others have tested their own links, which may have failed alike.
+// ResignAfter returns how long a leader must be in the way before it resigns. Unless its writes are stalled, it may
+// still serve small sends. It then waits until the others have tested their own links, which may have failed alike.
 func (r Report) ResignAfter() time.Duration {
 	if r.Stalled > 0 {
 		return ReportDelay
@@ -26,7 +26,7 @@ func (r Report) ResignAfter() time.Duration {
 }
 
 // InTheWay reports whether a quorum cannot use a voter as its leader, while the others may have a quorum
-// without it. Such a voter resigns if it leads, and otherwise lets the others stand for election first.
+// without it. Such a voter resigns if it leads, and otherwise gets no leadership from another.
 func (vs Voters) InTheWay(id member.ID) bool {
 	i := slices.IndexFunc(vs, func(v Voter) bool { return v.ID == id })
 	if i < 0 {
@@ -34,13 +34,29 @@ func (vs Voters) InTheWay(id member.ID) bool {
 	}
 	leader := vs[i]
 	others := vs.where(func(v Voter) bool { return v.ID != id })
+	follows := func(v Voter) bool { return leader.canServe(v) && v.keepsUpWith(leader) }
 	// A voter that the leader does not reach may be running, and the lack of a leader may be its only problem.
-	apart := others.where(func(v Voter) bool { return !v.Reachable || !leader.connected(v) })
-	followers := others.where(func(v Voter) bool { return leader.connected(v) && v.keepsUpWith(leader) })
+	mayFollowAnother := func(v Voter) bool { return follows(v) || !v.Reachable || !leader.connected(v) }
 
 	stalled := leader.Stalled > 0 && !leader.inheritedStall(others)
-	usable := 1+len(followers) >= vs.quorum() && !stalled
-	return !usable && slices.Concat(followers, apart).fullyLinked() >= vs.quorum()
+	usable := 1+len(others.where(follows)) >= vs.quorum() && !stalled
+	return !usable && others.where(mayFollowAnother).fullyLinked() >= vs.quorum()
+}
+
+// SitsOut reports whether a voter lets the others stand for election first. One that reaches no quorum cannot win
+// anyway, and its request should be waiting when a quorum returns.
+func (vs Voters) SitsOut(id member.ID) bool {
+	reachable := vs.where(func(v Voter) bool { return v.Reachable })
+	return len(reachable) >= vs.quorum() && vs.InTheWay(id)
+}
+
+// canServe reports whether a voter, as the leader, has a working connection with a follower in each direction.
+// The current leader can keep its old ones. Any other voter would have to open new ones.
+func (v Voter) canServe(follower Voter) bool {
+	if v.Leads {
+		return v.hasConnection(follower) && follower.hasConnection(v)
+	}
+	return v.connected(follower)
 }
 
 // keepsUpWith reports whether a follower could store and apply entries, if a leader sent them.

@@ -45,6 +45,34 @@ func TestALeaderIsInTheWayOfAQuorumThatCannotUseIt(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLeaderCanServeOnOldConnections(t *testing.T) {
+	for n := 1; n <= 5; n++ {
+		everyNetwork(n, func(vs Voters, _ map[[2]int]bool) {
+			withoutOldOnes := vs.InTheWay(vs[0].ID)
+			for i := range vs {
+				vs[i].StillLinked = vs[i].Unreached
+			}
+			if vs.InTheWay(vs[0].ID) {
+				t.Fatalf("%+v: the leader is in the way, although all its old connections work", vs)
+			}
+			vs[0].Leads = false
+			if got := vs.SitsOut(vs[0].ID); got != withoutOldOnes {
+				t.Fatalf("%+v: the candidate sits out: %v", vs, got)
+			}
+		})
+	}
+}
+
+func TestAVoterThatReachesNoQuorumStandsForElection(t *testing.T) {
+	vs := withDisks(ms, ms, ms)
+	vs[0].Leads = false
+	vs[1].Reachable = false
+	vs[2].Reachable = false
+	if vs.SitsOut(vs[0].ID) {
+		t.Error("the voter sits out, so a voter that returns finds no request for its vote")
+	}
+}
+
 func TestAStalledLeaderStaysUnlessTheOthersCanDoBetter(t *testing.T) {
 	for name, c := range map[string]struct {
 		change  func(a, b, c *Voter)
@@ -58,6 +86,7 @@ func TestAStalledLeaderStaysUnlessTheOthersCanDoBetter(t *testing.T) {
 		"only the leader has lost one":  {func(_, _, c *Voter) { c.Reachable = false }, true},
 		"a snapshot is on its way":      {func(_, _, c *Voter) { c.Obstacle = "installing" }, false},
 		"a snapshot does not arrive":    {func(a, _, c *Voter) { c.Obstacle, a.Unreached = "installing", []member.ID{c.ID} }, true},
+		"old connections do not help":   {func(a, b, c *Voter) { a.Unreached = []member.ID{b.ID, c.ID}; a.StillLinked = a.Unreached }, true},
 		"the others have given way":     {func(_, b, c *Voter) { b.Resting, c.Resting = true, true }, true},
 		"the leader has given way":      {func(a, _, _ *Voter) { a.Resting = true }, true},
 		"the stall follows leadership":  {func(a, b, _ *Voter) { a.Resting, b.Resting = true, true }, false},

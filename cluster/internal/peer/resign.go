@@ -32,5 +32,5 @@ func (t *Transport) sitsOut(request *raft.RequestPreVoteRequest) bool {
 	}
 	// A successor's first entry would have given the log a later term.
 	awaitsSuccessor := t.HasResigned(request.LastLogTerm)
-	return awaitsSuccessor || t.config.InTheWay()
+	return awaitsSuccessor || t.config.SitsOut()
 }

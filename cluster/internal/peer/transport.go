@@ -63,8 +63,8 @@ type TransportConfig struct {
 	MayVote func(member.ID) bool
 	// ExtendElections sets how much longer than usual Raft waits for the result of an election.
 	ExtendElections func(time.Duration)
-	// InTheWay reports whether the other voters should elect one of themselves, because no quorum could use this node.
-	InTheWay func() bool
+	// SitsOut reports whether the other voters should elect one of themselves, because no quorum could use this node.
+	SitsOut func() bool
 	// SitOutTime returns how long the other voters get for that.
 	SitOutTime func() time.Duration
 }

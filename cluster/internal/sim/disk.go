@@ -123,7 +123,7 @@ func (d *disk) evict(path string) {
 	isDropped := func(w *write) bool { return w.failed && w.file == filepath.Base(path) }
 	dropped := slices.DeleteFunc(slices.Clone(d.unsynced), func(w *write) bool { return !isDropped(w) })
 	d.unsynced = slices.DeleteFunc(d.unsynced, isDropped)
-	d.process.machine.run.must(undo(filepath.Dir(path), dropped, func() bool { return true }))
+	d.process.machine.run.must(undo(filepath.Dir(path), dropped, func(*write) bool { return true }))
 }
 
 // occupy begins an operation that takes virtual time, and returns the function that ends it.
@@ -147,14 +147,27 @@ func (d *disk) awaitIdle() {
 }
 
 // losePower undoes the unsynced writes in a log directory. It undoes either all of them, or a random
-// subset of their sectors.
-func losePower(logDir string, unsynced []*write, d *dice) error {
+// subset of their sectors. It returns the messages of the writes that have survived whole. Those are as durable
+// as after an fsync.
+func losePower(logDir string, unsynced []*write, d *dice) (survivors []string, err error) {
 	torn := d.oneIn(2)
-	return undo(logDir, unsynced, func() bool { return !torn || d.oneIn(2) })
+	damaged := map[*write]bool{}
+	err = undo(logDir, unsynced, func(w *write) bool {
+		isLost := !torn || d.oneIn(2)
+		damaged[w] = damaged[w] || isLost
+		return isLost
+	})
+	for _, w := range unsynced {
+		if damaged[w] {
+			break // The log ends at its first damaged write.
+		}
+		survivors = append(survivors, w.messages...)
+	}
+	return survivors, err
 }
 
 // undo restores each sector of some writes for which isLost returns true.
-func undo(logDir string, unsynced []*write, isLost func() bool) error {
+func undo(logDir string, unsynced []*write, isLost func(*write) bool) error {
 	for _, w := range slices.Backward(unsynced) {
 		f, err := os.OpenFile(filepath.Join(logDir, w.file), os.O_WRONLY, 0)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -162,7 +175,7 @@ func undo(logDir string, unsynced []*write, isLost func() bool) error {
 		}
 		for old, offset := w.old, w.offset; len(old) > 0 && err == nil; {
 			n := min(len(old), sectorBytes-int(offset%sectorBytes))
-			if isLost() {
+			if isLost(w) {
 				_, err = f.WriteAt(old[:n], offset)
 			}
 			old, offset = old[n:], offset+int64(n)

@@ -314,7 +314,9 @@ func (m *machine) crash(powerLoss bool) {
 	}
 	if powerLoss && m.last != nil {
 		m.last.host.End(true)
-		m.run.must(losePower(filepath.Join(m.dir, "log"), m.unsynced, m.run.dice))
+		survivors, err := losePower(filepath.Join(m.dir, "log"), m.unsynced, m.run.dice)
+		m.run.must(err)
+		m.run.ledger.fsynced(m.name, survivors)
 		m.run.must(m.payloads.losePower(filepath.Join(m.dir, storage.BacklogDir), m.run.dice))
 		m.unsynced, m.payloads = nil, payloadCache{}
 	}

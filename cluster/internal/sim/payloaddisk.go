@@ -129,7 +129,7 @@ func (c payloadCache) losePower(dir string, d *dice) error {
 	for _, w := range c.writes {
 		writes = append(writes, w, &write{file: w.file + partSuffix, offset: w.offset, old: w.old})
 	}
-	failure := losePower(dir, writes, d)
+	_, failure := losePower(dir, writes, d)
 	for _, n := range slices.Backward(c.names[d.below(len(c.names)+1):]) {
 		var err error
 		if n.from == "" {

@@ -64,9 +64,7 @@ func (r *run) comeToRest() bool {
 	if r.slowed && !r.wait(slownessMemory) {
 		return false
 	}
-	begun := time.Now()
-	idle := func() error { return r.reference.idle(begun) }
-	return r.inTurn(idle, r.converged) && r.require(ruleAccounts, r.balanced)
+	return r.inTurn(r.reference.idle, r.converged) && r.require(ruleAccounts, r.balanced)
 }
 
 // balanced returns an error unless every node's accounts of work under way are 0. What a node fails to give

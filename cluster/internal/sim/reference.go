@@ -190,15 +190,14 @@ func (f *reference) now() *model.Model {
 	return f.model.At(time.Now().UnixMilli())
 }
 
-// idle returns an error while the leader owes the log an entry that no client asks for. Only the expiries that
-// were due at the given time count, because with tiny work, later ones can fall due as fast as entries apply them.
-func (f *reference) idle(at time.Time) error {
+// idle returns an error while the leader owes the log an entry that no client asks for.
+func (f *reference) idle() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if tasks, _ := f.machine.NextTasks(0, f.machine.NowMs()); len(tasks) > 0 {
 		return errors.New("a job or a dead letter still waits for " + show(tasks))
 	}
-	if dueMs, ok := f.machine.NextDueMs(); ok && dueMs < at.UnixMilli() {
+	if dueMs, ok := f.machine.NextDueMs(); ok && dueMs < time.Now().UnixMilli() {
 		return fmt.Errorf("an expiry is overdue by %d ms", time.Now().UnixMilli()-dueMs)
 	}
 	return nil

@@ -133,27 +133,33 @@ func TestBadSchedulesAreRejected(t *testing.T) {
 
 func TestAPowerLossDropsOrTearsOnlyUnsyncedWrites(t *testing.T) {
 	synced, old, written := strings.Repeat("s", 100), strings.Repeat("o", 4*sectorBytes), strings.Repeat("w", 4*sectorBytes)
-	dropped, torn := 0, 0
-	for seed := range uint64(20) {
+	var dropped, torn, whole int
+	for seed := range uint64(300) {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "segment")
 		if err := os.WriteFile(path, []byte(synced+written), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := losePower(dir, []*write{{"segment", int64(len(synced)), []byte(old), nil, false}, {"removed", 0, []byte(old), nil, false}}, newDice(seed, 0)); err != nil {
+		unsynced := []*write{{"segment", int64(len(synced)), []byte(old), []string{"m1"}, false}, {"removed", 0, []byte(old), nil, false}}
+		survivors, err := losePower(dir, unsynced, newDice(seed, 0))
+		if err != nil {
 			t.Fatal(err)
 		}
 		data, err := os.ReadFile(path)
 		switch rest, ok := strings.CutPrefix(string(data), synced); {
 		case err != nil || !ok:
 			t.Fatalf("the file has %q: %v", data, err)
+		case (rest == written) != slices.Equal(survivors, []string{"m1"}):
+			t.Fatalf("the file has %q, and the survivors are %v", data, survivors)
 		case rest == old:
 			dropped++
 		case rest != written:
 			torn++
+		default:
+			whole++
 		}
 	}
-	if dropped == 0 || torn == 0 {
-		t.Errorf("%d writes were dropped and %d torn", dropped, torn)
+	if dropped == 0 || torn == 0 || whole == 0 {
+		t.Errorf("%d writes were dropped, %d were torn and %d survived", dropped, torn, whole)
 	}
 }

@@ -68,6 +68,14 @@ var ServerBugs = []Bug{{
 	Run: "--workload delivery --time 6s --rate 150 --seed 1", Checkers: []string{"retries"},
 	Edits: []Edit{{"fsm/settle_retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
 }, {
+	Name: "bulk-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry of bulk work",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.storesBulk() { err = fsm.ErrNoLeader }; OLD"}},
+}, {
+	Name: "bulk-frame-forwarded-again", Breaks: "a follower resends bulk work if its link to the leader breaks before the response",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && f.storesBulk()"}},
+}, {
 	Name: "claim-kept-in-flight", Breaks: "a deduplication key whose proposal fails stays in flight permanently",
 	Rules: []string{"progress", "keys", "requests", "accounts"},
 	Edits: []Edit{
@@ -168,6 +176,22 @@ var ServerBugs = []Bug{{
 	Run: "--workload bulk --faults bitflip-log --time 28s --every 2s --rate 10 --seed 1", Checkers: []string{"hashes", "log", "messages"},
 	Edits: []Edit{{"cluster/storage/logstore.go", "binary.BigEndian.Uint32(sum) != logSum(l)", disabled}},
 }, {
+	Name: "expedited-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry that a long poll's receive had requested",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{
+		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasExpedited bool"},
+		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasExpedited = b.expedited"},
+		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.wasExpedited { err = fsm.ErrNoLeader }; OLD"},
+	},
+}, {
+	Name: "expedited-frame-forwarded-again", Breaks: "a follower resends the small commands that overtook its bulk work if its link to the leader breaks",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{
+		{"cluster/internal/propose/sentframe.go", "payload []byte", "OLD; wasExpedited bool"},
+		{"cluster/internal/propose/forwarder.go", "frames = append(frames, &sentFrame{batch: b, left: len(b.items), leaders: f.leaders})", "OLD; frames[len(frames)-1].wasExpedited = !b.hasLarge() && f.outCommands > f.outSmall"},
+		{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && f.wasExpedited"},
+	},
+}, {
 	Name: "expired-ack", Breaks: "an expired lease can still settle its message",
 	Run: "--workload lifecycle --nodes 1 --time 4s --rate 150 --seed 1", Checkers: []string{"settles"}, Quick: true,
 	Edits: []Edit{{"fsm/settle.go", "case code == CodeOK && x.state != StatePending:", "case BUG && q != nil && x.retries > 0 && c.Op != OpRenew: code = CodeOK; OLD"}},
@@ -233,7 +257,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "idle-leader-ignores-its-links", Breaks: "a leader that no quorum can reach with a send stays in office until one of its own writes stalls",
 	Rules: []string{"liveness"},
-	Edits: []Edit{{"cluster/internal/health/usable.go", "1+len(followers) >= vs.quorum()", "(BUG || OLD)"}},
+	Edits: []Edit{{"cluster/internal/health/usable.go", "1+len(others.where(follows)) >= vs.quorum()", "(BUG || OLD)"}},
 }, {
 	Name: "installed-snapshot-keeps-old-members", Breaks: "a follower ignores the membership in the leader's snapshot",
 	Rules: []string{"progress", "transfer"},
@@ -313,6 +337,10 @@ var ServerBugs = []Bug{{
 		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if err != nil && behind { err = fsm.ErrNoLeader }; OLD"},
 	},
 }, {
+	Name: "overtaking-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry of small commands that overtook bulk work",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.overtakes { err = fsm.ErrNoLeader }; OLD"}},
+}, {
 	Name: "page-cache-acknowledged", Breaks: "after a restart, a follower acknowledges entries that its previous process never fsynced",
 	Rules: []string{"fsync", "messages", "keys", "reads", "leases", "restart", "raft", "requests"},
 	Edits: []Edit{{"cluster/storage/lateflush.go", "errors.Join(f.Sync(), durable.SyncDir(dir))", "func() error { if BUG { return durable.SyncDir(dir) }; return OLD }()"}},
@@ -378,6 +406,14 @@ var ServerBugs = []Bug{{
 	Name: "segment-sealed-before-its-fsync", Breaks: "a leader lists a log file as complete before its last write is fsynced",
 	Rules: []string{"restart", "crash", "progress"},
 	Edits: []Edit{{"cluster/storage/lateflush.go", "wrote && !l.Ended(f)", disabled}},
+}, {
+	Name: "shared-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry in which small commands lead bulk work, as they do while commands are slow",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{
+		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasShared bool"},
+		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasShared = b.queue.pace.limits() && p.hasLarge() && p.small > 0"},
+		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.wasShared { err = fsm.ErrNoLeader }; OLD"},
+	},
 }, {
 	Name: "slow-leader-keeps-leading", Breaks: "a leader does not give way although it alone is slow",
 	Rules: []string{"failover", "service"},
@@ -461,6 +497,18 @@ var ServerBugs = []Bug{{
 	Name: "ticket-names-the-neighbour", Breaks: "a follower answers a forwarded command with the result of the command before it in the entry",
 	Rules: []string{"messages", "keys", "fsync", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/tickets.go", "ticket{from.id, i.slot, position", "OLD - when(BUG, min(position, 1))"}},
+}, {
+	Name: "timeout-gets-503", Breaks: "a request that times out gets 503 although its command has left the queue",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/call.go", "c.outs[slot].Err = unknownOutcome(ctx)", "OLD; if BUG { c.outs[slot].Err = Cancelled(ctx) }"}},
+}, {
+	Name: "unknown-bundle-proposed-again", Breaks: "a node proposes the commands of a bundle one by one although its outcome is unknown",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/dispatcher.go", "out.Err == nil && out.Result.Code != fsm.CodeOK", "OLD || BUG && out.Err != nil"}},
+}, {
+	Name: "unknown-outcome-sent-as-503", Breaks: "a deposed leader tells a follower that commands with an unknown outcome are in no log",
+	Rules: []string{"messages", "keys", "requests"},
+	Edits: []Edit{{"cluster/internal/propose/errors.go", "return outcomeUnknown", "if BUG { return outcomeNotLeader }; OLD"}},
 }, {
 	Name: "unknown-publish-repeated", Breaks: "a node proposes a publish again although its outcome is unknown",
 	Rules: []string{"fanout", "requests"},

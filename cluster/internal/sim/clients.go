@@ -113,6 +113,8 @@ type client struct {
 	dice *dice
 	only *process // if not nil, the process that gets all commands
 	last *process // the process that served the last request
+
+	ballast []fsm.Command // These commands lead each request, to make it bulk work. Their outcomes are ignored.
 }
 
 var (
@@ -129,7 +131,7 @@ func (c *client) do(commands ...fsm.Command) []fsm.Outcome {
 		time.Sleep(lostRequestTime)
 		return slices.Repeat([]fsm.Outcome{{Err: errLost}}, len(commands))
 	}
-	outcomes := c.last.DoAll(context.Background(), commands)
+	outcomes := c.last.DoAll(context.Background(), slices.Concat(c.ballast, commands))[len(c.ballast):]
 	if !c.last.alive() {
 		return slices.Repeat([]fsm.Outcome{{Err: errCrashed}}, len(commands))
 	}
@@ -222,16 +224,27 @@ func (c *client) consume() {
 		c.run.ledger.releasing(releases)
 		c.do(settlements(fsm.OpRelease, releases)...)
 	}
-	for len(acks) > 0 {
-		if acks = c.ackOnce(acks); len(acks) > 0 {
+	c.ackAll(acks)
+}
+
+// ackAll acks the leases, and retries until each ack has a result.
+func (c *client) ackAll(leases []*lease) {
+	for len(leases) > 0 {
+		leases = c.ackOnce(leases)
+		if len(leases) > 0 {
 			time.Sleep(retryPause)
 		}
 	}
 }
 
 func (c *client) receive(queue string, count int) []*lease {
+	return c.lease(fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: queue, Count: uint32(count), MaxBytes: 1 << 20})
+}
+
+// lease makes one attempt at a receive, and returns the leases that it was granted.
+func (c *client) lease(receive fsm.Command) []*lease {
 	begun := time.Now()
-	out := c.do(fsm.Command{Op: fsm.OpReceiveMany, Spool: fsm.DefaultSpool, Queue: queue, Count: uint32(count), MaxBytes: 1 << 20})[0]
+	out := c.do(receive)[0]
 	if out.Err != nil || out.Result.Code != fsm.CodeOK {
 		return nil
 	}

@@ -59,6 +59,10 @@ func Generate(seed uint64) Schedule {
 	if g.dice = newDice(seed, 19); g.Voters >= 3 {
 		g.brokenMinority()
 	}
+	g.dice = newDice(seed, 20)
+	if g.Voters >= 3 && !damagesPayloads {
+		g.deposedBesideBulkWork()
+	}
 	g.dice = newDice(seed, 6)
 	if g.Rebuild = g.pick("", byRecovery, byRestore); !damagesPayloads {
 		g.write("check")
@@ -279,6 +283,22 @@ func (g *generator) brokenMinority() {
 	g.write("%s", g.pick("black-hole leader", "black-hole leader", "black-hole leader", "mtu followers leader", "mtu leader followers",
 		"refuse followers leader", "refuse leader followers", "forget leader", "forget all"))
 	g.write("heal-quorum leader; endure; check")
+}
+
+// deposedBesideBulkWork adds rounds in which the leader loses its followers while small calls overtake bulk work.
+// Most often, the followers still get its entries, so that its successor commits them.
+func (g *generator) deposedBesideBulkWork() {
+	for range 2 {
+		g.write("check; drain")
+		if g.oneIn(4) { // Commands are slow, so small ones share their entries with bulk work.
+			g.write("mix 3s; swamp 3s; wait 2s")
+		} else {
+			g.write("mix 700ms; wait 200ms")
+		}
+		g.write("wait %v; await write leader 1s", g.span(300*time.Millisecond))
+		g.write("%s; wait 3s", g.pick("cut others it", "cut others it", "cut others it", "cut it others", "reset it", "stop it", "transfer others"))
+	}
+	g.write("check")
 }
 
 // lastRounds lists functions that each add a round in which two kinds of trouble meet.

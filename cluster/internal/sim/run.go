@@ -85,6 +85,7 @@ type run struct {
 	trigger   atomic.Pointer[trigger]
 	removals  sync.Map // the set of machines whose removal was requested
 	operators sync.WaitGroup
+	polls     atomic.Int64 // numbers the receive keys of long polls
 	failure   atomic.Pointer[violation]
 	failed    chan struct{}
 

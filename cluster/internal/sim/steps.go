@@ -36,6 +36,7 @@ var verbs = map[string]verb{
 	"reconnect":     {"", func(r *run, _ Step) { r.healLinks() }},
 	"steady":        {"DURATION", (*run).steady},
 	"swamp":         {"DURATION", (*run).swamp},
+	"mix":           {"DURATION", (*run).mix},
 	"crowd":         {"", (*run).crowd},
 	"drain":         {"", (*run).drain},
 	"burst":         {"", (*run).burst},

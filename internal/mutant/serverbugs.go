@@ -69,11 +69,11 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"fsm/settle_retry.go", "dueMs := atMs + int64(x.backoffMs)", "OLD; if BUG { dueMs = atMs + int64(x.backoffMs)/10 }"}},
 }, {
 	Name: "bulk-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry of bulk work",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.storesBulk() { err = fsm.ErrNoLeader }; OLD"}},
 }, {
 	Name: "bulk-frame-forwarded-again", Breaks: "a follower resends bulk work if its link to the leader breaks before the response",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && f.storesBulk()"}},
 }, {
 	Name: "claim-kept-in-flight", Breaks: "a deduplication key whose proposal fails stays in flight permanently",
@@ -177,7 +177,7 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"cluster/storage/logstore.go", "binary.BigEndian.Uint32(sum) != logSum(l)", disabled}},
 }, {
 	Name: "expedited-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry that a long poll's receive had requested",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasExpedited bool"},
 		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasExpedited = b.expedited"},
@@ -185,10 +185,10 @@ var ServerBugs = []Bug{{
 	},
 }, {
 	Name: "expedited-frame-forwarded-again", Breaks: "a follower resends the small commands that overtook its bulk work if its link to the leader breaks",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{
 		{"cluster/internal/propose/sentframe.go", "payload []byte", "OLD; wasExpedited bool"},
-		{"cluster/internal/propose/forwarder.go", "frames = append(frames, &sentFrame{batch: b, left: len(b.items), leaders: f.leaders})", "OLD; frames[len(frames)-1].wasExpedited = !b.hasLarge() && f.outCommands > f.outSmall"},
+		{"cluster/internal/propose/forwarder.go", "frames = append(frames, &sentFrame{batch: b, left: len(b.items), leaders: f.leaders})", "OLD; frames[len(frames)-1].wasExpedited = !b.hasOrdinary() && f.outCommands > f.outExpress"},
 		{"cluster/internal/propose/sentframe.go", "err == peer.ErrNotSent", "OLD || BUG && f.wasExpedited"},
 	},
 }, {
@@ -338,7 +338,7 @@ var ServerBugs = []Bug{{
 	},
 }, {
 	Name: "overtaking-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry of small commands that overtook bulk work",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.overtakes { err = fsm.ErrNoLeader }; OLD"}},
 }, {
 	Name: "page-cache-acknowledged", Breaks: "after a restart, a follower acknowledges entries that its previous process never fsynced",
@@ -408,10 +408,10 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"cluster/storage/lateflush.go", "wrote && !l.Ended(f)", disabled}},
 }, {
 	Name: "shared-entry-gets-503", Breaks: "a deposed leader returns 503 for an entry in which small commands lead bulk work, as they do while commands are slow",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasShared bool"},
-		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasShared = b.queue.pace.limits() && p.hasLarge() && p.small > 0"},
+		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasShared = b.queue.pace.limits() && p.hasOrdinary() && p.express > 0"},
 		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.wasShared { err = fsm.ErrNoLeader }; OLD"},
 	},
 }, {
@@ -421,7 +421,7 @@ var ServerBugs = []Bug{{
 }, {
 	Name: "small-sends-bypass-the-limit", Breaks: "the overload limit ignores small commands",
 	Rules: []string{"service"},
-	Edits: []Edit{{"cluster/internal/propose/pace.go", "!i.cmd.Stores()", "OLD || BUG && i.small()"}},
+	Edits: []Edit{{"cluster/internal/propose/pace.go", "!i.cmd.Stores()", "OLD || BUG && i.bytes() <= largeMessageBytes*i.cmd.Len()"}},
 }, {
 	Name: "snapshot-awaited-for-ever", Breaks: "a follower waits without a limit for the rest of a snapshot, and cannot vote meanwhile",
 	Rules: []string{"liveness"},
@@ -499,15 +499,15 @@ var ServerBugs = []Bug{{
 	Edits: []Edit{{"cluster/internal/propose/tickets.go", "ticket{from.id, i.slot, position", "OLD - when(BUG, min(position, 1))"}},
 }, {
 	Name: "timeout-gets-503", Breaks: "a request that times out gets 503 although its command has left the queue",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/call.go", "c.outs[slot].Err = unknownOutcome(ctx)", "OLD; if BUG { c.outs[slot].Err = Cancelled(ctx) }"}},
 }, {
 	Name: "unknown-bundle-proposed-again", Breaks: "a node proposes the commands of a bundle one by one although its outcome is unknown",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/dispatcher.go", "out.Err == nil && out.Result.Code != fsm.CodeOK", "OLD || BUG && out.Err != nil"}},
 }, {
 	Name: "unknown-outcome-sent-as-503", Breaks: "a deposed leader tells a follower that commands with an unknown outcome are in no log",
-	Rules: []string{"messages", "keys", "requests"},
+	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{{"cluster/internal/propose/errors.go", "return outcomeUnknown", "if BUG { return outcomeNotLeader }; OLD"}},
 }, {
 	Name: "unknown-publish-repeated", Breaks: "a node proposes a publish again although its outcome is unknown",

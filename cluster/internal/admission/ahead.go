@@ -8,19 +8,19 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// This file lets a long poll's receive follow a send into the log, so that a job waits for bulk work once and not twice.
+// This file lets a long poll's receive follow a send into the log, so that a message waits for bulk work once and not twice.
 
 // commitTimeout is how long a receive behind its send waits for a commit. It exceeds [fsm.MaxOverlapMs], after which
 // the batcher adds no entry to a log that stands still.
 const commitTimeout = (fsm.MaxOverlapMs + 50) * time.Millisecond
 
-// submitAndWake submits commands. Beside bulk work, it also wakes a long poll for each job among them.
+// submitAndWake submits commands. Beside bulk work, it also wakes a long poll for each awaited send among them.
 func (a *Controller) submitAndWake(items []*propose.Item) {
 	type target struct{ spool, queue string }
 	var targets []target
 	if a.cfg.Batcher.CarriesBulk() {
 		for _, i := range items {
-			if c := i.Command(); i.IsSmallAndAlone() && isPlainSend(c) && a.isAwaited(c) {
+			if c := i.Command(); i.IsSmallCall() && isPlainSend(c) && a.isAwaited(c) {
 				// The command's memory may be reused as soon as it is submitted.
 				targets = append(targets, target{strings.Clone(c.Spool), strings.Clone(c.Queue)})
 			}
@@ -28,7 +28,7 @@ func (a *Controller) submitAndWake(items []*propose.Item) {
 	}
 	var commitIndex uint64
 	if len(targets) > 0 {
-		commitIndex = a.cfg.Batcher.ExpectJob()
+		commitIndex = a.cfg.Batcher.ExpectReceive()
 	}
 	if allQueued := a.cfg.Batcher.Submit(items...); !allQueued {
 		return
@@ -62,7 +62,7 @@ func (a *Controller) isAwaited(c *fsm.Command) bool {
 // the commit index at which that send arrived.
 func (a *Controller) claimAhead(i *propose.Item) (commitIndex uint64, claimed bool) {
 	c := i.Command()
-	if !receives(c) || probes(c) || !i.IsSmallAndAlone() {
+	if !receives(c) || probes(c) || !i.IsAlone() {
 		return 0, false
 	}
 	return a.cfg.Waits.ClaimAhead(c.Spool, c.Queue, c.ReceiveKey)

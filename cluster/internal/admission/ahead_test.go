@@ -30,7 +30,7 @@ func TestOnlyAWokenPollsReceiveAfterACommitEntersTheLogAtAnEmptyQueue(t *testing
 	} {
 		if step.wake {
 			l.waits.AddKeyed(fsm.DefaultSpool, "q", keyed.ReceiveKey, func(bool) {})
-			l.waits.WakeAhead(fsm.DefaultSpool, "q", l.batcher.ExpectJob())
+			l.waits.WakeAhead(fsm.DefaultSpool, "q", l.batcher.ExpectReceive())
 		}
 		if step.commit {
 			l.do(fsm.Command{Op: fsm.OpCreateQueue, Spool: fsm.DefaultSpool, Queue: "other"})

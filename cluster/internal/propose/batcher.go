@@ -66,17 +66,14 @@ type Batcher struct {
 	inFlight  []*proposal // the entries that have no outcome yet, in log order
 	proposing bool        // whether a goroutine is passing the newest entry to Raft; only one at a time may do so
 	storing   bool        // whether the newest entry may still need its fsync
-	overtook  bool        // whether the newest entry holds small commands that may have overtaken larger ones
-	expedited bool        // whether [Batcher.Expedite] has requested an entry since the newest one
-	jobWaits  bool        // whether a job waits for the next commit; see [Batcher.ExpectJob]
-	lastMs    int64       // the timestamp of the newest entry
-	lateMs    int64       // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
+	turns     turns
+	lastMs    int64 // the timestamp of the newest entry
+	lateMs    int64 // the log time at which the last entry was committed, if the commit took longer than lateCommit; otherwise 0
 
 	commitWaits []commitWait // see [Batcher.AfterCommit]
 
-	wanted       int // the number of queued commands that the batcher briefly waits for before it proposes the next entry
-	timer        *time.Timer
-	timerSet     bool
+	wanted       int           // the number of queued commands that the batcher briefly waits for before it proposes the next entry
+	timer        *time.Timer   // ends that wait; it runs while wanted is positive
 	networkDelay time.Duration // the last value of BatcherConfig.RoundTrip
 
 	stop     chan struct{}
@@ -86,7 +83,7 @@ type Batcher struct {
 // proposal is an entry in flight.
 type proposal struct {
 	batch
-	overtakes bool // whether the entry holds small commands, taken ahead of any larger ones in the queue
+	overtakes bool // whether the entry holds only express commands, taken ahead of any ordinary ones in the queue
 	stampMs   int64
 	entry     atomic.Pointer[byte] // the address of the encoded entry's first byte, by which OnApplied recognizes it
 	begun     time.Time
@@ -144,8 +141,7 @@ func (b *Batcher) Submit(items ...*Item) (allQueued bool) {
 	var refused []refusal
 	var overflowed callID // Once a command of a DoAll call does not fit into the queue, the call's later commands are rejected too, to keep them in order.
 	b.mu.Lock()
-	for n, i := range items {
-		b.queue.pace.assign(items, n)
+	for i := range b.queue.pace.withLanes(items) {
 		switch {
 		case !b.open:
 			refused = append(refused, refusal{item: i, err: fsm.ErrNoLeader})

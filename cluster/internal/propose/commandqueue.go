@@ -2,13 +2,6 @@ package propose
 
 import "slices"
 
-// These sizes divide calls into kinds, of which the smaller overtake the larger. DESIGN.md has their order.
-const (
-	smallCommandBytes = 8 << 10  // A call is large if its messages have more on average.
-	smallCallBytes    = 32 << 10 // Any other call is a batch if it stores more.
-	bulkCommands      = 32       // A receive or an ack is a batch if it is for at least this many messages.
-)
-
 // commandQueue holds the commands that wait to be put into a log entry or, on a follower, into a frame
 // that forwards them to the leader. Its owner must synchronize access.
 type commandQueue struct {
@@ -16,7 +9,7 @@ type commandQueue struct {
 	commands  int // the number of commands; an item that bundles n sends or acks counts as n (see [fsm.Bundled])
 	bytes     int
 	copyBytes int  // the part of the bytes field that [Item.Charge] added for copies of published messages
-	small     int  // the number of items that may be proposed ahead of the others (see [Item.mayOvertake])
+	express   int  // the number of items in the express lane
 	pace      pace // The owner must report the end of each batch to it.
 }
 
@@ -40,7 +33,7 @@ func (q *commandQueue) fits(i *Item, maxBytes int) bool {
 	return hasRoom || len(q.items) == 0
 }
 
-func (q *commandQueue) hasLarge() bool { return q.small < len(q.items) }
+func (q *commandQueue) hasOrdinary() bool { return q.express < len(q.items) }
 
 func (q *commandQueue) push(i *Item) {
 	q.items = append(q.items, i)
@@ -52,8 +45,8 @@ func (q *commandQueue) count(i *Item, sign int) {
 	q.commands += sign * i.cmd.Len()
 	q.bytes += sign * i.bytes()
 	q.copyBytes += sign * i.copyBytes
-	if i.mayOvertake() {
-		q.small += sign
+	if i.lane == laneExpress {
+		q.express += sign
 	}
 }
 
@@ -74,11 +67,11 @@ type batch struct {
 	items    []*Item
 	bytes    int
 	commands int // the number of commands, counting each command of a bundle separately
-	small    int // the number of items that could overtake
+	express  int // the number of items of the express lane
 	mark     paceMark
 }
 
-func (b *batch) hasLarge() bool { return b.small < len(b.items) }
+func (b *batch) hasOrdinary() bool { return b.express < len(b.items) }
 
 // add moves an item into the batch, or drops the item if its caller has withdrawn it. It reports false if
 // the item does not fit into the batch.
@@ -97,8 +90,8 @@ func (b *batch) add(from *commandQueue, i *Item, maxBytes int) bool {
 	b.items = append(b.items, i)
 	b.bytes += size
 	b.commands += i.cmd.Len()
-	if i.mayOvertake() {
-		b.small++
+	if i.lane == laneExpress {
+		b.express++
 	}
 	return true
 }
@@ -125,11 +118,11 @@ func (q *commandQueue) fill(b *batch) bool {
 	return n > 0
 }
 
-// takeSmall removes a batch of small commands from the queue, even if large commands are ahead of them.
+// takeExpress removes a batch of the express lane from the queue, even if ordinary commands are ahead of it.
 // Commands that were submitted in one DoAll call keep their order. Commands of different calls may be
 // reordered, because the calls are concurrent: neither caller has had a response.
-func (q *commandQueue) takeSmall() (b batch) {
-	if q.small == 0 {
+func (q *commandQueue) takeExpress() (b batch) {
+	if q.express == 0 {
 		return b
 	}
 	passed, full := make(map[callID]bool), false
@@ -137,7 +130,7 @@ func (q *commandQueue) takeSmall() (b batch) {
 		switch {
 		case full || i.call != (callID{}) && passed[i.call]:
 			return false
-		case !i.mayOvertake():
+		case i.lane != laneExpress:
 			passed[i.call] = true
 			return false
 		}

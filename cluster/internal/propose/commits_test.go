@@ -33,7 +33,7 @@ func TestAWaitForACommitEndsOnceAtTheFirstCommitTimeoutOrLossOfLeadership(t *tes
 				b.AfterCommit(index, timeout, func(committed bool) { results <- committed })
 			}
 			for range 50 {
-				switch before := b.ExpectJob(); dice.IntN(6) {
+				switch before := b.ExpectReceive(); dice.IntN(6) {
 				case 0:
 					commitIndex++
 					b.endCommitWaits()

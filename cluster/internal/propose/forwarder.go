@@ -16,8 +16,8 @@ const (
 	// framesAtOnce is how many frames [Forwarder.nextFrames] can add.
 	framesAtOnce = 2
 	// maxForwardedBytes limits the total size of the requests that a follower has forwarded to the leader and
-	// that have no response yet. Once the limit is reached, the follower forwards only small commands, and
-	// does not add them to the total. If it did, a steady stream of small commands could keep the total at the
+	// that have no response yet. Once the limit is reached, the follower forwards only the express lane, and
+	// does not add it to the total. If it did, a steady stream of small calls could keep the total at the
 	// limit, and a large command would wait forever.
 	maxForwardedBytes = 4 << 20
 	// A follower spreads its commands in flight over about minShares frames, plus one more frame for each
@@ -38,12 +38,12 @@ type Forwarder struct {
 	out         int // the number of frames sent to the leader in which some command has no outcome yet
 	outBytes    int // the total size of those frames, except the ones sent while it was at or above maxForwardedBytes
 	outCommands int
-	outSmall    int           // how many of those commands are small
+	outExpress  int           // how many of those commands took the express lane
 	roundTrip   time.Duration // the round-trip time to the leader
 	pumping     bool
 	yielding    bool // whether a goroutine is yielding so that others can add commands to the next frame; it then calls pump
 	asking      bool // whether [Forwarder.askLeader] awaits a response
-	expedited   bool // whether that response has found small commands queued, and no frame has left since
+	expedited   bool // whether that response has found express commands queued, and no frame has left since
 
 	leaders int                   // the number of leader changes seen; each change restarts the count of frames that await a response
 	frames  map[uint64]*sentFrame // the forwarded frames whose commands still await results, by request id
@@ -60,8 +60,7 @@ func NewForwarder(leader func() *peer.Link, sent func(commands int)) *Forwarder 
 func (f *Forwarder) Submit(items ...*Item) {
 	var refused []*Item
 	f.mu.Lock()
-	for n, i := range items {
-		f.queue.pace.assign(items, n)
+	for i := range f.queue.pace.withLanes(items) {
 		if len(refused) == 0 && f.queue.fits(i, maxQueueBytes) {
 			f.queue.push(i)
 		} else {
@@ -81,7 +80,7 @@ func (f *Forwarder) Submit(items ...*Item) {
 	}
 }
 
-// pump sends frames for as long as [Forwarder.due] reports true, and calls [Forwarder.askLeader] for the small
+// pump sends frames for as long as [Forwarder.due] reports true, and calls [Forwarder.askLeader] for the express
 // commands that remain. Only one goroutine sends at a time. If another goroutine is already sending, pump
 // returns at once, and that goroutine sends the queued commands.
 func (f *Forwarder) pump() {
@@ -123,7 +122,7 @@ func (f *Forwarder) pump() {
 	f.pumping = false
 }
 
-// nextFrames appends a frame of small commands, and one of the oldest other commands if there is room for it. They
+// nextFrames appends a frame of express commands, and one of the oldest ordinary commands if there is room for it. They
 // travel apart, because the leader responds to a frame only when all of its commands have ended.
 func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
 	hasRoom := f.outBytes < maxForwardedBytes
@@ -137,11 +136,11 @@ func (f *Forwarder) nextFrames(frames []*sentFrame) []*sentFrame {
 		f.out++
 		f.outBytes += b.bytes
 		f.outCommands += len(b.items)
-		f.outSmall += b.small
+		f.outExpress += b.express
 		frames = append(frames, &sentFrame{batch: b, left: len(b.items), leaders: f.leaders})
 	}
-	if f.queue.hasLarge() || !hasRoom {
-		add(f.queue.takeSmall())
+	if f.queue.hasOrdinary() || !hasRoom {
+		add(f.queue.takeExpress())
 	}
 	if hasRoom {
 		add(f.queue.take())
@@ -162,14 +161,14 @@ func (f *Forwarder) fillsFrame() bool {
 	return len(f.queue.items) > f.outCommands/f.shares() || f.queue.bytes >= MaxBatchBytes
 }
 
-// shouldAskLeader reports whether small commands wait only because larger ones are in flight.
+// shouldAskLeader reports whether express commands wait only because ordinary ones are in flight.
 func (f *Forwarder) shouldAskLeader() bool {
-	dueAmongTheSmall := f.queue.small > f.outSmall/f.shares()
+	dueInTheirLane := f.queue.express > f.outExpress/f.shares()
 	alreadyAsked := f.asking || f.expedited
-	return dueAmongTheSmall && !f.fillsFrame() && !alreadyAsked
+	return dueInTheirLane && !f.fillsFrame() && !alreadyAsked
 }
 
-// askLeader makes the queued small commands due once the leader has responded. At a silent leader, their outcome would
+// askLeader makes the queued express commands due once the leader has responded. At a silent leader, their outcome would
 // become unknown, whereas the queue keeps them for the next one. A broken link makes them due too, so that they
 // are refused or take a new link. The response counts only while f.leaders has the given value.
 func (f *Forwarder) askLeader(l *peer.Link, leaders int) {
@@ -177,7 +176,7 @@ func (f *Forwarder) askLeader(l *peer.Link, leaders int) {
 	l.Request(peer.FrameConfirm, noTerm[:], func(peer.Frame, error) (last bool) {
 		f.mu.Lock()
 		if f.leaders == leaders {
-			f.asking, f.expedited = false, f.queue.small > 0
+			f.asking, f.expedited = false, f.queue.express > 0
 		}
 		f.mu.Unlock()
 		f.pump()
@@ -191,7 +190,7 @@ func (f *Forwarder) askLeader(l *peer.Link, leaders int) {
 func (f *Forwarder) OnLeaderChanged() {
 	f.mu.Lock()
 	f.leaders++
-	f.out, f.outBytes, f.outCommands, f.outSmall = 0, 0, 0, 0
+	f.out, f.outBytes, f.outCommands, f.outExpress = 0, 0, 0, 0
 	f.asking = false
 	f.mu.Unlock()
 	f.pump()
@@ -246,7 +245,7 @@ func (f *Forwarder) release(fr *sentFrame) {
 		f.out--
 		f.outBytes -= fr.bytes
 		f.outCommands -= len(fr.items)
-		f.outSmall -= fr.small
+		f.outExpress -= fr.express
 		f.queue.pace.complete(fr.mark, fr.stored)
 	} else {
 		f.queue.pace.abandon(fr.mark)

@@ -48,7 +48,7 @@ func TestSmallCommandsDoNotStarveALargeOne(t *testing.T) {
 	l := peer.NewLink("leader", here)
 	defer l.Close()
 	f, o := NewForwarder(func() *peer.Link { return l }, func(int) {}), new(outcomes)
-	large, small := strings.Repeat("x", maxForwardedBytes), strings.Repeat("x", smallCommandBytes/2)
+	large, small := strings.Repeat("x", maxForwardedBytes), strings.Repeat("x", largeMessageBytes/2)
 	items := []*Item{o.item(0, keyed("q", key(0), large)), o.item(1, keyed("q", key(1), large))}
 	for len(items)*len(small) < 2*maxForwardedBytes {
 		items = append(items, o.item(len(items), keyed("q", key(len(items)), small)))
@@ -88,12 +88,12 @@ func TestFramesAtAHungLeaderDoNotHoldBackNewOnes(t *testing.T) {
 	await.Until(t, "all frames have ended and nothing counts as in flight", func() bool {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		return len(f.frames) == 0 && f.out == 0 && f.outCommands == 0 && f.outSmall == 0 && f.outBytes == 0
+		return len(f.frames) == 0 && f.out == 0 && f.outCommands == 0 && f.outExpress == 0 && f.outBytes == 0
 	})
 }
 
 func TestASlowLinkGetsMoreFrames(t *testing.T) {
-	f := &Forwarder{out: 1, outCommands: 20, outSmall: 20}
+	f := &Forwarder{out: 1, outCommands: 20, outExpress: 20}
 	f.queue.push(new(outcomes).item(0, keyed("q", "k", "")))
 	if f.due() {
 		t.Error("on a fast link, one of many callers gets a frame of its own")

@@ -18,6 +18,7 @@ type Item struct {
 	held  heldKeys
 	span  trace.Span // nil if the command is not traced
 	state atomic.Int32
+	kind  kind // set when the item is submitted, like its lane
 	lane  lane
 	mark  paceMark
 
@@ -75,14 +76,6 @@ func (i *Item) settle(r fsm.Result, err error) {
 // leader. It includes the extra copies that a publish to a topic stores (see [Item.Charge]), so that the
 // limit also bounds the work of applying one entry.
 func (i *Item) bytes() int { return i.encodedBytes() + i.copyBytes }
-
-// mayOvertake reports whether the item may be proposed ahead of items that were queued before it (see
-// [commandQueue.takeSmall]).
-func (i *Item) mayOvertake() bool { return i.lane == laneExpress && i.small() }
-
-// small reports whether the item is small. A command that combines several sends or acks (a bundle) is small if
-// their average size is.
-func (i *Item) small() bool { return i.bytes() <= smallCommandBytes*i.cmd.Len() }
 
 // encodedBytes estimates the length of the item's encoding.
 func (i *Item) encodedBytes() int { return commandBytes(i.cmd) }

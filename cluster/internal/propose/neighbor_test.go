@@ -19,7 +19,7 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 	for count, want := range map[int]bool{10: true, 100: false} {
 		bundle, _ := fsm.Bundled(slices.Repeat([]fsm.Command{send}, count), MaxBatchBytes)
 		for _, items := range [][]*Item{{{cmd: &bundle}}, slices.Repeat([]*Item{{cmd: &send, call: callID{number: 1}}}, count)} {
-			if new(pace).assign(items, 0); items[0].mayOvertake() != want {
+			if new(pace).assign(items); (items[0].lane == laneExpress) != want {
 				t.Errorf("%d messages in %d commands: overtaking is %t", count, len(items), !want)
 			}
 		}
@@ -28,7 +28,7 @@ func TestABatchIsSmallOnlyAsAWhole(t *testing.T) {
 
 // Calls of all kinds arrive and end in any order.
 func TestACallOvertakesEveryLargerKind(t *testing.T) {
-	const small, receives, batch, large = 0, 1, 2, 3
+	const small, receives, batch, large = int(kindSmall), int(kindConsumerBatch), int(kindSendBatch), int(kindLarge)
 	send := keyed("q", "k", strings.Repeat("x", 1000))
 	for seed := range uint64(50) {
 		dice := rand.New(rand.NewPCG(seed, 0))
@@ -44,16 +44,16 @@ func TestACallOvertakesEveryLargerKind(t *testing.T) {
 			c := send
 			switch kind {
 			case receives:
-				c = fsm.Command{Op: fsm.OpReceiveMany, Count: bulkCommands + dice.Uint32N(100)}
+				c = fsm.Command{Op: fsm.OpReceiveMany, Count: batchMessages + dice.Uint32N(100)}
 			case batch:
 				c, _ = fsm.Bundled(slices.Repeat([]fsm.Command{send}, 40+dice.IntN(500)), MaxBatchBytes)
 			case large:
-				c.Payload = strings.Repeat("x", smallCommandBytes<<dice.IntN(6))
+				c.Payload = strings.Repeat("x", largeMessageBytes<<dice.IntN(6))
 			}
 			i := &Item{cmd: &c}
 			waitsItsTurn := func(m paceMark) bool { return m.express == 0 }
 			want := kind == small || slices.ContainsFunc(slices.Concat(open[kind+1:]...), waitsItsTurn)
-			if open[kind] = append(open[kind], p.offer(i, 1)...); i.mayOvertake() != want {
+			if open[kind] = append(open[kind], p.offer(i, 1)...); (i.lane == laneExpress) != want {
 				t.Fatalf("seed %d: beside %d large calls, overtaking is %t for kind %d", seed, len(open[large]), !want, kind)
 			}
 		}
@@ -73,8 +73,8 @@ func TestNoBatchGivesWayOnSlowHardware(t *testing.T) {
 	for _, c := range []fsm.Command{sends, {Op: fsm.OpReceiveMany, Count: 100}} {
 		p := pace{rate: 1 << 20, measured: time.Now(), slowSince: paceMark{at: time.Now().Add(-time.Minute)}}
 		i := &Item{cmd: &c}
-		if p.offer(i, 1); p.overloaded || !i.mayOvertake() {
-			t.Errorf("%v: overloaded is %t, and overtaking %t", c.Op, p.overloaded, i.mayOvertake())
+		if p.offer(i, 1); p.overloaded || i.lane != laneExpress {
+			t.Errorf("%v: overloaded is %t, and overtaking %t", c.Op, p.overloaded, i.lane == laneExpress)
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestNoBatchGivesWayOnSlowHardware(t *testing.T) {
 func TestSmallCommandsStayQueuedBehindABatchThatLeavesRoomInTheWindow(t *testing.T) {
 	for seed := range uint64(50) {
 		dice, p := rand.New(rand.NewPCG(seed, 0)), newPlanner(t, 0)
-		p.add(0, smallCallBytes+dice.IntN(baseWindowBytes/2))
+		p.add(0, sendBatchBytes+dice.IntN(baseWindowBytes/2))
 		p.expect(t, "nothing is in flight", 0)
 		var burst []int
 		for range 1 + dice.IntN(64) {
@@ -107,7 +107,7 @@ func TestExpeditedCommandsGetAnEntryOnlyBehindAnImport(t *testing.T) {
 	p.add(0, overlapBytes)
 	p.expect(t, "nothing is in flight", 0)
 	p.expedite()
-	p.add(0, 10, 2*smallCommandBytes, 10)
+	p.add(0, 10, 2*largeMessageBytes, 10)
 	p.expect(t, "these commands came after the request")
 	p.expedite()
 	p.expect(t, "the small commands get an entry", 1, 3)
@@ -127,7 +127,7 @@ func TestAJobsSendWaitsForItsReceiveUntilTheNextCommit(t *testing.T) {
 		p := newPlanner(t, roundTrip)
 		p.add(0, large, large, large)
 		p.expect(t, "nothing is in flight", 0)
-		p.ExpectJob()
+		p.ExpectReceive()
 		p.add(0, 10)
 		if roundTrip == distantRoundTrip {
 			p.expect(t, "on a slow network it does not wait", 3)
@@ -138,7 +138,7 @@ func TestAJobsSendWaitsForItsReceiveUntilTheNextCommit(t *testing.T) {
 		p.inFlight = nil
 		p.onEntryEnded(1)
 		p.expect(t, "it shares an entry with what has arrived since", 3, 4)
-		p.ExpectJob()
+		p.ExpectReceive()
 		p.add(0, 10)
 		p.expect(t, "the next job does not take the import's turn", 1)
 	}
@@ -155,7 +155,7 @@ func TestAFloodOfJobsLeavesTheImportAnEntryInFlight(t *testing.T) {
 				p.inFlight = p.inFlight[1:]
 				p.onEntryEnded(1)
 			}
-			p.ExpectJob()
+			p.ExpectReceive()
 			p.add(0, 10)
 			p.expedite()
 			if next := p.next(); next != nil {
@@ -297,7 +297,7 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 				before, inFlight = len(inFlight), f.nextFrames(inFlight)
 			}
 			for _, fr := range inFlight[earlier:] {
-				if fr.small > 0 && fr.hasLarge() {
+				if fr.express > 0 && fr.hasOrdinary() {
 					t.Fatalf("seed %d: a frame mixes small and large calls", seed)
 				}
 				for _, i := range fr.items {
@@ -308,12 +308,12 @@ func TestFramesKeepSmallCallsApartAndAllCallsInOrder(t *testing.T) {
 					unsent--
 				}
 			}
-			if f.queue.small > 0 && f.outSmall == 0 && f.out+framesAtOnce <= maxForwards {
+			if f.queue.express > 0 && f.outExpress == 0 && f.out+framesAtOnce <= maxForwards {
 				t.Fatalf("seed %d: a small call waits for large ones", seed)
 			}
 		}
-		if unsent != 0 || f.outSmall != 0 || f.outBytes != 0 {
-			t.Fatalf("seed %d: %d commands are unsent, and %d small ones and %d bytes count as in flight", seed, unsent, f.outSmall, f.outBytes)
+		if unsent != 0 || f.outExpress != 0 || f.outBytes != 0 {
+			t.Fatalf("seed %d: %d commands are unsent, and %d small ones and %d bytes count as in flight", seed, unsent, f.outExpress, f.outBytes)
 		}
 	}
 }

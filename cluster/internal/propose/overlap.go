@@ -16,7 +16,7 @@ const (
 	// maxEntriesInFlight limits the entries in flight. It is chosen to be below the 128 batches that Raft can
 	// queue for the state machine.
 	maxEntriesInFlight = 32
-	// maxOvertaking is how many entries of small commands may be in flight ahead of larger commands
+	// maxOvertaking is how many entries of express commands may be in flight ahead of ordinary commands
 	// that arrived earlier. These entries do not count toward the limit on the bytes in flight.
 	maxOvertaking    = 3
 	maxBytesInFlight = 16 << 20
@@ -24,8 +24,6 @@ const (
 	// If the round-trip time is at least slowRoundTrip, proposing another entry is cheaper than
 	// waiting for the entry in flight.
 	slowRoundTrip = 700 * time.Microsecond
-	// If the round-trip time is at least distantRoundTrip, a send would lose too much by waiting for the next commit.
-	distantRoundTrip = 4 * time.Millisecond
 	// If at least overlapBytes are queued, proposing another entry is cheaper than waiting for the
 	// entry in flight, even on a fast network.
 	overlapBytes = 128 << 10
@@ -40,56 +38,85 @@ const (
 	windowBytesPerMs = 512 << 10
 )
 
-// next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned
-// entry. If large commands are backed up in the queue, small commands may overtake them: next then
-// alternates between entries of small commands and entries in queue order. The overtaking entries do not
-// count toward the limit on the bytes in flight. [Batcher.Expedite] can request such an entry too.
+// next returns the entry to propose now, or nil. The caller holds the lock and must propose the returned entry.
 func (b *Batcher) next() *proposal {
-	if !b.running || b.proposing {
+	if !b.mayPropose() {
 		return nil
 	}
-	idle, full := len(b.inFlight) == 0, b.queue.bytes >= MaxBatchBytes
-	if !idle && (len(b.queue.items) == 0 || !b.mayAddEntry()) {
-		return nil
-	}
-	blocked := b.windowFull()
-	// On slow hardware, an entry of a few small commands costs as much as a full one. Small commands then
-	// get no entry of their own. They wait for room in the window, and go at the front of the next ordinary entry.
 	slow := b.queue.pace.limits()
-	if blocked && slow || !blocked && b.yields() {
+	windowFull := b.windowFull()
+	queueFull := b.queue.bytes >= MaxBatchBytes
+	backedUp := queueFull && b.queue.hasOrdinary()
+
+	// Three situations hold back both lanes. On slow hardware, an entry of a few express commands costs as much as a
+	// full one, so they wait for room in the window too.
+	waitsForRoom := slow && windowFull
+	waitsForOvertakers := !windowFull && b.yields()
+	waitsForReceive := backedUp && b.turns.awaitsReceive(b.networkDelay)
+	if waitsForRoom || waitsForOvertakers || waitsForReceive {
 		return nil
 	}
-	behindQueued := full && b.queue.hasLarge()
-	if behindQueued && b.savesTurnForJob() {
-		return nil
-	}
-	turnOfTheSmall := behindQueued && !b.overtook || b.expedited
-	var commands batch
-	if (blocked || turnOfTheSmall) && b.overtaking() < maxOvertaking {
-		commands = b.queue.takeSmall()
-	}
-	overtakes := len(commands.items) > 0
-	if !overtakes {
-		callersAreBack := idle && len(b.queue.items) >= b.wanted
-		worthOverlapping := !idle && b.worthAnEntry()
-		if due := full || callersAreBack || worthOverlapping; blocked || !due {
-			return nil
+
+	// The express lane goes on its turn, and whenever the window stops the ordinary lane.
+	expressIsDue := windowFull || b.turns.isExpress(backedUp)
+	if expressIsDue && b.overtaking() < maxOvertaking {
+		express := b.queue.takeExpress()
+		if len(express.items) > 0 {
+			return b.beginExpress(express, slow)
 		}
-		commands = b.queue.take()
-	} else if slow && b.queue.fill(&commands) {
-		overtakes = false
 	}
-	b.stopTimer()
-	if len(commands.items) == 0 && (!b.tick || !idle) {
+
+	// Otherwise the oldest commands go, whatever their lane.
+	oldestAreDue := queueFull || b.worthAnEntry()
+	if windowFull || !oldestAreDue {
 		return nil
 	}
-	p := &proposal{batch: commands, overtakes: overtakes, begun: time.Now()}
+	return b.beginOrdinary(b.queue.take(), slow)
+}
+
+// mayPropose reports whether Raft can take another entry now. Only an idle log may get one without commands.
+func (b *Batcher) mayPropose() bool {
+	if !b.running || b.proposing {
+		return false
+	}
+	idle := len(b.inFlight) == 0
+	return idle || len(b.queue.items) > 0 && b.mayAddEntry()
+}
+
+// beginExpress begins an entry of express commands. On slow hardware, the oldest other commands fill the entry,
+// which then counts as an ordinary one.
+func (b *Batcher) beginExpress(commands batch, slow bool) *proposal {
+	filled := false
+	if slow {
+		filled = b.queue.fill(&commands)
+	}
+	return b.begin(&proposal{batch: commands, overtakes: !filled}, slow)
+}
+
+// beginOrdinary begins an entry of the oldest commands. Without any, it returns nil, unless an idle log needs an
+// entry to advance its time.
+func (b *Batcher) beginOrdinary(commands batch, slow bool) *proposal {
+	advancesTime := b.tick && len(b.inFlight) == 0
+	if len(commands.items) == 0 && !advancesTime {
+		b.stopTimer()
+		return nil
+	}
+	return b.begin(&proposal{batch: commands}, slow)
+}
+
+// begin records an entry as in flight, and returns it.
+func (b *Batcher) begin(p *proposal, slow bool) *proposal {
+	b.stopTimer()
+	p.begun = time.Now()
 	b.inFlight = append(b.inFlight, p)
 	if !slow { // Slow hardware may refuse a send or let a receive overtake it, so no poll should be woken ahead.
 		b.bulk.note(p)
 	}
-	b.proposing, b.storing, b.overtook = true, true, overtakes
-	b.tick, b.expedited = false, false
+	b.proposing = true
+	b.storing = true
+	b.tick = false
+	b.turns.overtook = p.overtakes
+	b.turns.expedited = false
 	return p
 }
 
@@ -108,18 +135,13 @@ func (b *Batcher) mayAddEntry() bool {
 }
 
 // yields reports whether the next queued command should wait. It should if it is larger than MaxBatchBytes
-// and small commands that have just overtaken it are still in flight. Proposing the large command now
-// would delay those small commands on every node. On a slow network the command does not wait, because the
+// and express commands that have just overtaken it are still in flight. Proposing the large command now
+// would delay those commands on every node. On a slow network the command does not wait, because the
 // network would be idle in the meantime.
 func (b *Batcher) yields() bool {
-	return b.overtook && b.overtaking() > 0 && b.networkDelay < slowRoundTrip &&
-		len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
-}
-
-// savesTurnForJob reports whether the small commands should put off their turn until the next commit, and the larger ones
-// should wait behind them. A job's send would otherwise take the turn alone, and its receive would need a second entry.
-func (b *Batcher) savesTurnForJob() bool {
-	return b.jobWaits && !b.overtook && b.networkDelay < distantRoundTrip
+	justOvertaken := b.turns.overtook && b.overtaking() > 0
+	exceedsAnEntry := len(b.queue.items) > 0 && b.queue.items[0].bytes() > MaxBatchBytes
+	return justOvertaken && exceedsAnEntry && b.networkDelay < slowRoundTrip
 }
 
 // overlapsSmallEntries reports whether the batcher may propose even a small entry while an earlier one is
@@ -151,11 +173,16 @@ func (b *Batcher) windowFull() bool {
 	return bytes >= min(window, maxBytesInFlight, b.maxQueuedBytes, b.queue.pace.window())
 }
 
-// worthAnEntry reports whether to propose the queued commands without waiting for the entries in flight.
-// On a fast network, at least overlapBytes must be queued. On any network, the number of queued commands
-// must exceed a fraction of the commands in flight, so that a busy cluster makes larger entries instead of
-// more entries. The batcher checks again when a command arrives or an entry completes.
+// worthAnEntry reports whether to propose the queued commands although they do not fill an entry. An idle log waits
+// only for the callers of its last entry; see [Batcher.onEntryEnded].
+//
+// Behind entries in flight on a fast network, at least overlapBytes must be queued. On any network, the number of
+// queued commands must exceed a fraction of the commands in flight, so that a busy cluster makes larger entries
+// instead of more entries. The batcher checks again when a command arrives or an entry completes.
 func (b *Batcher) worthAnEntry() bool {
+	if len(b.inFlight) == 0 {
+		return len(b.queue.items) >= b.wanted
+	}
 	if b.networkDelay < slowRoundTrip && b.queue.bytes < overlapBytes {
 		return false
 	}
@@ -172,10 +199,10 @@ func (b *Batcher) worthAnEntry() bool {
 // time to submit their next commands, which can then share one entry. There is no delay after an entry
 // with a single command, so a lone caller never waits.
 func (b *Batcher) onEntryEnded(commands int) {
-	b.networkDelay, b.jobWaits = b.cfg.RoundTrip(), false
+	b.networkDelay = b.cfg.RoundTrip()
+	b.turns.receiveFollows = false
 	if len(b.inFlight) == 0 && commands > 1 && !b.overlapsSmallEntries() {
-		b.wanted = commands - commands/8
-		b.setTimer(holdTime)
+		b.awaitCallers(commands - commands/8)
 	}
 }
 
@@ -190,18 +217,19 @@ func (b *Batcher) OnStored() {
 	}
 }
 
-func (b *Batcher) setTimer(d time.Duration) {
-	if !b.timerSet {
-		b.timerSet = true
-		b.timer.Reset(d)
+// awaitCallers holds the next entry back until so many commands are queued, for at most holdTime.
+func (b *Batcher) awaitCallers(commands int) {
+	if b.wanted == 0 {
+		b.timer.Reset(holdTime)
 	}
+	b.wanted = commands
 }
 
 func (b *Batcher) stopTimer() {
-	if b.timerSet {
+	if b.wanted > 0 {
 		b.timer.Stop()
 	}
-	b.wanted, b.timerSet = 0, false
+	b.wanted = 0
 }
 
 func (b *Batcher) onTimer() {

@@ -32,6 +32,9 @@ func (p *planner) add(call uint64, sizes ...int) {
 	for _, size := range sizes {
 		i := p.item(p.slots, fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", size)})
 		i.call.number = call
+		if kindOf(i, 0) == kindLarge { // The tests choose the lane by the size of each send, whatever its call.
+			i.lane = laneOrdinary
+		}
 		p.queue.push(i)
 		p.slots++
 	}
@@ -147,8 +150,8 @@ func TestSmallCommandsOvertakeLargeOnes(t *testing.T) {
 	p.expect(t, "the call keeps its order", 4)
 	p.inFlight = nil
 	p.expect(t, "the call keeps its order", 5)
-	if q := p.queue; q.bytes != 0 || q.small != 0 {
-		t.Errorf("the empty queue counts %d bytes and %d small commands", q.bytes, q.small)
+	if q := p.queue; q.bytes != 0 || q.express != 0 {
+		t.Errorf("the empty queue counts %d bytes and %d small commands", q.bytes, q.express)
 	}
 }
 
@@ -164,18 +167,18 @@ func TestABundleOvertakesIfItsCommandsWould(t *testing.T) {
 			t.Fatal("the commands form no bundle")
 		}
 		i := o.item(len(q.items), bundle)
-		q.pace.assign([]*Item{i}, 0)
+		q.pace.assign([]*Item{i})
 		q.push(i)
 		return i
 	}
-	push(keyed("q", "large", strings.Repeat("x", smallCommandBytes)), 2)
+	push(keyed("q", "large", strings.Repeat("x", largeMessageBytes)), 2)
 	acks := push(fsm.Command{Op: fsm.OpAck, Spool: fsm.DefaultSpool}, fsm.MaxBundled)
 	sends := push(keyed("q", "small", strings.Repeat("x", 100)), fsm.MaxBundled)
-	if got := q.takeSmall().items; !slices.Equal(got, []*Item{acks, sends}) {
+	if got := q.takeExpress().items; !slices.Equal(got, []*Item{acks, sends}) {
 		t.Errorf("%d bundles overtake, want the two of small commands", len(got))
 	}
-	if q.small != 0 || !q.hasLarge() {
-		t.Errorf("%d of the %d remaining bundles count as small", q.small, len(q.items))
+	if q.express != 0 || !q.hasOrdinary() {
+		t.Errorf("%d of the %d remaining bundles count as small", q.express, len(q.items))
 	}
 }
 

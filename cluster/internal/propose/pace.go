@@ -3,8 +3,6 @@ package propose
 import (
 	"math"
 	"time"
-
-	"github.com/spoolraft/spoolraft/fsm"
 )
 
 const (
@@ -18,31 +16,20 @@ const (
 	slowCommand = 500 * time.Millisecond
 	// paceLife is how long a measurement limits a queue.
 	paceLife = 10 * time.Second
-	// expressPart sets aside 1/expressPart of the limit for small commands that overtake the others.
-	expressPart = 16
 )
 
 // pace limits the bytes that are queued or in flight to what the disks and links complete within
 // targetDelay. The zero value sets no limit.
 type pace struct {
 	open       int     // the bytes that are queued or in flight
-	express    int     // the part of them that may overtake
-	large      int     // the part of open in large messages
+	express    int     // the part of them in the express lane
+	large      int     // the part of them of the kind [kindLarge]
 	completed  int     // the bytes that have had a result so far
 	rate       float64 // in bytes per second
 	measured   time.Time
 	slowSince  paceMark // the end of the first slow command, or zero while commands are quick
 	overloaded bool     // whether the backlog has reached overloadDelay since then
 }
-
-// lane is what the pace allows a command to do.
-type lane uint8
-
-const (
-	laneExpress  lane = iota // It may overtake if it is small.
-	laneOrdinary             // It waits for its turn.
-	laneClosed               // It is refused.
-)
 
 // paceMark records a command's arrival. That of a batch has its oldest command's arrival, and the bytes of all.
 type paceMark struct {
@@ -93,55 +80,16 @@ func (p *pace) refuses() bool {
 // window returns how many bytes may be in flight. The rest stays in the queue, where consumers can overtake it.
 func (p *pace) window() int { return p.limit() / 2 }
 
-// assign sets the lane of the nth of some items that are submitted in order. The commands of one call share a
-// lane, because a call that is partly accepted would learn of its refusal late.
-func (p *pace) assign(items []*Item, n int) {
-	first := items[n]
-	sameCall := func(i *Item) bool { return first.call != (callID{}) && i.call == first.call }
-	if n > 0 && sameCall(items[n-1]) {
-		first.lane = items[n-1].lane
-		return
-	}
-	bytes := pacedBytes(first)
-	for n++; n < len(items) && sameCall(items[n]); n++ {
-		bytes += pacedBytes(items[n])
-	}
-	refused := p.refuses()
-	// A few small sends hardly delay the rest. Many would starve the large ones, and hold up the consumers.
-	trickle := first.small() && (!p.overloaded || p.express+bytes <= p.limit()/expressPart)
-	switch {
-	case (bytes == 0 || trickle) && !p.givesWay(first.cmd, bytes):
-		first.lane = laneExpress
-	case !refused:
-		first.lane = laneOrdinary
-	default:
-		first.lane = laneClosed
-	}
-}
-
-// givesWay reports whether a call is a batch that leaves the express lane to small calls. It does unless it needs that
-// lane to pass a larger kind of call, or to keep its share of the few entries that slow hardware completes.
-func (p *pace) givesWay(first *fsm.Command, storedBytes int) bool {
-	if p.overloaded || p.limits() {
-		return false
-	}
-	if storedBytes > 0 {
-		return storedBytes > smallCallBytes && p.large == 0
-	}
-	isBatch := first.Len() >= bulkCommands || first.Op == fsm.OpReceiveMany && first.Count >= bulkCommands
-	onlySmallSends := p.open == p.express
-	return isBatch && onlySmallSends
-}
-
 func (p *pace) enter(i *Item) paceMark {
 	bytes := pacedBytes(i)
 	if bytes == 0 {
 		return paceMark{}
 	}
 	m := paceMark{bytes: bytes, at: time.Now(), completed: p.completed}
-	if i.mayOvertake() {
+	if i.lane == laneExpress {
 		m.express = bytes
-	} else if !i.small() {
+	}
+	if i.kind == kindLarge {
 		m.large = bytes
 	}
 	p.open += m.bytes

@@ -12,9 +12,9 @@ import (
 
 func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		send := &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", MaxBatchBytes)}}
+		send := largeSendOf(MaxBatchBytes)
 		acks, ok := fsm.Bundled(slices.Repeat([]fsm.Command{{Op: fsm.OpAck, Token: fsm.Token{Sort: fsm.Lease}}}, fsm.MaxBundled), MaxBatchBytes)
-		if !ok || commandBytes(&acks) <= smallCommandBytes {
+		if !ok || commandBytes(&acks) <= largeMessageBytes {
 			t.Fatal("the acks do not make a large command")
 		}
 		var p pace
@@ -23,7 +23,7 @@ func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 		time.Sleep(2 * targetDelay)
 		p.complete(late, late.bytes)
 		admits := func(items ...*Item) bool {
-			p.assign(items, 0)
+			p.assign(items)
 			return items[0].lane != laneClosed
 		}
 		if !admits(send) {
@@ -50,14 +50,16 @@ func TestOverloadRefusesSendsOfAnySizeButNoAcks(t *testing.T) {
 	})
 }
 
-func largeSend() *Item {
-	return &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", MaxBatchBytes/10)}}
+func largeSend() *Item { return largeSendOf(MaxBatchBytes / 10) }
+
+func largeSendOf(bytes int) *Item {
+	return &Item{cmd: &fsm.Command{Op: fsm.OpSend, Payload: strings.Repeat("x", bytes)}, kind: kindLarge, lane: laneOrdinary}
 }
 
 // offer submits an item several times, and returns the marks of those that are admitted.
 func (p *pace) offer(i *Item, times int) (admitted []paceMark) {
 	for range times {
-		if p.assign([]*Item{i}, 0); i.lane != laneClosed {
+		if p.assign([]*Item{i}); i.lane != laneClosed {
 			admitted = append(admitted, p.enter(i))
 		}
 	}

@@ -45,12 +45,12 @@ func (f *Forwarder) Accounts() map[string]int {
 
 func (q *commandQueue) accounts(purpose string) map[string]int {
 	return map[string]int{
-		"queued commands " + purpose:        q.commands,
-		"queued small commands " + purpose:  q.small,
-		"queued bytes " + purpose:           q.bytes,
-		"queued bytes of copies " + purpose: q.copyBytes,
-		"paced bytes " + purpose:            q.pace.open,
-		"express bytes " + purpose:          q.pace.express,
+		"queued commands " + purpose:         q.commands,
+		"queued express commands " + purpose: q.express,
+		"queued bytes " + purpose:            q.bytes,
+		"queued bytes of copies " + purpose:  q.copyBytes,
+		"paced bytes " + purpose:             q.pace.open,
+		"express bytes " + purpose:           q.pace.express,
 	}
 }
 

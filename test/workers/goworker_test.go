@@ -83,6 +83,10 @@ func handle(ctx context.Context, c *client.Client, d *client.Delivery) error {
 		if _, err := c.AckAndPublish(ctx, d.Lease, "events", client.Message{Payload: d.Payload}); err != nil {
 			return err
 		}
+	case "busy":
+		if err := c.Postpone(ctx, d.Lease, time.Hour, "the service is busy"); err != nil {
+			return err
+		}
 	case "import":
 		if err := importBatch(ctx, c); err != nil {
 			return err

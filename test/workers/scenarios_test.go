@@ -72,6 +72,7 @@ func TestWorkers(t *testing.T) {
 				}
 				if k.name != urlKind && k.name != "shell" {
 					each.runInTurn("own-settlement/"+k.name, func(t *testing.T) { ownSettlement(t, k, on) })
+					each.runInTurn("own-postponement/"+k.name, func(t *testing.T) { ownPostponement(t, k, on) })
 					each.runInTurn("full-spool/"+k.name, func(t *testing.T) { fullSpool(t, k, on) })
 				}
 				if k.name != "go" { // The Go Consumer leaves signal handling to the program that uses it.

@@ -160,6 +160,19 @@ export class Client<P extends object = AnyPayloads> extends Admin<P> {
     return this.#settle({ ...options, delivery, op: "release" });
   }
 
+  /**
+   * Is like `release`, but stores the reason, and the delay does not restart the message's retention. When the retention
+   * ends, the message moves to the dead-letter queue, if there is one. Until every node supports postponing, the request
+   * is refused at once and the lease continues.
+   */
+  async postpone(delivery: Delivery, options?: CallOptions & { reason?: string; delayMs?: number }): Promise<void> {
+    const { signal, ...rest } = options ?? {};
+    const sameOptions = checked({ ...rest, delivery, op: "nack" });
+    const result = this.call(this.requests.postpone(sameOptions), { signal });
+    delivery.leaseState.track(result);
+    return result;
+  }
+
   /** Fails a message without further retries. */
   async fail(delivery: Delivery, options?: CallOptions & { reason?: string }): Promise<void> {
     return this.#settle({ ...options, delivery, op: "fail" });

@@ -205,6 +205,11 @@ export class Requests {
     };
   }
 
+  /** No batch can carry it, and it has no form for older clusters. */
+  postpone(settle: Omit<Settle, "op">): Request<undefined> {
+    return { ...this.settle({ ...settle, op: "postpone" }), fallback: undefined, finalKind: "upgrade_pending" };
+  }
+
   readonly settleBatch = (settles: Settle[]): Request<Outcomes> => {
     const items = settles.map(({ lease, op, delayMs, reason }) => ({
       lease,

@@ -28,6 +28,9 @@ async function handle(delivery) {
     case "publish":
       await patient.ackAndPublish(delivery, "events", text);
       break;
+    case "busy":
+      await patient.postpone(delivery, { delayMs: 3600_000, reason: "the service is busy" });
+      break;
     case "import":
       await patient.sendBatch("next", JSON.parse(readFileSync("batch.json")).items);
       break;

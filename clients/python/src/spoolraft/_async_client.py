@@ -98,6 +98,7 @@ class AsyncClient:
     ack = _in_thread(Client.ack)
     nack = _in_thread(Client.nack)
     release = _in_thread(Client.release)
+    postpone = _in_thread(Client.postpone)
     fail = _in_thread(Client.fail)
     discard = _in_thread(Client.discard)
     settle_batch = _in_thread(Client.settle_batch)

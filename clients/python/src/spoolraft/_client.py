@@ -511,6 +511,16 @@ class Client:
         """Returns a message to its queue without counting a retry."""
         self._settle(Settlement(delivery, "release", delay), timeout)
 
+    def postpone(
+        self, delivery: Delivery, *, reason: str | None = None, delay: float | None = None, timeout: float | None = None
+    ) -> None:
+        """Is like `release`, but stores the reason, and the delay does not restart the message's retention.
+
+        When the retention ends, the message moves to the dead-letter queue, if there is one. Until every node
+        supports postponing, the request is refused at once and the lease continues.
+        """
+        self._end_lease(delivery, self._requests.postpone(delivery, delay, reason), timeout)
+
     def fail(self, delivery: Delivery, *, reason: str | None = None, timeout: float | None = None) -> None:
         """Fails a message without further retries."""
         self._settle(Settlement(delivery, "fail", reason=reason), timeout)

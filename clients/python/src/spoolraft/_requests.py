@@ -226,9 +226,9 @@ class Requests:
         reason = truncate_reason(s.reason)
         return replace(request, headers={**headers, "Spooler-Reason": reason and quote(reason, safe="")})
 
-    def postpone(self, delivery: Delivery, delay: float, reason: str) -> Request[None]:
+    def postpone(self, delivery: Delivery, delay: float | None, reason: str | None) -> Request[None]:
         same_headers = self.settle(Settlement(delivery, "nack", delay, reason))
-        return replace(same_headers, path=f"{self._spool}/postpone", fallback=None)
+        return replace(same_headers, path=f"{self._spool}/postpone", fallback=None, final_kind="upgrade_pending")
 
     def settle_batch(self, settlements: Sequence[Settlement]) -> Request[Outcomes]:
         plain = self._lease_batch([encode_settlement(s, with_reason=False) for s in settlements])

@@ -342,8 +342,8 @@ export class Engine {
   /** Returns a message without counting a retry. If that fails, as on an older cluster, it releases the message. */
   async #postpone(job: Job, { reason }: Verdict): Promise<void> {
     await this.#pause(FULL_PAUSE);
-    const settle = { lease: job.lease.token, op: "postpone" as const, reason, delayMs: FULL_DELAY };
-    if (!(await this.#settler.tryAlone(settle, { firstTimeout: failoverWithin(job.lease.deadline) }))) {
+    const settle = { lease: job.lease.token, reason, delayMs: FULL_DELAY };
+    if (!(await this.#settler.tryPostpone(settle, { firstTimeout: failoverWithin(job.lease.deadline) }))) {
       await this.#settle(job, { op: "release", delayMs: FULL_DELAY });
     }
   }

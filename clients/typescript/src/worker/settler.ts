@@ -45,9 +45,9 @@ export class Settler {
     }
   }
 
-  /** Makes one attempt at an operation that no batch can carry, and reports whether it has succeeded. */
-  async tryAlone(settle: Settle, limits: Limits): Promise<boolean> {
-    const request = { ...this.requests.settle(settle), fallback: undefined };
+  /** Makes one attempt, and reports whether it has succeeded. */
+  async tryPostpone(settle: Omit<Settle, "op">, limits: Limits): Promise<boolean> {
+    const request = this.requests.postpone(settle);
     return !((await this.transport.attempt(request, this.transport.pace(limits))) instanceof Failure);
   }
 

@@ -107,6 +107,7 @@ def test_one_trace_from_a_view_to_a_retry(
         assert span.get("spoolraft.outcome") != "empty"
         assert span["service.name"] == "spoolraft" or "/recv" not in str(span)
         assert "/messages" not in str(span)
+        assert span["service.name"] == "spoolraft" or "/ack?" not in str(span)
     settlements = [span for span in collector.spans if span.get("messaging.operation.type") == "settle"]
     assert {span.get("spoolraft.queue") for span in settlements} >= {"default", "mails"}
     assert collector.named("send q")[0]["spanId"] in spool.receive().traceparent

@@ -18,6 +18,7 @@ from ._requests import Requests, lease_remaining
 from ._state import LEASE_GONE
 from ._threads import start_thread
 from ._transport import TICK, History, Pace, Request, Transport
+from ._untraced import untraced
 
 FAILOVER_AFTER = 2.0  # how long a silent node gets before the next one is tried
 MIN_FAILOVER_AFTER = 0.5  # however short the lease
@@ -78,6 +79,7 @@ class Renewer:
     def remove(self, delivery: Delivery) -> None:
         self._leases.pop(delivery, None)
 
+    @untraced()
     def run(self, on_error: Callable[[Delivery, Error], object] = lambda *_: None) -> None:
         """Renews until `closed` is set."""
         while not self.closed.wait(TICK):
@@ -124,6 +126,7 @@ class Renewer:
         items = [Item(i) for i in range(len(deliveries))]
         batch_ended: SimpleQueue[float] = SimpleQueue()
 
+        @untraced()
         def renew_batch() -> None:
             try:
                 Batch(self._transport, request, pace).run(items)

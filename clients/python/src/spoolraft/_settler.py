@@ -15,6 +15,7 @@ from ._lease import ERROR_PAUSE, as_error, failover_within
 from ._messages import Delivery, Json, Settlement
 from ._threads import Pool, Task
 from ._transport import Failure, History, Pace, is_retryable
+from ._untraced import untraced
 
 MAX_REQUESTS = 2  # how many shared requests may be in flight before settlements wait for one to end
 MAX_WAIT = 0.02  # limits that wait, so that slow requests do not hold up later settlements
@@ -94,6 +95,7 @@ class Settler:
         """Makes one attempt, which no batch can carry, and reports whether it has succeeded."""
         transport, state = self._client._transport, delivery._state
 
+        @untraced()
         def send() -> None:
             pace = Pace(transport, None, failover_within(state.deadline))
             with contextlib.suppress(Failure), state.settling():
@@ -123,6 +125,7 @@ class Settler:
             self._start(attempts[:MAX_ITEMS])
 
     def _start(self, attempts: Sequence[_Attempt]) -> None:
+        @untraced()
         def send() -> None:
             pace = max((attempt.pace for attempt in attempts), key=lambda pace: pace.timeout)
             for attempt, outcome in zip(attempts, self._attempt([a.settlement for a in attempts], pace), strict=True):

@@ -1,4 +1,4 @@
-"""Keeps a worker's polling out of traces, whatever instruments the process."""
+"""Keeps a worker's own requests out of traces, whatever instruments the process."""
 
 from __future__ import annotations
 

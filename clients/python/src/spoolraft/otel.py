@@ -58,6 +58,11 @@ def _creation_context(queue: str) -> str | None:
         return _current_traceparent()
 
 
+def _task_span(name: str) -> contextlib.AbstractContextManager[trace.Span]:
+    """Surrounds the function of a Django task, within the span of its attempt."""
+    return _as_current(_tracer.start_span(f"run {name}", attributes={"code.function.name": name}))
+
+
 def _current_traceparent() -> str | None:
     carrier: dict[str, str] = {}
     _w3c.inject(carrier)
@@ -68,10 +73,9 @@ def _context_of(traceparent: str) -> Context:
     return _w3c.extract({"traceparent": traceparent}, Context())
 
 
-@contextlib.contextmanager
 def _span(
     operation: str, destination: str, kind: trace.SpanKind, linked: Sequence[Context], parent: Context | None = None
-) -> Iterator[trace.Span]:
+) -> contextlib.AbstractContextManager[trace.Span]:
     attributes = {
         "messaging.system.name": "spoolraft",
         "messaging.operation.name": operation,
@@ -80,7 +84,11 @@ def _span(
     }
     targets = (trace.get_current_span(context).get_span_context() for context in linked)
     links = [trace.Link(target) for target in targets if target.is_valid]
-    span = _tracer.start_span(f"{operation} {destination}", parent, kind, attributes, links)
+    return _as_current(_tracer.start_span(f"{operation} {destination}", parent, kind, attributes, links))
+
+
+@contextlib.contextmanager
+def _as_current(span: trace.Span) -> Iterator[trace.Span]:
     with trace.use_span(span, end_on_exit=True, record_exception=False, set_status_on_exception=False):
         try:
             yield span

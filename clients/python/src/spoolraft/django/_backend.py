@@ -13,7 +13,7 @@ import socket
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, timezone
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import django.conf
 from django.apps import apps
@@ -21,10 +21,10 @@ from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
 
 from .._client import Client
-from .._errors import Error, Permanent, Refused
+from .._errors import Error, OutcomeUnknown, Permanent, Refused
 from .._log import describe, warn
 from .._messages import Delivery, Inspected, Message, parse_optional_time
-from .._transport import is_retryable
+from .._state import LEASE_GONE
 from ._api import BaseTaskBackend, Status, base, exceptions, normalize_json, signals, tasks
 from ._call import call
 from ._record import Record, now
@@ -252,7 +252,8 @@ class Backend(BaseTaskBackend):
             record = Record.decode(earlier)
         record.begin_attempt(f"{socket.gethostname()}:{os.getpid()}", delivery.retries)
         try:
-            value = self._call(record.to_result(task, Status.RUNNING), delivery)
+            with self._span(record):
+                value = self._call(record.to_result(task, Status.RUNNING), delivery)
         except BaseException as e:
             self._fail(delivery, record, task, e, retry=delivery.retries < self._retries)
             raise
@@ -264,6 +265,13 @@ class Backend(BaseTaskBackend):
                 record.value = normalize_json(value)
         signals.task_finished.send_robust(type(self), task_result=record.to_result(task, Status.SUCCESSFUL))
 
+    def _span(self, record: Record) -> contextlib.AbstractContextManager[object]:
+        if not self._traces:
+            return contextlib.nullcontext()
+        from ..otel import _task_span
+
+        return _task_span(record.task)
+
     def _call(self, result: Any, delivery: Delivery) -> Any:
         signals.task_started.send(type(self), task_result=result)
         context = [base.TaskContext(task_result=result)] if result.task.takes_context else []
@@ -273,20 +281,45 @@ class Backend(BaseTaskBackend):
         return value
 
     def _store_value(self, delivery: Delivery, record: Record, task: Any, value: Any) -> None:
-        """Acks a finished task. A value that cannot be stored fails it for good, because another run would not help."""
-        message = None
+        """Acks a finished task with its result. If the cluster does not store that, the worker acks the task alone."""
         try:
             record.value = normalize_json(value)
             message = self._status_message(record)
+        except Exception as e:
+            self._reject_value(delivery, record, task, e)
+        delivery._state.work_done = True  # the request can outlast the task's timeout or the drain timeout
+        try:
             self.client.ack_and_send(delivery, RESULTS, message)
         except Exception as e:
-            refused = isinstance(e, Error) and (e.status == 413 or (isinstance(e, Refused) and not is_retryable(e)))
-            unfit = message is None or _size(message) > self._max_payload  # its upload may be cut off unanswered
-            if delivery._state.lost or not (refused or unfit):
+            if isinstance(e, Refused) and e.kind in LEASE_GONE:
                 raise
-            record.succeeded, record.value = False, None
-            self._fail(delivery, record, task, e, retry=False)
-            raise Permanent(describe(e)) from e  # it was cancelled, but has finished nevertheless
+            was_too_large = isinstance(e, Error) and e.status == 413
+            is_too_large = _size(message) > self._max_payload  # its upload may be cut off unanswered
+            if value is not None and (was_too_large or is_too_large):
+                delivery._state.work_done = False
+                self._reject_value(delivery, record, task, e)
+            problem = "may be missing" if isinstance(e, OutcomeUnknown) else "is missing"
+            warn("task %s (%s): it succeeded, but its result %s: %s", record.id, record.task, problem, describe(e))
+            if record.errors and not delivery._state.lost:
+                self._forget_failure(record.id)
+
+    def _reject_value(self, delivery: Delivery, record: Record, task: Any, error: Exception) -> NoReturn:
+        """A value that is not JSON or is too large fails its task for good, because another run would not help."""
+        if delivery._state.lost:
+            raise error
+        record.succeeded = False
+        record.value = None
+        self._fail(delivery, record, task, error, retry=False)
+        raise Permanent(describe(error)) from error  # it was cancelled, but has finished nevertheless
+
+    def _forget_failure(self, task_id: str) -> None:
+        """Removes the record of an earlier attempt, by which a task without a result would seem to have failed."""
+        try:
+            for listed in self.client.list_messages(RESULTS, group=task_id, handles=True):
+                if not Record.decode(self.client.inspect(listed["handle"])).succeeded:
+                    self.client.cancel(listed["handle"])
+        except Error as e:
+            warn("task %s: its result may still show an earlier failure: %s", task_id, e)
 
     def _fail(self, delivery: Delivery, record: Record, task: Any, error: BaseException, *, retry: bool) -> None:
         """Records an attempt's error, and raises Permanent unless the task gets another attempt."""

@@ -4,6 +4,7 @@ import contextlib
 import copy
 import importlib
 import io
+import json
 import logging
 import os
 import subprocess
@@ -220,6 +221,66 @@ class BackendTest(SpoolTest):
             result = task.enqueue()
             assert len(self.drain()) == 1
             assert (refreshed(result).status, result.errors[0].exception_class) == ("FAILED", error)
+
+    def set_quotas(self, **quotas: int) -> None:
+        body = json.dumps(quotas).encode()
+        self.spool.client._transport.call(Request("PATCH", self.spool._path, Response.json, body=body))
+
+    def test_a_full_spool_drains_and_each_task_runs_once(self) -> None:
+        for quota, limit in ("maxMessages", 12), ("maxDataBytes", 8000), ("maxDedupKeys", 12):
+            with self.subTest(quota), Spool() as self.spool, self.logged("WARNING") as log:
+                logging.getLogger("spoolraft").warning("A quota on messages leaves room for every result.")
+                backend.create_queues()
+                self.set_quotas(**{quota: limit})
+                results = []
+                with self.assertRaisesRegex(spoolraft.Refused, "spool_full"):
+                    while True:
+                        results.append(echo.enqueue("x" * 500))
+                assert [attempt.error for attempt in self.drain()] == [None] * len(results)
+                assert self.spool.sent("default") == self.spool.sent("tasks-dead") == []
+                missing = {result.id for result in results} - {m.group for m in self.spool.sent("tasks-results")}
+                assert bool(missing) == (quota != "maxMessages")
+                assert missing == {line.split()[1] for line in log if "its result is missing" in line}
+
+    def test_a_task_succeeds_whatever_keeps_its_result_out(self) -> None:
+        client, real = self.spool.client, Transport._exchange
+
+        def responding(status: int, kind: str) -> Any:
+            def exchange(transport: Transport, node: str, request: Request[Any], *rest: Any) -> Response:
+                if not request.path.endswith("/ack-and-send"):
+                    return real(transport, node, request, *rest)
+                return Response(status, {}, json.dumps({"message": "No.", "kind": kind}).encode(), False, 0)
+
+            return mock.patch.object(Transport, "_exchange", exchange)
+
+        def succeeds_at_the_second_attempt() -> None:
+            assert [bool(attempt.error) for attempt in self.drain()] == [True, False]
+            with self.assertRaises(exceptions.TaskResultDoesNotExist):  # the first attempt's record says FAILED
+                result.refresh()
+
+        with configured(RETRIES=3, CLIENT={"retry_for": 0}):
+            for status, kind in (507, "node_full"), (403, ""), (503, ""), (500, "operation_unconfirmed"):
+                with self.subTest(status), responding(status, kind):
+                    tasks.outage.append(ValueError())
+                    result = tasks.fragile.enqueue()
+                    succeeds_at_the_second_attempt()
+            tasks.outage.append(ValueError())
+            result = tasks.fragile.enqueue()
+            client.delete_queue("tasks-results")
+            succeeds_at_the_second_attempt()
+
+    def test_a_task_is_acked_if_its_result_outlasts_the_drain_timeout(self) -> None:
+        def hang(*_: Any) -> None:
+            worker.stop()
+            stopped.wait()
+
+        stopped = threading.Event()
+        self.addCleanup(stopped.set)
+        echo.enqueue()
+        worker = spoolraft.Worker(self.spool.client, "default", backend.handle, drain_timeout=0)
+        with mock.patch.object(spoolraft.Client, "ack_and_send", hang):
+            worker.run()
+        assert self.spool.client.get_queue("default")["stats"]["ackedTotal"] == 1
 
     def test_a_task_that_fails_without_a_record_is_reported(self) -> None:
         result = echo.enqueue()

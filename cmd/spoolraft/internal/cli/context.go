@@ -155,7 +155,7 @@ current context unless --context names another, or --api or SPOOLER_API names an
 that it does not list. Contexts are stored in a file that only you can read.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-		Example: `  spoolraft context set test --api http://test.internal:8080 --key "$KEY"
+		Example: `  spoolraft context set test --api http://test.internal:8080 --key-file test.key
   spoolraft context use test
   spoolraft stats --context production`,
 	}
@@ -165,17 +165,25 @@ that it does not list. Contexts are stored in a file that only you can read.`,
 
 func contextSetCommand() *cobra.Command {
 	var (
-		given  savedContext
-		caFile string
+		given   savedContext
+		caFile  string
+		keyFile string
 	)
 	c := &cobra.Command{
 		Use:     "set NAME --api ADDRESS",
 		Short:   "Create or replace a context",
-		Example: `  spoolraft context set test --api http://n1.test:8080,http://n2.test:8080 --key "$KEY"`,
+		Example: `  spoolraft context set test --api http://n1.test:8080,http://n2.test:8080 --key-file test.key`,
 		Args:    cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
 			if given.API == "" {
 				return exit.Usagef("a context needs a name and an address: context set NAME --api ADDRESS")
+			}
+			if c.Flags().Changed("key-file") {
+				key, err := readSecret(c.InOrStdin(), "key-file", keyFile)
+				if err != nil {
+					return err
+				}
+				given.Key = key
 			}
 			r := remote{api: given.API, key: cmp.Or(given.Key, "none"), timeout: completionTime}
 			if _, err := r.clientOf(r.addresses()); err != nil {
@@ -198,7 +206,9 @@ func contextSetCommand() *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&given.API, "api", "", "API address; separate several nodes with commas for failover")
-	f.StringVar(&given.Key, "key", "", "API key to save (default: each command reads SPOOLER_KEY)")
+	f.StringVar(&given.Key, "key", "", "API key to save; prefer --key-file, which keeps it out of the process list (default: each command reads SPOOLER_KEY)")
+	f.StringVar(&keyFile, "key-file", "", "`file` with the API key to save, or - for standard input")
+	c.MarkFlagsMutuallyExclusive("key", "key-file")
 	f.StringVar(&caFile, "ca", "", "`file` with the CA certificates to trust; the context keeps a copy (default: the system's CAs)")
 	f.StringVar(&given.Spool, "spool", "", "spool (namespace) to use (default: default)")
 	return c

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -50,6 +52,19 @@ func TestExportAtATerminal(t *testing.T) {
 		if got, _ := io.ReadAll(screen); code != exit.Done || !strings.Contains(string(got), want) {
 			t.Errorf("exit code %d and %q, which lacks %q", code, got, want)
 		}
+	}
+}
+
+func TestJSONAtATerminalStaysJSON(t *testing.T) {
+	const text = "a\x7f\u009b\u00a0\u202e\U000e0067\\é😀"
+	screen, terminal := openTerminal(t, 80)
+	err := term.PrintJSON(terminal, text)
+	terminal.Close()
+	shown, _ := io.ReadAll(screen)
+	line := strings.TrimSpace(string(shown))
+	var got string
+	if err := errors.Join(err, json.Unmarshal(shown, &got)); err != nil || got != text || term.Visible(line) != line {
+		t.Errorf("the terminal got %q (%v)", shown, err)
 	}
 }
 

@@ -24,7 +24,9 @@ type workFlags struct {
 	lease        term.Seconds
 	linger       term.Seconds
 	url          string
+	urlFile      string
 	headers      []string
+	headerFile   string
 
 	worker worker.Worker
 }
@@ -82,6 +84,9 @@ end of --drain-timeout, stops them and releases their messages without counting 
 	f.IntVar(&w.concurrency, "concurrency", 1, "how many commands or requests run at a time")
 	f.StringVar(&w.url, "url", "", "post each message to this `URL` instead of running a command")
 	f.StringArrayVar(&w.headers, "header", nil, "add a `header`, like 'Name: value', to each request of --url; repeatable")
+	f.StringVar(&w.urlFile, "url-file", "", "like --url, but read the URL from this `file`, which keeps its secrets out of the process list")
+	f.StringVar(&w.headerFile, "header-file", "", "like --header, but read one header from each line of this `file`, which keeps them out of the process list")
+	c.MarkFlagsMutuallyExclusive("url", "url-file")
 	f.Var(&w.drain, "drain-timeout", "how long running commands or requests may continue after the first signal")
 	f.Var(&w.lease, "lease", "lease length, which is how long the messages of a killed worker wait (default: the queue's lease timeout)")
 	f.Var(&w.linger, "linger", "how long background jobs may continue after their command has exited")
@@ -105,7 +110,7 @@ func (w *workFlags) run(c *cobra.Command, api *client.Client, args []string) err
 	switch {
 	case w.concurrency < 1:
 		err = exit.Usagef("--concurrency must be at least 1")
-	case c.Flags().Changed("url"):
+	case c.Flags().Changed("url"), c.Flags().Changed("url-file"):
 		service, err = w.newService(c, args)
 	default:
 		err = w.prepareCommand(c, args)
@@ -132,6 +137,8 @@ func (w *workFlags) prepareCommand(c *cobra.Command, args []string) error {
 		return exit.Usagef("put -- between the queue and the command, as in: spoolraft work QUEUE -- COMMAND")
 	case len(w.headers) > 0:
 		return exit.Usagef("--header requires --url")
+	case c.Flags().Changed("header-file"):
+		return exit.Usagef("--header-file requires --url")
 	}
 	if _, err := exec.LookPath(args[1]); err != nil {
 		return exit.Usagef("the command cannot be run, so no message was received: %v. No shell interprets it; for one, use: -- sh -c 'SCRIPT'", err)
@@ -151,6 +158,19 @@ func (w *workFlags) newService(c *cobra.Command, args []string) (service *push.S
 		return nil, exit.Usagef("--url cannot be combined with a command or --linger")
 	}
 	config := push.Config{URL: w.url, Headers: w.headers, Timeout: defaultPostTimeout, Concurrency: w.concurrency, Spool: w.spool, Queue: args[0]}
+	if c.Flags().Changed("url-file") {
+		config.URL, err = readSecret(c.InOrStdin(), "url-file", w.urlFile)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if c.Flags().Changed("header-file") {
+		headers, err := readSecretLines(c.InOrStdin(), "header-file", w.headerFile)
+		if err != nil {
+			return nil, err
+		}
+		config.Headers = append(config.Headers, headers...)
+	}
 	if c.Flags().Changed("timeout") {
 		config.Timeout = time.Duration(w.commandLimit)
 	}

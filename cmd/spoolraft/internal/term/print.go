@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/exit"
@@ -26,8 +27,27 @@ func PrintJSON(w io.Writer, v any) error {
 	if err != nil {
 		return exit.Failure{Err: err}
 	}
-	_, err = fmt.Fprintln(w, Shown(w, string(line)))
+	text := string(line)
+	if IsTerminalWriter(w) {
+		text = visibleJSON(text)
+	}
+	_, err = fmt.Fprintln(w, text)
 	return exit.OutputError(err)
+}
+
+// visibleJSON is like [Visible] for compact JSON, whose only escape for such characters is that of UTF-16 units.
+func visibleJSON(text string) string {
+	var b strings.Builder
+	for _, r := range text { // Invalid UTF-8 becomes U+FFFD, as it would in a JSON parser.
+		if unicode.IsPrint(r) {
+			b.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&b, `\u%04x`, unit)
+		}
+	}
+	return b.String()
 }
 
 // Visible escapes control characters and invalid UTF-8 in untrusted text, so that a terminal

@@ -33,6 +33,11 @@ func changes(have, want fields) (all []Change) {
 	return all
 }
 
+// includes reports whether any of the settings has changed.
+func includes(changed []Change, settings ...string) bool {
+	return slices.ContainsFunc(changed, func(c Change) bool { return slices.Contains(settings, c.Setting) })
+}
+
 // convert copies settings into another type that has the same JSON form. Numbers keep their digits.
 func convert[T any](settings any) (to T) {
 	decoder := json.NewDecoder(bytes.NewReader(encode(settings)))

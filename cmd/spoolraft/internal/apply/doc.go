@@ -4,5 +4,6 @@
 // makes one request for each step. Nothing is kept between runs. Every step leaves a state from which a new plan
 // reaches the same end, so an interrupted run only needs to be repeated.
 //
-// planner.go has the order of the steps. queues.go, topics.go and schedules.go each plan one kind.
+// planner.go has the order of the steps. queues.go, topics.go and schedules.go each plan one kind, and the files
+// that end in effects.go say what those steps mean for running programs. drafts.go turns a spool back into files.
 package apply

@@ -45,6 +45,7 @@ type Step struct {
 	Object
 	Changes []Change `json:"changes,omitempty"`
 	Losses  []string `json:"losses,omitempty"`
+	Effects []string `json:"effects,omitempty"` // what producers, consumers and channels get afterwards
 	// Duplicates names a schedule that has no file, and would keep running with the same definition.
 	Duplicates string `json:"duplicates,omitempty"`
 
@@ -96,6 +97,14 @@ func (p *Plan) Text() string {
 	}
 	for _, o := range p.WithoutFile {
 		fmt.Fprintf(&b, "keep %s, which is in no file (--prune deletes it)\n", o.label())
+	}
+	if slices.ContainsFunc(p.Steps, func(s Step) bool { return len(s.Effects) > 0 }) {
+		fmt.Fprintln(&b, "Effects on running programs:")
+	}
+	for _, s := range p.Steps {
+		for _, effect := range s.Effects {
+			fmt.Fprintf(&b, "  %s: %s.\n", s.label(), effect)
+		}
 	}
 	for _, warning := range p.Warnings {
 		fmt.Fprintf(&b, "Warning: %s.\n", warning)

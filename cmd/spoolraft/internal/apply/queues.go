@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
@@ -41,7 +42,7 @@ func (p *planner) createQueues(files []*queuefile.File) {
 		want := withDefaults(f.Settings)
 		set := differing(withDefaults(fsm.Patch{}), want)
 		p.put(false, Step{
-			Object: Object{kindQueue, f.Name}, Changes: changes(nil, shownFields(want, set)),
+			Object: Object{kindQueue, f.Name}, Changes: changes(nil, shownFields(want, set)), Effects: p.effectsOfNewQueue(f.Name, want),
 			run: func(ctx context.Context, api *client.Client) error {
 				_, err := api.CreateQueue(ctx, f.Name, convert[client.Settings](clientFields(want, set|laterDefaults.Set)))
 				return err
@@ -69,6 +70,7 @@ func (p *planner) updateQueue(f *queuefile.File, q client.QueueCounts) {
 	set := differing(have, want)
 	p.put(true, Step{
 		Object: Object{kindQueue, f.Name}, Changes: changes(shownFields(have, set), shownFields(want, set)), Losses: lossesOfUpdate(q, want),
+		Effects: p.effectsOfUpdate(f.Name, have, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.UpdateQueueByUID(ctx, f.Name, q.UID, convert[client.Settings](clientFields(want, set)))
 			return err
@@ -121,6 +123,7 @@ func lostKeys(oldWindow, newWindow int) []string {
 }
 
 func (p *planner) pruneQueues() {
+	draining := slices.DeleteFunc(sorted(p.spool.queues), func(q client.QueueCounts) bool { return q.State == queueActive })
 	for _, q := range withoutFile(p, kindQueue, p.spool.queues) {
 		if q.State != queueActive { // It disappears once its consumers have finished.
 			continue
@@ -128,7 +131,8 @@ func (p *planner) pruneQueues() {
 		messages := fmt.Sprintf("deletes all of its messages (%d now)", q.Stats.Total)
 		p.remove(Step{
 			Object: Object{kindQueue, q.Name}, Losses: append([]string{messages}, lostKeys(q.Settings.DedupWindowSeconds, 0)...),
-			run: func(ctx context.Context, api *client.Client) error { return api.DeleteQueue(ctx, q.Name, q.UID) },
+			Effects: p.effectsOfDeletedQueue(q.Name, draining),
+			run:     func(ctx context.Context, api *client.Client) error { return api.DeleteQueue(ctx, q.Name, q.UID) },
 		})
 	}
 }

@@ -43,6 +43,10 @@ func (p *planner) putSchedule(f *queuefile.File, twins []client.Schedule) {
 			return err
 		},
 	}
+	step.Effects = []string{ticksBegin(want)}
+	if exists {
+		step.Effects = effectsOfScheduleUpdate(have, want, step.Changes)
+	}
 	for _, twin := range twins {
 		switch paused := twin.State == schedulePaused; {
 		case paused && !exists:
@@ -114,8 +118,8 @@ func scheduleFields(s client.ScheduleSettings) fields {
 func (p *planner) pruneSchedules() {
 	for _, s := range withoutFile(p, kindSchedule, p.spool.schedules) {
 		p.remove(Step{
-			Object: Object{kindSchedule, s.Name},
-			run:    func(ctx context.Context, api *client.Client) error { return api.DeleteSchedule(ctx, s.Name) },
+			Object: Object{kindSchedule, s.Name}, Effects: []string{ticksEnd(s.ScheduleSettings)},
+			run: func(ctx context.Context, api *client.Client) error { return api.DeleteSchedule(ctx, s.Name) },
 		})
 	}
 }

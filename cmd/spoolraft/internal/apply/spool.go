@@ -2,6 +2,8 @@ package apply
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/parallel"
@@ -17,6 +19,8 @@ type Spool struct {
 	queues    map[string]client.QueueCounts
 	topics    map[string]client.Topic
 	schedules map[string]client.Schedule
+	channels  channels
+	senders   map[Object][]string // the topics and running schedules that send to a queue or topic, even a missing one
 }
 
 // ReadSpool reads the contents of the client's spool.
@@ -41,11 +45,53 @@ func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*S
 		return nil, err
 	}
 	return &Spool{
+		channels:  channels{hidden: true},
+		senders:   sendersByTarget(topics, schedules),
 		Spool:     quotas,
 		queues:    byName(queues, func(q client.QueueCounts) string { return q.Name }),
 		topics:    byName(topics, func(t client.Topic) string { return t.Name }),
 		schedules: byName(schedules, func(s client.Schedule) string { return s.Name }),
 	}, nil
+}
+
+// ReadChannels lets a plan name the channels that it breaks, if the API key may list them.
+func (s *Spool) ReadChannels(ctx context.Context, api *client.Client) (err error) {
+	s.channels, err = readChannels(ctx, api, s.Name)
+	return err
+}
+
+func sendersByTarget(topics []client.Topic, schedules []client.Schedule) map[Object][]string {
+	senders := map[Object][]string{}
+	for _, t := range topics {
+		for _, s := range t.Subscriptions {
+			target := Object{kindQueue, s.Queue}
+			senders[target] = append(senders[target], "the topic "+t.Name)
+		}
+	}
+	for _, s := range schedules {
+		if s.State != schedulePaused {
+			target := targetOf(s.ScheduleSettings)
+			senders[target] = append(senders[target], "the schedule "+s.Name)
+		}
+	}
+	return senders
+}
+
+// sendersOfNew returns everything that is waiting to send to a queue or topic which does not exist yet.
+func (s *Spool) sendersOfNew(target Object) []string {
+	senders := slices.Clone(s.senders[target])
+	for _, name := range s.channels.sendingTo(target) {
+		senders = append(senders, "the channel "+name)
+	}
+	return senders
+}
+
+// sorted returns the objects in the order of their names.
+func sorted[T any](named map[string]T) (all []T) {
+	for _, name := range slices.Sorted(maps.Keys(named)) {
+		all = append(all, named[name])
+	}
+	return all
 }
 
 func listAll[T any](ctx context.Context, list func(context.Context, client.List) (client.Page[T], error)) (all []T, _ error) {

@@ -14,12 +14,16 @@ import (
 	"github.com/spoolraft/spoolraft/internal/filter"
 )
 
+const filterOnPayload = "payload"
+
+var defaultTopic = client.AppliedTopicSettings{DedupWindowSeconds: fsm.DefaultTopicWindowSeconds}
+
 func (p *planner) planTopics(files []*queuefile.File) {
 	if f := firstBeyond(fsm.MaxTopics, len(p.spool.topics), newFiles(files, p.spool.topics)); f != nil {
 		p.reject(f, "", "a cluster can have at most %d topics: delete others first", fsm.MaxTopics)
 	}
 	for _, f := range files {
-		want := client.AppliedTopicSettings{DedupWindowSeconds: fsm.DefaultTopicWindowSeconds}
+		want := defaultTopic
 		if window := f.Topic.Settings.DedupWindowSeconds; window != nil {
 			want.DedupWindowSeconds = int(*window)
 		}
@@ -44,7 +48,7 @@ func (p *planner) createTopic(f *queuefile.File, want client.AppliedTopicSetting
 		first[s.Queue] = optionsOf(s.Subscription)
 	}
 	p.put(false, Step{
-		Object: Object{kindTopic, f.Name}, Changes: changes(nil, fieldsOf(want)),
+		Object: Object{kindTopic, f.Name}, Changes: changes(nil, fieldsOf(want)), Effects: p.effectsOfNewTopic(f, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.CreateTopicWith(ctx, f.Name, settings, first)
 			if e, ok := errors.AsType[*client.Error](err); ok && (e.Status == http.StatusBadRequest || e.Status == http.StatusRequestEntityTooLarge) {
@@ -63,6 +67,7 @@ func (p *planner) updateTopic(t client.Topic, want client.AppliedTopicSettings) 
 	}
 	p.put(true, Step{
 		Object: Object{kindTopic, t.Name}, Changes: changed, Losses: lostKeys(t.Settings.DedupWindowSeconds, want.DedupWindowSeconds),
+		Effects: p.effectsOfTopicUpdate(t, want),
 		run: func(ctx context.Context, api *client.Client) error {
 			_, err := api.UpdateTopic(ctx, t.Name, t.UID, convert[client.TopicSettings](patch))
 			return err
@@ -95,8 +100,13 @@ func (p *planner) planSubscriptions(f *queuefile.File, present []client.Subscrip
 	for _, s := range slices.Concat(added, kept) {
 		have, exists := existing[s.Queue]
 		want := optionsOf(s.Subscription)
+		changed := subscriptionChanges(have.SubscribeOptions, want)
+		effects := effectsOfNewSubscription(f, s, present)
+		if exists {
+			effects = effectsOfSubscriptionUpdate(f, s, changed)
+		}
 		p.put(exists, Step{
-			Object: subscription(f.Name, s.Queue), Changes: subscriptionChanges(have.SubscribeOptions, want),
+			Object: subscription(f.Name, s.Queue), Changes: changed, Effects: effects,
 			run: func(ctx context.Context, api *client.Client) error {
 				_, err := api.Subscribe(ctx, f.Name, s.Queue, want)
 				return err
@@ -120,15 +130,20 @@ func subscription(topic, queue string) Object { return Object{kindSubscription, 
 func optionsOf(s fsm.Subscription) client.SubscribeOptions {
 	o := client.SubscribeOptions{Filter: json.RawMessage(s.Filter), SNSEnvelope: s.SNSEnvelope, DeadLetterQueue: s.DeadLetterQueue, Unordered: s.Unordered}
 	if s.FilterOnPayload {
-		o.FilterOn = "payload"
+		o.FilterOn = filterOnPayload
+	}
+	return o
+}
+
+func withoutDefaultScope(o client.SubscribeOptions) client.SubscribeOptions {
+	if o.FilterOn == "attributes" {
+		o.FilterOn = ""
 	}
 	return o
 }
 
 func subscriptionChanges(have, want client.SubscribeOptions) []Change {
-	if isDefault := have.FilterOn == "attributes"; isDefault {
-		have.FilterOn = ""
-	}
+	have = withoutDefaultScope(have)
 	if filter.Equal(string(have.Filter), string(want.Filter)) {
 		have.Filter = want.Filter
 	}
@@ -140,12 +155,12 @@ func subscriptionChanges(have, want client.SubscribeOptions) []Change {
 func (p *planner) pruneSubscriptions(files []*queuefile.File) {
 	for _, f := range files {
 		for _, s := range p.spool.topics[f.Name].Subscriptions {
-			if slices.ContainsFunc(f.Topic.Subscriptions, func(declared fsm.Subscriber) bool { return declared.Queue == s.Queue }) {
+			if subscribes(f, s.Queue) {
 				continue
 			}
 			p.remove(Step{
-				Object: subscription(f.Name, s.Queue),
-				run:    func(ctx context.Context, api *client.Client) error { return api.Unsubscribe(ctx, f.Name, s.Queue) },
+				Object: subscription(f.Name, s.Queue), Effects: []string{noMoreCopies(s.Queue), unrouted(f)},
+				run: func(ctx context.Context, api *client.Client) error { return api.Unsubscribe(ctx, f.Name, s.Queue) },
 			})
 		}
 	}
@@ -154,7 +169,7 @@ func (p *planner) pruneSubscriptions(files []*queuefile.File) {
 func (p *planner) pruneTopics() {
 	for _, t := range withoutFile(p, kindTopic, p.spool.topics) {
 		p.remove(Step{
-			Object: Object{kindTopic, t.Name}, Losses: lostKeys(t.Settings.DedupWindowSeconds, 0),
+			Object: Object{kindTopic, t.Name}, Losses: lostKeys(t.Settings.DedupWindowSeconds, 0), Effects: p.effectsOfDeletedTopic(t),
 			run: func(ctx context.Context, api *client.Client) error { return api.DeleteTopic(ctx, t.Name, t.UID) },
 		})
 	}

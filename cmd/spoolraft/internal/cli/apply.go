@@ -20,7 +20,7 @@ import (
 // applier holds the flags of apply.
 type applier struct {
 	remote
-	dryRun, check, prune, force bool
+	dryRun, check, prune, force, shared, write bool
 }
 
 func applyCommand() *cobra.Command {
@@ -35,23 +35,33 @@ omits gets its default, and a pause stays.
 
 The command checks all files and prints its plan before it changes anything. After an
 interruption, run it again. The API key needs the scopes read and admin, and send to
-store a schedule. For --dry-run and --check, read and peek are enough.
+store a schedule. For --dry-run, --check and --write-files, read and peek are enough.
 See docs/guides/apply.md.`,
 		Example: `  spoolraft apply queues.d --dry-run
   spoolraft apply queues.d --prune
-  spoolraft apply queues.d --check --spool staging`,
+  spoolraft apply queues.d --check --shared --spool staging
+  spoolraft apply queues.d --write-files`,
 		Args: cobra.ExactArgs(1),
 	}
 	c.Flags().BoolVar(&a.dryRun, "dry-run", false, "print the plan and change nothing")
 	c.Flags().BoolVar(&a.check, "check", false, "like --dry-run, but exit with 1 if anything differs or has no file")
 	c.Flags().BoolVar(&a.prune, "prune", false, "delete the queues, topics, subscriptions and schedules that are in no file")
 	c.Flags().BoolVar(&a.force, "force", false, "allow steps that can delete messages or forget deduplication keys")
+	c.Flags().BoolVar(&a.shared, "shared", false, "ignore what is in no file, so that --check can pass in a spool that others use too")
+	c.Flags().BoolVar(&a.write, "write-files", false, "write the spool's queues, topics and schedules into the directory instead; existing files are kept")
+	c.MarkFlagsMutuallyExclusive("shared", "prune")
+	for _, other := range []string{"dry-run", "check", "prune", "force", "shared"} {
+		c.MarkFlagsMutuallyExclusive("write-files", other)
+	}
 	a.command(c, a.run)
 	c.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	return c
 }
 
 func (a *applier) run(c *cobra.Command, api *client.Client, args []string) error {
+	if a.write {
+		return a.writeFiles(c, api, args[0])
+	}
 	files, err := a.readFiles(args[0], c.ErrOrStderr())
 	if err != nil {
 		return err
@@ -63,6 +73,9 @@ func (a *applier) run(c *cobra.Command, api *client.Client, args []string) error
 	plan, mistakes := apply.NewPlan(files, spool, a.prune)
 	if err := reportMistakes(c.ErrOrStderr(), mistakes); err != nil {
 		return err
+	}
+	if a.shared {
+		plan.WithoutFile = []apply.Object{}
 	}
 	out := c.OutOrStdout()
 	if a.json {
@@ -90,7 +103,7 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 		return nil, exit.Usagef("cannot read the directory: %v", err)
 	}
 	for _, path := range found.Skipped {
-		if nested, _ := queuefile.ReadDirectory(path); a.prune && len(nested.Files) > 0 {
+		if a.prune && declaresAnything(path) {
 			return nil, exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move those files up or away", path)
 		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
@@ -103,6 +116,12 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 		mistakes = append(mistakes, file.Err)
 	}
 	return found.Files, reportMistakes(stderr, mistakes)
+}
+
+// declaresAnything reports whether a path is a directory with queue files, at any depth.
+func declaresAnything(path string) bool {
+	nested, _ := queuefile.ReadDirectory(path) // Anything else declares nothing.
+	return len(nested.Files) > 0 || slices.ContainsFunc(nested.Skipped, declaresAnything)
 }
 
 // reportMistakes prints each mistake on its own line, and returns an error if there are any.
@@ -127,8 +146,8 @@ func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spo
 	if !mayChange && !slices.Contains(key.Scopes, "peek") {
 		return nil, exit.Usagef("the API key cannot see quotas or the messages of schedules: use one with the scopes read and admin, or read and peek for a dry run")
 	}
-	if !mayChange && !a.dryRun && !a.check {
-		return nil, exit.Usagef("nothing was changed: the API key lacks the scope admin, so it is enough only for --dry-run and --check")
+	if !mayChange && !a.changesNothing() {
+		return nil, exit.Usagef("nothing was changed: the API key lacks the scope admin, so it is enough only for --dry-run, --check and --write-files")
 	}
 	quotas, err := api.Spool(ctx, a.spool)
 	if err != nil {
@@ -138,9 +157,14 @@ func (a *applier) readSpool(ctx context.Context, api *client.Client) (*apply.Spo
 	if err != nil {
 		return nil, err
 	}
-	spool.MaySend = slices.Contains(key.Scopes, "send") || a.dryRun || a.check
+	spool.MaySend = slices.Contains(key.Scopes, "send") || a.changesNothing()
+	if seesChannels := slices.Contains(key.Scopes, "admin") && key.Spools == nil; seesChannels {
+		return spool, spool.ReadChannels(ctx, api)
+	}
 	return spool, nil
 }
+
+func (a *applier) changesNothing() bool { return a.dryRun || a.check || a.write }
 
 // carryOut runs the plan, provided that the flags allow all of it.
 func (a *applier) carryOut(ctx context.Context, api *client.Client, plan *apply.Plan) error {

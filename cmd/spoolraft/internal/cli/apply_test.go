@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -175,7 +176,7 @@ func TestAKeyThatPeeksOnlyPlans(t *testing.T) {
 	key := reply{status: 200, body: `{"scopes":["read"],"extraScopes":["peek"]}`}
 	empty := reply{status: 200, body: `{"items":[]}`}
 	dir := queueFiles{"jobs": "", "s.schedule": yearly}.write(t)
-	got, _ := run(t, "", []string{"apply", dir, "--dry-run"}, key, empty, empty, empty, empty)
+	got, _ := run(t, "", []string{"apply", dir, "--dry-run"}, key, empty, empty, empty, empty, empty)
 	if got.code != exit.Done || !strings.Contains(got.stdout, "create schedule s") {
 		t.Errorf("the dry run ended with %+v", got)
 	}
@@ -203,6 +204,24 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", dir)
+	outer := queueFiles{"jobs": ""}.write(t)
+	if err := errors.Join(os.Mkdir(filepath.Join(outer, "teams"), 0o700), os.Rename(dir, filepath.Join(outer, "teams", "shop"))); err != nil {
+		t.Fatal(err)
+	}
+	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", outer)
+}
+
+func TestApplyChecksItsPartOfASharedSpool(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	ours := queueFiles{"jobs": "", "t.topic": "subscriptions: {jobs: }"}
+	s.applies(ours, "", exit.Done)
+	s.applies(queueFiles{"theirs": "", "t.topic": "subscriptions: {theirs: }", "u.topic": "", "s.schedule": yearly}, "", exit.Done)
+	s.applies(ours, "--check", exit.Failed)
+	s.applies(ours, "--check --shared --json", exit.Done, `"withoutFile":[]`)
+	s.refuses(ours, "--shared --prune --force")
+	s.ok("queue update jobs --max-retries 1")
+	s.applies(ours, "--check --shared", exit.Failed, "maxRetries: 1 -> 10")
 }
 
 func TestApplyNeedsTheScopeSendForASchedule(t *testing.T) {

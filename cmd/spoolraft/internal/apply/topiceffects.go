@@ -90,9 +90,9 @@ func selection(o client.SubscribeOptions) string {
 	case len(o.Filter) == 0:
 		return "every event from now on"
 	case o.FilterOn == filterOnPayload:
-		return "from now on the events whose payloads match the filter"
+		return "the events whose payloads match the filter, from now on"
 	}
-	return "from now on the events whose attributes match the filter"
+	return "the events whose attributes match the filter, from now on"
 }
 
 func effectsOfSubscriptionUpdate(f *queuefile.File, s fsm.Subscriber, changed []Change) (effects []string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/member"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/diskspace"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 // Overview is a cluster as one of its nodes sees it.
@@ -213,7 +214,7 @@ func clockWarning(name string, ahead time.Duration, votes bool) string {
 	if !votes {
 		effect = ", so it does not become a voter"
 	}
-	return fmt.Sprintf("the clock of %s is %v %s the cluster's time%s: fix time synchronisation on that machine. "+
+	return statustext.WrongClock + fmt.Sprintf("%s is %v %s the cluster's time%s: fix time synchronisation on that machine. "+
 		"If the other clocks are the wrong ones, see docs/operations/clock-steps.md before you correct them",
 		name, ahead.Abs().Round(time.Second), direction, effect)
 }

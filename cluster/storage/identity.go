@@ -14,6 +14,7 @@ import (
 	"github.com/spoolraft/spoolraft/durable"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/pinned"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 const (
@@ -75,7 +76,7 @@ func (i *Identity) fenced() bool {
 func (i *Identity) wasReset() bool { return i.JoinOnly && i.ClusterID == "" }
 
 // SeeRecovery ends a message about a lost node or cluster.
-const SeeRecovery = "See docs/operations/recovery.md"
+const SeeRecovery = statustext.SeeRecovery
 
 // SaveFirst precedes any advice to reset a node because there are two clusters.
 const SaveFirst = "Either side may hold the only copy of messages, so drain it, back it up or copy its data directory before you reset it. "

@@ -101,7 +101,7 @@ var testHelpers = []string{"test/parts", "internal/testtool"}
 
 // libraries lists the packages that every package may import, except for the fault harness.
 // TestMachineIsPure also forbids the state machine to import them, except for internal/compress, internal/decode and internal/mac.
-var libraries = []string{"internal/duetime", "internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/mac", "internal/pinned", "internal/rawdisk", "internal/scratch", "internal/sleep", "internal/throttle", "internal/vfs", "internal/zones"}
+var libraries = []string{"internal/duetime", "internal/worklimit", "internal/compress", "internal/deadconn", "internal/decode", "internal/diskspace", "internal/filter", "internal/jsonscan", "internal/mac", "internal/pinned", "internal/rawdisk", "internal/scratch", "internal/sleep", "internal/statustext", "internal/throttle", "internal/vfs", "internal/zones"}
 
 func TestImportDirections(t *testing.T) {
 	for _, p := range list(t) {

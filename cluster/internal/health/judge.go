@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/cluster/member"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 // Voter is what the judging node knows about one voter.
@@ -78,7 +79,7 @@ func (vs Voters) Judge(led bool) (verdict Verdict) {
 
 func stall(leader Voter, lacking Voters) Fault {
 	name := leader.ID.Node()
-	text := "writes are stalled at the leader " + name // The console recognizes the first words.
+	text := statustext.WritesStalled + " at the leader " + name
 	for _, v := range lacking {
 		if v.Obstacle != "" {
 			text += fmt.Sprintf(". %s reports that %s", v.ID.Node(), v.Obstacle)

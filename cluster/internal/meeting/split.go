@@ -8,6 +8,7 @@ import (
 
 	"github.com/spoolraft/spoolraft/cluster/discovery"
 	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 // Rival returns the value for [discovery.Peer.Rival]. It does not depend on the rivals that other nodes
@@ -53,15 +54,15 @@ func (v View) Warnings() (texts []string) {
 	others := strings.Join(sides, " and ")
 	ours := v.Self.ClusterID + activity(append(where(v.Peers, v.isOurs), v.Self))
 	if !v.IsSplit() {
-		return []string{"restored, recovered or left-over data waits on " + others + ", and does not serve beside the cluster " + ours + ". " + storage.SaveFirst +
+		return []string{statustext.OtherDataWaits + " on " + others + ", and does not serve beside the cluster " + ours + ". " + storage.SaveFirst +
 			"To keep this cluster, stop each such node, run spoolraft cluster reset on it, and start it again. " + storage.SeeRecovery}
 	}
-	texts = []string{"split brain: this node belongs to the cluster " + ours + ", which has met " + others +
+	texts = []string{statustext.SplitBrain + "this node belongs to the cluster " + ours + ", which has met " + others +
 		". A retried send can be stored in each cluster that serves. " + storage.SaveFirst +
 		"Choose one cluster. Stop all nodes of the other, run spoolraft cluster reset on each, and start them again. " +
 		"Clusters that are meant to be separate need different node ids and --join addresses. " + storage.SeeRecovery}
 	if v.IsLeftOver() {
-		texts = append(texts, "this node is left over: its cluster has been replaced, and too few of its voters answer. "+
+		texts = append(texts, statustext.LeftOver+": its cluster has been replaced, and too few of its voters answer. "+
 			"It serves again if they return with their data. Otherwise, save this node's data and replace the node")
 	}
 	return texts

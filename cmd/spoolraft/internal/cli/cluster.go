@@ -16,6 +16,7 @@ import (
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/offline"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/term"
 	"github.com/spoolraft/spoolraft/internal/sleep"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 func clusterCommand() *cobra.Command {
@@ -111,22 +112,15 @@ func isLost(n client.Node) bool { return !n.Reachable }
 func weakened(o client.Cluster) bool { return o.MayFail < o.Well-(o.Voters/2+1) }
 
 // clocksSetBack reports whether deadlines pass late. That can last for hours, and is no reason to delay a restart.
-func clocksSetBack(o client.Cluster) bool {
-	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "log time is ahead") })
-}
+func clocksSetBack(o client.Cluster) bool { return warningOf(o, statustext.LogTimeAhead) != "" }
 
 // hasWrongClock reports whether a node's clock is far from the cluster's time.
-func hasWrongClock(o client.Cluster) bool {
-	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.HasPrefix(w, "the clock of ") })
-}
+func hasWrongClock(o client.Cluster) bool { return warningOf(o, statustext.WrongClock) != "" }
 
 // hasRefusedFiles reports whether a node cannot apply one of its queue files.
 func hasRefusedFiles(o client.Cluster) bool {
-	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.Contains(w, RefusedFilesWarning) })
+	return slices.ContainsFunc(o.Warnings, func(w string) bool { return strings.Contains(w, statustext.RefusedFiles) })
 }
-
-// RefusedFilesWarning follows the node's name in a warning about its queue files.
-const RefusedFilesWarning = " cannot apply these queue files: "
 
 // problems lists what is wrong with the cluster, or returns "" if nothing is.
 func problems(o client.Cluster) string {

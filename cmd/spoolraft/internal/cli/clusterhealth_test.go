@@ -31,7 +31,7 @@ func TestABrokenLinkIsNotWell(t *testing.T) {
 }
 
 func TestARefusedFileIsNotWell(t *testing.T) {
-	o := client.Cluster{ClusterID: "c1", Healthy: true, Voters: 1, Well: 1, Nodes: make([]client.Node, 1), Warnings: []string{"n1" + RefusedFilesWarning + "a.yaml"}}
+	o := client.Cluster{ClusterID: "c1", Healthy: true, Voters: 1, Well: 1, Nodes: make([]client.Node, 1), Warnings: []string{"n1 cannot apply these queue files: a.yaml"}}
 	if !strings.Contains(describe(o), "not all is well") || !allHealthy(o) {
 		t.Errorf("%s A rollout may continue: %v", describe(o), allHealthy(o))
 	}

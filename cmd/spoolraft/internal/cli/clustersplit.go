@@ -7,22 +7,17 @@ import (
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/cluster/storage"
-)
-
-const (
-	waitsPrefix    = "restored, recovered or left-over data waits"
-	leftOverPrefix = "this node is left over"
-	splitPrefix    = "split brain: " // begins the warning of the nodes, and that of the CLI
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 // splitOf returns the status's warning of a second cluster, or "" if it has none.
-func splitOf(o client.Cluster) string { return warningOf(o, splitPrefix) }
+func splitOf(o client.Cluster) string { return warningOf(o, statustext.SplitBrain) }
 
 // otherDataWaits reports whether the cluster has met nodes of another one that do not serve.
-func otherDataWaits(o client.Cluster) bool { return warningOf(o, waitsPrefix) != "" }
+func otherDataWaits(o client.Cluster) bool { return warningOf(o, statustext.OtherDataWaits) != "" }
 
 // isLeftOver reports whether the status comes from a node whose cluster has been replaced, and cannot serve.
-func isLeftOver(o client.Cluster) bool { return warningOf(o, leftOverPrefix) != "" }
+func isLeftOver(o client.Cluster) bool { return warningOf(o, statustext.LeftOver) != "" }
 
 func warningOf(o client.Cluster, prefix string) string {
 	for _, w := range o.Warnings {
@@ -49,6 +44,6 @@ func compareClusters(views []nodeView) (warnings []string) {
 	for _, id := range slices.Sorted(maps.Keys(at)) {
 		texts = append(texts, "the cluster "+id+" answers at "+strings.Join(at[id], ", "))
 	}
-	return []string{splitPrefix + strings.Join(texts, ", but ") + ". A retried send can be stored in each. " + storage.SaveFirst +
+	return []string{statustext.SplitBrain + strings.Join(texts, ", but ") + ". A retried send can be stored in each. " + storage.SaveFirst +
 		"Correct the addresses, or stop and reset the nodes of all clusters but one"}
 }

@@ -13,15 +13,13 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/cluster/storage"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 const (
 	// surveyTimeout is how long a node may take to respond when the CLI asks all addresses at once.
 	surveyTimeout = 2 * time.Second
-	// certificatePrefix begins the warnings of rejected certificates, both the nodes' and the CLI's.
-	certificatePrefix = "certificate problem: "
-	ownRejection      = certificatePrefix + "this command rejects the API certificate at "
+	ownRejection  = statustext.CertificateProblem + "this command rejects the API certificate at "
 )
 
 // nodeView is the response of one address to a request for the status.
@@ -71,7 +69,7 @@ func (v nodeView) certificateProblem() string {
 // certificateProblemOf returns the first rejected certificate that a status names, or "".
 func certificateProblemOf(o client.Cluster) string {
 	for _, w := range o.Warnings {
-		if at := strings.Index(w, certificatePrefix); at >= 0 { // A node that waits to join says that first.
+		if at := strings.Index(w, statustext.CertificateProblem); at >= 0 { // A node that waits to join says that first.
 			return w[at:]
 		}
 	}
@@ -132,7 +130,7 @@ func (r *remote) bestStatus(o client.Cluster, views []nodeView) client.Cluster {
 	return best.Cluster
 }
 
-func suggestsRecovery(warning string) bool { return strings.Contains(warning, storage.SeeRecovery) }
+func suggestsRecovery(warning string) bool { return strings.Contains(warning, statustext.SeeRecovery) }
 
 // refusalOf returns the client's error if a node has refused the request, and nil otherwise.
 func refusalOf(err error) *client.Error {

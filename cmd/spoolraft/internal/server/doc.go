@@ -3,4 +3,16 @@
 // A node is a cluster.Node with HTTP servers in front of it. It shuts down in an order that
 // loses nothing: it transfers leadership, stops accepting connections, ends long polls, lets
 // requests in flight finish, and then closes the log.
+//
+// # Map of the files
+//
+//	serve.go, dev.go                         the two commands
+//	config.go, security.go, sqs.go           their flags, with misspelt.go for mistyped variables
+//	node.go, lameduck.go, signals.go         the start and the shutdown of one node
+//	listeners.go, connections.go, hosts.go   the HTTP listeners and their limits
+//	reload.go, filestatus.go, expiry.go      key and certificate files, and the warnings about them
+//	queue*.go, topics.go, refused*.go        the queues and topics that files declare
+//	openports.go, gossipname.go              checks of the node's addresses
+//	healthcheck.go, hold*.go, idle.go        the commands for containers and Kubernetes
+//	traces.go, profiler.go                   tracing and profiling
 package server

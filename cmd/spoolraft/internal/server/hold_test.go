@@ -114,11 +114,17 @@ func TestHoldAsksTheNode(t *testing.T) {
 		{200, up + "spoolraft_disk_full 1", podView{members: 3, faulty: true}},
 		{200, up + slow, podView{members: 3, faulty: true}},
 		{200, down + slow, podView{members: 3}},
+		{200, up + `spoolraft_file_damaged{file="votes.db"} 1`, podView{members: 3, faulty: true}},
+		{200, up + `spoolraft_cluster_fault{member="n2",kind="link_down",peer="n1"} 1`, podView{members: 3, faulty: true}},
+		{200, up + "<html>", podView{}},
 		{200, up + cut, podView{members: 3}},
 		{200, up + slow + "\n" + cut, podView{members: 3}},
 	} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(map[string]int{"/readyz": tt.ready, "/metrics": http.StatusOK}[r.URL.Path])
+			for _, name := range []string{"member_reachable", "voters_may_fail", "disk_full", "cluster_fault", "file_damaged"} {
+				fmt.Fprintf(w, "# TYPE spoolraft_%s gauge\n", name)
+			}
 			fmt.Fprintln(w, members+tt.line)
 		}))
 		if got := viewOf(node.URL, "n1"); got != tt.want {

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -9,8 +8,11 @@ import (
 	"os"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 )
 
 // podView is what a deleted pod knows about its cluster. It needs two sources: only Kubernetes knows which
@@ -97,28 +99,48 @@ func viewOf(url, node string) podView {
 		return podView{}
 	}
 	defer metrics.Body.Close()
-	v, lines := podView{}, bufio.NewScanner(metrics.Body)
-	reachable, othersCut := 0, false
-	for lines.Scan() {
-		switch line := lines.Text(); {
-		case strings.HasPrefix(line, "spoolraft_member_reachable{"):
-			v.members++
-			if strings.HasSuffix(line, " 1") {
-				reachable++
-			}
-		case strings.HasPrefix(line, "spoolraft_voters_may_fail "):
-			v.mayFail = !strings.HasSuffix(line, " 0")
-		case line == "spoolraft_disk_full 1", strings.HasPrefix(line, "spoolraft_file_damaged{"),
-			strings.HasPrefix(line, "spoolraft_cluster_fault{") && strings.Contains(line, strconv.Quote(node)):
-			v.faulty = true
-		case strings.HasPrefix(line, `spoolraft_cluster_fault{kind="link_down"`):
-			othersCut = true
-		}
-	}
-	if lines.Err() != nil {
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(metrics.Body)
+	if err != nil {
 		return podView{}
 	}
+	return viewFrom(families, node)
+}
+
+// viewFrom returns what a ready node's metrics say about the node and its cluster.
+func viewFrom(families map[string]*dto.MetricFamily, node string) podView {
+	series := func(name string) []*dto.Metric { return families[name].GetMetric() }
+	isSet := func(m *dto.Metric) bool { return m.GetGauge().GetValue() > 0 }
+	isOwn := func(fault *dto.Metric) bool {
+		return labelOf(fault, "member") == node || labelOf(fault, "peer") == node
+	}
+	cutsOthers := func(fault *dto.Metric) bool { return labelOf(fault, "kind") == "link_down" && !isOwn(fault) }
+
+	members := series("spoolraft_member_reachable")
+	reachable := 0
+	for _, m := range members {
+		if isSet(m) {
+			reachable++
+		}
+	}
+	faults := series("spoolraft_cluster_fault")
+	diskFull := slices.ContainsFunc(series("spoolraft_disk_full"), isSet)
+	damaged := len(series("spoolraft_file_damaged")) > 0
+	hasFault := diskFull || damaged || slices.ContainsFunc(faults, isOwn)
 	// Kubernetes lists the pod of a dead machine as ready for most of a minute, and knows nothing of links.
-	v.faulty = v.faulty && reachable-1 > v.members/2 && !othersCut
-	return v
+	othersAreAQuorum := reachable-1 > len(members)/2 && !slices.ContainsFunc(faults, cutsOthers)
+	return podView{
+		members: len(members),
+		mayFail: slices.ContainsFunc(series("spoolraft_voters_may_fail"), isSet),
+		faulty:  hasFault && othersAreAQuorum,
+	}
+}
+
+func labelOf(m *dto.Metric, name string) string {
+	for _, label := range m.GetLabel() {
+		if label.GetName() == name {
+			return label.GetValue()
+		}
+	}
+	return ""
 }

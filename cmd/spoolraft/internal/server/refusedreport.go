@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/cli"
 	"github.com/spoolraft/spoolraft/cmd/spoolraft/internal/queuefile"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 // maxNamed limits the files and the topics that a warning names, because it travels with every ping.
@@ -43,7 +43,7 @@ func (r *refusedReport) set(files []queuefile.File, causes []error, held *heldTo
 			refused = append(refused, text)
 		}
 	}
-	warning := r.node + cli.RefusedFilesWarning + firstFew(append(refused, dependent...))
+	warning := r.node + statustext.RefusedFiles + firstFew(append(refused, dependent...))
 	if held != nil {
 		warning += ". Until that is corrected, it accepts no publish to these topics: " + firstFew(slices.Sorted(maps.Keys(*held)))
 	}

@@ -2,6 +2,7 @@ package push
 
 import (
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -138,50 +139,53 @@ func (x *trial) percentile(share float64, matches func(*job) bool) float64 {
 	return waits[int(share*float64(len(waits)-1))]
 }
 
-// comparison has the trials of one situation under each rule.
-type comparison struct {
-	t                      *testing.T
-	worst                  scenario.Worst
-	older, latest, current *trial
+// releasedWaits has the seconds that good messages waited under the better of 0.5.0 and 0.6.0, in the situations in which
+// that comes near the margin. The other situations must do with the margin alone.
+var releasedWaits = map[situation]float64{
+	{status: noResponse, fault: "burst", load: "quiet", slots: 1, retention: longRetention}: 1999,
+	{status: noResponse, fault: "burst", load: "quiet", slots: 8, retention: longRetention}: 240,
+	{status: noResponse, fault: "burst", load: "busy", slots: 1, retention: longRetention}:  1599,
+	{status: noResponse, fault: "burst", load: "busy", slots: 8, retention: longRetention}:  190,
 }
 
-// require records a measurement, and checks today's result against a limit, which may depend on the better release's.
-func (c comparison) require(name string, measure func(*trial) float64, limit func(better float64) float64) {
-	r := scenario.Results{Older: measure(c.older), Latest: measure(c.latest), New: measure(c.current)}
-	if c.worst.Add(name, r); r.New > limit(r.Better()) {
-		c.t.Errorf("%+v: %s: %v", c.current.situation, name, r)
+// comparison judges the trial of one situation.
+type comparison struct {
+	t     *testing.T
+	worst map[string]float64
+	trial *trial
+}
+
+// require records a measurement, and checks it against a limit.
+func (c comparison) require(name string, measure func(*trial) float64, limit float64) {
+	got := measure(c.trial)
+	c.worst[name] = max(c.worst[name], got)
+	if got > limit {
+		c.t.Errorf("%+v: %s: %.4g, want at most %.4g", c.trial.situation, name, got, limit)
 	}
 }
 
-func atMost(n float64) func(float64) float64 { return func(float64) float64 { return n } }
+// nearReleases returns the limit for a wait: a quarter more than the recorded one of the releases, and a margin.
+func (s situation) nearReleases(margin float64) float64 { return 1.25*releasedWaits[s] + margin }
 
-func near(margin float64) func(float64) float64 {
-	return func(better float64) float64 { return 1.25*better + margin }
-}
-
-// TestGeneratedSituations checks the outcomes in DESIGN.md, beside the rules of two releases. The nightly tier runs
-// every situation, and -v prints the worst results.
+// TestGeneratedSituations checks the outcomes in DESIGN.md. The nightly tier runs every situation, and -v prints the worst results.
 func TestGeneratedSituations(t *testing.T) {
-	worst := scenario.Worst{}
+	worst := map[string]float64{}
 	for _, s := range scenario.Sample(situations(), 20) {
-		c := comparison{
-			t: t, worst: worst,
-			older:   runTrial(t, s, &olderRule{dice: rand.New(rand.NewPCG(4, 5)), refusals: map[string]refusal{}}, fsm.FairShares),
-			latest:  runTrial(t, s, &latestRule{denials: map[string]int{}}, fsm.Refusals),
-			current: runTrial(t, s, new(currentRule), fsm.LastVersion),
-		}
+		c := comparison{t, worst, runTrial(t, s, new(currentRule))}
 		switch {
 		case s.retention == shortRetention:
 			c.require("(a) messages deleted after a failure that used no retry", func(x *trial) float64 {
 				return x.count(func(j *job) bool { return j.spared && j.fate == "" })
-			}, atMost(0))
+			}, 0)
 		case s.fault == "outage":
 			c.checkOutage(s)
 		default:
 			c.checkBadMessages(s)
 		}
 	}
-	worst.Log(t)
+	for _, name := range slices.Sorted(maps.Keys(worst)) {
+		t.Logf("%s: %.4g", name, worst[name])
+	}
 }
 
 func (s situation) turnsAway() bool {
@@ -192,18 +196,18 @@ func (c comparison) checkBadMessages(s situation) {
 	if !isBusy(s.status) {
 		c.require("(a) minutes until a bad message is a dead letter", func(x *trial) float64 {
 			return x.percentile(1, func(j *job) bool { return j.badNumber > 0 && j.fate != "ignored" }) / 60
-		}, atMost(210))
+		}, 210)
 	}
 	isGood := func(j *job) bool { return j.badNumber == 0 && j.tenant != failingTenant }
 	working := s
 	working.status = 200
-	usual := runTrial(c.t, working, new(currentRule), fsm.LastVersion).percentile(0.9, isGood)
-	name, limit := "(b) seconds that good messages wait behind 404, 422 or 500", near(15)
+	usual := runTrial(c.t, working, new(currentRule)).percentile(0.9, isGood)
+	name, limit := "(b) seconds that good messages wait behind 404, 422 or 500", s.nearReleases(15)
 	switch {
 	case s.status == noResponse:
-		name, limit = "(b) seconds that good messages wait behind timeouts", near(15+burstSize*10/float64(s.slots))
+		name, limit = "(b) seconds that good messages wait behind timeouts", s.nearReleases(15+burstSize*10/float64(s.slots))
 	case s.turnsAway():
-		name, limit = "(b) seconds that good messages wait behind refusals or 502", near(15+burstSize*restStep.Seconds())
+		name, limit = "(b) seconds that good messages wait behind refusals or 502", s.nearReleases(15+burstSize*restStep.Seconds())
 	}
 	c.require(name, func(x *trial) float64 { return x.percentile(0.9, isGood) - usual }, limit)
 }
@@ -212,18 +216,18 @@ func (c comparison) checkOutage(s situation) {
 	rate := func(x *trial) float64 { return float64(x.earlyRequests) / 30 }
 	retries := func(x *trial) float64 { return x.sum(func(j *job) int { return j.retries }) }
 	if s.turnsAway() {
-		c.require("(c) requests a second to a service that refuses them or gives 502", rate, atMost(11))
+		c.require("(c) requests a second to a service that refuses them or gives 502", rate, 11)
 	} else {
-		c.require("(c) requests a second at other failures", rate, atMost(float64(20*s.slots)))
+		c.require("(c) requests a second at other failures", rate, float64(20*s.slots))
 	}
 	if s.turnsAway() && s.status != 502 {
-		c.require("(c) retries used by refusals", retries, atMost(0))
+		c.require("(c) retries used by refusals", retries, 0)
 	}
 	c.require("(d) messages that are not acked after an outage", func(x *trial) float64 {
 		return x.count(func(j *job) bool { return j.fate != "acked" })
-	}, atMost(0))
+	}, 0)
 	c.require("(d) minutes from the end of an outage to the last ack", func(x *trial) float64 {
 		last := slices.MaxFunc(x.jobs, func(a, b *job) int { return cmp.Compare(a.ended, b.ended) })
 		return max(last.ended-s.faultEnds(), 0).Minutes()
-	}, near(5))
+	}, s.nearReleases(5))
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/client"
-	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/scenario"
 )
 
@@ -47,7 +46,7 @@ func urgentSituations() (all []urgentSituation) {
 func TestGeneratedPriorities(t *testing.T) {
 	for _, s := range scenario.Sample(urgentSituations(), 4) {
 		longestWait := func(r rule) float64 {
-			return runTrial(t, s.situation, r, fsm.LastVersion).percentile(1, func(j *job) bool { return j.badNumber == 0 })
+			return runTrial(t, s.situation, r).percentile(1, func(j *job) bool { return j.badNumber == 0 })
 		}
 		limit := 120 + 3*float64(s.urgent)
 		if s.status == 502 { // Each retry that a message uses brings it back sooner.

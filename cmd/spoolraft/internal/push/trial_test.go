@@ -67,13 +67,13 @@ type settlement struct {
 	delay    time.Duration
 }
 
-func runTrial(t *testing.T, s situation, r rule, rules fsm.Version) *trial {
+func runTrial(t *testing.T, s situation, r rule) *trial {
 	x := &trial{situation: s, m: fsm.New(), jobs: s.jobs()}
 	synctest.Test(t, func(t *testing.T) {
 		x.t, x.start = t, time.Now()
 		settings := fsm.Settings{MaxRetries: 10, RetentionSeconds: uint32(s.retention.Seconds()), DeadLetterQueue: "dead"}
 		for _, c := range []fsm.Command{
-			{Op: fsm.OpInit, ClusterID: "c", Secret: fsm.Secret{7}}, fsm.AdoptRules(rules, false),
+			{Op: fsm.OpInit, ClusterID: "c", Secret: fsm.Secret{7}}, fsm.AdoptRules(fsm.LastVersion, false),
 			{Op: fsm.OpCreateQueue, Queue: "dead"}, {Op: fsm.OpCreateQueue, Queue: "q", Patch: fsm.FullPatch(settings)},
 		} {
 			x.must(c)

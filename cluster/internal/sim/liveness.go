@@ -40,11 +40,13 @@ func (r *run) healQuorum(s Step) {
 	}
 }
 
-// idle pauses the clients until the next check. The machines that are down stay so.
+// idle pauses the clients until the next check. The machines that are down stay so, unless the clients need
+// them for a quorum, as they can after an earlier step has removed a voter.
 func (r *run) idle(Step) {
 	down := r.where(func(m *machine) bool { return m.running() == nil })
+	othersAreAQuorum := 2*len(down) < r.count(voter)
 	for _, m := range down {
-		m.heldDown = true
+		m.heldDown = othersAreAQuorum
 	}
 	r.pauseClients()
 	for _, m := range down {

@@ -19,6 +19,14 @@ func TestRevokeDoesNotGuess(t *testing.T) {
 	}
 }
 
+func TestRevokeNamesAnAmbiguousName(t *testing.T) {
+	list := reply{status: 200, body: `{"items":[{"id":"1111111","name":"web-shop"},{"id":"2222222","name":"web-shop"}]}`}
+	got, _ := run(t, "", []string{"key", "revoke", "web-shop"}, list)
+	if got.code != exit.Failed || !strings.Contains(got.stderr, "2 keys match web-shop") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestKeyCreateWarnsOfAMissingSpool(t *testing.T) {
 	got, _ := run(t, "", strings.Fields("key create shop --scopes send --spools team-a,orders"),
 		reply{status: 201, body: `{"name":"shop"}`}, reply{status: 200, body: spoolJSON}, reply{status: 404, body: `{"kind":"spool_not_found","message":"No."}`})

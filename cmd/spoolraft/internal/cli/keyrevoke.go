@@ -55,7 +55,7 @@ still accepts the key for stale reads.`,
 	})
 }
 
-// revokeKey never repeats what it was given, because any text can be a key.
+// revokeKey repeats what it was given only if that is a name or an ID in the cluster, because any other text can be a key.
 func revokeKey(c *cobra.Command, api *client.Client, given string) error {
 	keys, err := api.Keys(c.Context())
 	if err != nil {
@@ -73,7 +73,7 @@ func revokeKey(c *cobra.Command, api *client.Client, given string) error {
 			"if you gave the key itself, that line has sha256:%s", minIDPrefix, ownID[:term.ShortID])}
 	case 1:
 	default:
-		return exit.Failure{Err: fmt.Errorf("%d keys match, so nothing was changed: use an ID from spoolraft key list", len(found))}
+		return exit.Failure{Err: fmt.Errorf("%d keys match %s, so nothing was changed: use an ID from spoolraft key list", len(found), given)}
 	}
 	if err := api.DeleteKey(c.Context(), found[0].ID); err != nil {
 		return err

@@ -76,8 +76,10 @@ func (p *planner) effectsOfNewQueue(name string, want fsm.Settings) (effects []s
 }
 
 func rejectsFIFOSends(name string, s fsm.Settings) bool {
-	return strings.HasSuffix(name, ":fifo") && s.DedupWindowSeconds == 0
+	return isFIFO(name) && s.DedupWindowSeconds == 0
 }
+
+func isFIFO(name string) bool { return strings.HasSuffix(name, ":fifo") }
 
 func (p *planner) effectsOfDeletedQueue(name string, draining []client.QueueCounts) []string {
 	effects := []string{"producers and consumers get queue_not_found, so workers stop, and running jobs cannot be acked"}

@@ -8,7 +8,7 @@ import (
 
 var missedEffects = map[string]string{
 	"latest": "after an outage, consumers get only the latest of the missed ticks",
-	"all":    "after an outage, consumers get every missed tick",
+	"all":    "after an outage, consumers get the missed ticks, up to the newest 1,000",
 	"skip":   "after an outage, consumers get none of the missed ticks",
 }
 

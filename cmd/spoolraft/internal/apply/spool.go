@@ -54,6 +54,9 @@ func ReadSpool(ctx context.Context, api *client.Client, quotas client.Spool) (*S
 	}, nil
 }
 
+// Emptied returns a spool that has the same quotas and no contents.
+func (s *Spool) Emptied() *Spool { return &Spool{Spool: s.Spool, MaySend: s.MaySend} }
+
 // ReadChannels lets a plan name the channels that it breaks, if the API key may list them.
 func (s *Spool) ReadChannels(ctx context.Context, api *client.Client) (err error) {
 	s.channels, err = readChannels(ctx, api, s.Name)

@@ -17,7 +17,7 @@ const (
 
 func (p *planner) effectsOfNewTopic(f *queuefile.File, want client.AppliedTopicSettings) (effects []string) {
 	if want.DedupWindowSeconds == 0 {
-		effects = append(effects, windowEffect("publish", 0, 0))
+		effects = topicWindowEffects(f.Name, 0, 0)
 	}
 	if want.RequireMatch {
 		effects = append(effects, unroutedIsRejected)
@@ -33,7 +33,7 @@ func (p *planner) effectsOfNewTopic(f *queuefile.File, want client.AppliedTopicS
 func (p *planner) effectsOfTopicUpdate(t client.Topic, want client.AppliedTopicSettings) (effects []string) {
 	have := t.Settings
 	if have.DedupWindowSeconds != want.DedupWindowSeconds {
-		effects = append(effects, windowEffect("publish", have.DedupWindowSeconds, want.DedupWindowSeconds))
+		effects = topicWindowEffects(t.Name, have.DedupWindowSeconds, want.DedupWindowSeconds)
 	}
 	switch {
 	case have.RequireMatch == want.RequireMatch:
@@ -45,6 +45,14 @@ func (p *planner) effectsOfTopicUpdate(t client.Topic, want client.AppliedTopicS
 		effects = append(effects, p.spool.channels.effectsOfFailure(Object{kindTopic, t.Name}, "fails the deliveries that reach no queue")...)
 	default:
 		effects = append(effects, unroutedIsDropped)
+	}
+	return effects
+}
+
+func topicWindowEffects(name string, have, want int) []string {
+	effects := []string{windowEffect("publish", have, want)}
+	if isFIFO(name) && want == 0 {
+		effects = append(effects, "every publish of an SNS client is rejected, because a FIFO topic needs dedupWindowSeconds")
 	}
 	return effects
 }
@@ -72,11 +80,15 @@ func unrouted(f *queuefile.File) string {
 // effectsOfNewSubscription also names the present subscriptions without a file, because the new one may replace them.
 func effectsOfNewSubscription(f *queuefile.File, s fsm.Subscriber, present []client.Subscription) []string {
 	effects := []string{fmt.Sprintf("the consumers of %s get %s", s.Queue, selection(optionsOf(s.Subscription)))}
+	var undeclared []string
 	for _, old := range present {
 		if old.State == queueActive && !subscribes(f, old.Queue) {
-			effects = append(effects, fmt.Sprintf("while %s is subscribed too, an event can reach both queues, with different stable ids: "+
-				"if you are renaming that queue, stop the publishers until it is unsubscribed", old.Queue))
+			undeclared = append(undeclared, old.Queue)
 		}
+	}
+	if len(undeclared) > 0 {
+		effects = append(effects, fmt.Sprintf("while %s is subscribed too, an event can reach both queues, with different stable ids: "+
+			"if you are renaming that queue, stop the publishers until it is unsubscribed", strings.Join(undeclared, " or ")))
 	}
 	return effects
 }

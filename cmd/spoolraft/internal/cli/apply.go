@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -102,8 +103,9 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 	if err != nil {
 		return nil, exit.Usagef("cannot read the directory: %v", err)
 	}
+	visited := map[string]bool{}
 	for _, path := range found.Skipped {
-		if a.prune && declaresAnything(path) {
+		if a.prune && declaresAnything(path, visited) {
 			return nil, exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move those files up or away", path)
 		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
@@ -118,10 +120,16 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 	return found.Files, reportMistakes(stderr, mistakes)
 }
 
-// declaresAnything reports whether a path is a directory with queue files, at any depth.
-func declaresAnything(path string) bool {
+// declaresAnything reports whether a path is a directory with queue files, at any depth. It reads each directory
+// once, because symbolic links can form a cycle.
+func declaresAnything(path string, visited map[string]bool) bool {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil || visited[resolved] {
+		return false
+	}
+	visited[resolved] = true
 	nested, _ := queuefile.ReadDirectory(path) // Anything else declares nothing.
-	return len(nested.Files) > 0 || slices.ContainsFunc(nested.Skipped, declaresAnything)
+	return len(nested.Files) > 0 || slices.ContainsFunc(nested.Skipped, func(below string) bool { return declaresAnything(below, visited) })
 }
 
 // reportMistakes prints each mistake on its own line, and returns an error if there are any.

@@ -211,6 +211,16 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", outer)
 }
 
+func TestApplyPrunesBesideACycleOfLinks(t *testing.T) {
+	t.Parallel()
+	dir := queueFiles{"jobs": ""}.write(t)
+	links := filepath.Join(dir, "links")
+	if err := errors.Join(os.Mkdir(links, 0o700), os.Symlink(".", filepath.Join(links, "a")), os.Symlink(".", filepath.Join(links, "b"))); err != nil {
+		t.Fatal(err)
+	}
+	newShell(t).ok("apply --prune", dir)
+}
+
 func TestApplyChecksItsPartOfASharedSpool(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

@@ -28,7 +28,7 @@ func TestApplyStatesTheEffectOfEverySetting(t *testing.T) {
 	s := newShell(t)
 	const withTarget = "deadLetterQueue: jobs\n"
 	subscribed := func(options string) string { return "subscriptions: {jobs: {" + options + "}}" }
-	base := queueFiles{"jobs": "", "other": ""}
+	base := queueFiles{"jobs": "", "other": "", "third": ""}
 	covered := map[string]bool{}
 	for i, c := range []struct{ file, before, after, there, back string }{
 		{"q", "", "leaseTimeoutSeconds: 5", "more than 5s without renewing", "wait for up to 5m"},
@@ -47,9 +47,11 @@ func TestApplyStatesTheEffectOfEverySetting(t *testing.T) {
 		{"q", "", "tenantConcurrency: 1", "without a tenant count as one tenant", "occupy every consumer"},
 		{"q", "", "paused: true", "consumers get nothing", "stays paused"},
 		{"t.topic", "", "dedupWindowSeconds: 0", "every publish with a deduplication key is rejected", "repeated within 5m"},
+		{"t:fifo.topic", "", "dedupWindowSeconds: 0", "every publish of an SNS client is rejected", "repeated within 5m"},
 		{"t.topic", "", "requireMatch: true", "rejected with no_subscription", "nobody gets its message"},
 		{"t.topic", "", subscribed(""), "jobs get every event", "jobs get no more events"},
 		{"t.topic", subscribed(""), "subscriptions: {other: }", "while jobs is subscribed too, an event can reach both queues", "while other is"},
+		{"t.topic", "subscriptions: {jobs: , other: }", "subscriptions: {third: }", "while jobs or other is subscribed too", "while third is"},
 		{"t.topic", subscribed(""), subscribed("filter: {a: [b]}"), "whose attributes match", "every event"},
 		{"t.topic", subscribed("filter: {a: [b]}"), subscribed("filter: {a: [b]}, filterOn: payload"), "whose payloads match", "nobody gets"},
 		{"t.topic", subscribed(""), subscribed("snsEnvelope: true"), "get SNS notifications", "get the raw payloads"},
@@ -57,7 +59,7 @@ func TestApplyStatesTheEffectOfEverySetting(t *testing.T) {
 		{"t.topic", subscribed(""), subscribed("deadLetterQueue: other"), "copies go to other", "copies are lost"},
 		{"s.schedule", yearly, yearly + "timeZone: Asia/Tokyo", "at the new times", "at the new times"},
 		{"s.schedule", yearly, "cron: '@yearly'\nqueue: other", "queue jobs gets no more", "queue jobs gets a message"},
-		{"s.schedule", yearly, yearly + "missed: all", "every missed tick", "only the latest"},
+		{"s.schedule", yearly, yearly + "missed: all", "up to the newest 1,000", "only the latest"},
 		{"s.schedule", yearly, yearly + "priority: 1", "the changed message", "the changed message"},
 	} {
 		spool := fmt.Sprint("case", i)

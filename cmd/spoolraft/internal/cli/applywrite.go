@@ -76,7 +76,8 @@ func (w *writtenFiles) create(directory string, drafts []queuefile.Draft, existi
 	}
 }
 
-// verify reads the directory back, and reports whatever would keep apply from leaving the spool as it is.
+// verify reads the directory back, and reports whatever would keep apply from leaving the spool as it is, or from
+// rebuilding it.
 func (w *writtenFiles) verify(directory string, spool *apply.Spool) {
 	found, err := queuefile.ReadDirectory(directory)
 	if err != nil {
@@ -93,6 +94,10 @@ func (w *writtenFiles) verify(directory string, spool *apply.Spool) {
 	}
 	for _, s := range plan.Steps {
 		w.Warnings = append(w.Warnings, fmt.Sprintf("the files differ from the spool, so apply would %s the %s %s", s.Action, s.Kind, s.Name))
+	}
+	_, mistakes = apply.NewPlan(found.Files, spool.Emptied(), false)
+	for _, mistake := range mistakes {
+		w.Warnings = append(w.Warnings, "an empty spool with the same quotas would refuse "+term.OneLine(mistake))
 	}
 }
 

@@ -147,6 +147,24 @@ func TestWrittenFilesAreShortAndReplaceNothing(t *testing.T) {
 	s.exits(exit.Usage, "write-files", "", "apply --write-files --prune", dir)
 }
 
+func TestWritingFilesWarnsOfWhatAnEmptySpoolWouldRefuse(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.ok("queue create a --retention 1h")
+	s.ok("queue create b --dead-letter-queue a")
+	if out := s.ok("apply --write-files", t.TempDir()); strings.Contains(out, "Warning") {
+		t.Errorf("the files are complete, but the output is:\n%s", out)
+	}
+	s.ok("queue update a --dead-letter-queue b")
+	s.ok("spool update default --max-retention 10m")
+	out := s.ok("apply --write-files", t.TempDir())
+	for _, text := range []string{"an empty spool", "each other's dead-letter queues", "a retention of at most 600 seconds"} {
+		if !strings.Contains(out, text) {
+			t.Errorf("the output lacks %q:\n%s", text, out)
+		}
+	}
+}
+
 func TestWritingFilesNamesWhatTheyCannotDeclare(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

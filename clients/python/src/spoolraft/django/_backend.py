@@ -294,7 +294,8 @@ class Backend(BaseTaskBackend):
             if isinstance(e, Refused) and e.kind in LEASE_GONE:
                 raise
             was_too_large = isinstance(e, Error) and e.status == 413
-            is_too_large = _size(message) > self._max_payload  # its upload may be cut off unanswered
+            cause_is_known = isinstance(e, Refused) and bool(e.kind)
+            is_too_large = not cause_is_known and _size(message) > self._max_payload  # its upload may be cut off
             if value is not None and (was_too_large or is_too_large):
                 delivery._state.work_done = False
                 self._reject_value(delivery, record, task, e)

@@ -242,6 +242,14 @@ class BackendTest(SpoolTest):
                 assert bool(missing) == (quota != "maxMessages")
                 assert missing == {line.split()[1] for line in log if "its result is missing" in line}
 
+    @configured(MAX_PAYLOAD=1000)  # the cluster allows more
+    def test_a_large_result_in_a_full_spool_does_not_fail_its_task(self) -> None:
+        echo.enqueue("x" * 2000)
+        self.set_quotas(maxDataBytes=3000)
+        with self.logged("WARNING") as log:
+            assert [attempt.error for attempt in self.drain()] == [None]
+        assert "its result is missing" in "".join(log)
+
     def test_a_task_succeeds_whatever_keeps_its_result_out(self) -> None:
         client, real = self.spool.client, Transport._exchange
 

@@ -164,11 +164,13 @@ func (m *Machine) readDocuments(q *Query, a *Answer) {
 		a.Code = CodeInvalidCommand
 		return
 	}
+	bytes := 0
 	take := func(info DocumentInfo) bool {
 		if info.Name <= q.After {
 			return true
 		}
-		if a.More = len(a.Documents) == q.Limit; !a.More {
+		if a.More = q.fills(len(a.Documents), bytes); !a.More {
+			bytes += len(info.Document)
 			a.Documents = append(a.Documents, info)
 		}
 		return !a.More

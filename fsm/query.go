@@ -215,6 +215,10 @@ type Query struct {
 	Stable bool        `json:",omitempty"` // each of the IDs is a [StableID]
 	Scan   bool        `json:",omitempty"`
 
+	// MaxBytes, unless it is 0, ends a page of documents, topics or named queues early, once their documents, filters
+	// or metadata are that long. A node of an earlier release ignores it, and answers with a whole page.
+	MaxBytes int `json:",omitempty"`
+
 	Permit Permit `json:",omitzero"` // see [Permits]
 
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
@@ -223,6 +227,11 @@ type Query struct {
 }
 
 func (q *Query) abandoned() bool { return q.Abandoned != nil && q.Abandoned() }
+
+// fills reports whether a page with so many items and bytes is complete.
+func (q *Query) fills(items, bytes int) bool {
+	return items == q.Limit || q.MaxBytes > 0 && bytes >= q.MaxBytes
+}
 
 // Needs returns the lowest log version that understands every part of the query. A node with an earlier
 // version would ignore an unknown field, and answer a different query.

@@ -98,6 +98,7 @@ func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
 			return true
 		})
 	}
+	bytes := 0
 	take := func(name string, number uint64) bool {
 		if q.abandoned() {
 			return false
@@ -105,13 +106,14 @@ func (m *Machine) readQueues(nowMs int64, q *Query, a *Answer) {
 		if name <= q.After || !match.MatchString(name) {
 			return true
 		}
-		if a.More = len(a.Queues) == q.Limit; a.More {
+		if a.More = q.fills(len(a.Queues), bytes); a.More {
 			return false
 		}
 		found, _ := m.queues.Get(number)
 		item := QueueStats{QueueInfo: *found.info(), Stats: found.stats(nowMs)}
 		if len(q.Names) > 0 {
 			item.Metadata = found.metadata
+			bytes += len(item.Metadata.Text)
 		}
 		a.Queues = append(a.Queues, item)
 		return true

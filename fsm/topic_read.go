@@ -27,6 +27,16 @@ type TopicStats struct {
 	Subscriptions []SubscriptionInfo `json:",omitempty"` // sorted by queue name
 }
 
+// Bytes returns roughly how long the description of the topic's metadata and subscriptions is.
+func (t *TopicStats) Bytes() int {
+	const subscriptionBytes = 512 // its names and counters
+	bytes := len(t.Metadata.Text)
+	for i := range t.Subscriptions {
+		bytes += subscriptionBytes + len(t.Subscriptions[i].Filter)
+	}
+	return bytes
+}
+
 // SubscriptionInfo describes a subscription.
 type SubscriptionInfo struct {
 	SubscriptionRecord
@@ -50,6 +60,7 @@ func (m *Machine) readTopics(nowMs int64, q *Query, a *Answer) {
 		return
 	}
 	sp, _ := m.spools.Get(q.Spool)
+	bytes := 0
 	sp.topics.Ascend(q.After, func(name string, number uint64) bool {
 		if q.abandoned() {
 			return false
@@ -61,10 +72,12 @@ func (m *Machine) readTopics(nowMs int64, q *Query, a *Answer) {
 		if q.Queue != "" && !slices.ContainsFunc(t.topic.subscriptions, func(s subscription) bool { return s.feeds(q.Queue) }) {
 			return true
 		}
-		if a.More = len(a.Topics) == q.Limit; a.More {
+		if a.More = q.fills(len(a.Topics), bytes); a.More {
 			return false
 		}
-		a.Topics = append(a.Topics, m.topicStats(t, nowMs, func(s *subscription) bool { return s.feeds(q.Queue) }))
+		stats := m.topicStats(t, nowMs, func(s *subscription) bool { return s.feeds(q.Queue) })
+		a.Topics = append(a.Topics, stats)
+		bytes += stats.Bytes()
 		return true
 	})
 }

@@ -17,7 +17,8 @@ type Store struct {
 		Do(ctx context.Context, c *fsm.Command) (fsm.Result, error)
 		Read(ctx context.Context, q fsm.Query) (fsm.Answer, error)
 	}
-	Spool string
+	Spool    string
+	MaxBytes int // see [fsm.Query.MaxBytes]; it may shorten a page of [Store.List]
 }
 
 // RejectedError reports that a schedule does not exist, or that there is no room for it.
@@ -59,13 +60,14 @@ func (st Store) Get(ctx context.Context, name string) (*Schedule, error) {
 // List returns up to limit schedules whose names follow after, and whether there are more.
 func (st Store) List(ctx context.Context, after string, limit int) (page []Schedule, more bool, err error) {
 	prefix := fsm.ScheduleID(st.Spool, "")
-	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, After: prefix + after, Limit: limit + 1})
+	a, err := st.read(ctx, fsm.Query{Kind: fsm.QueryDocuments, After: prefix + after, Limit: limit + 1, MaxBytes: st.MaxBytes})
 	for i := range a.Documents {
 		if d := &a.Documents[i]; strings.HasPrefix(d.Name, prefix) {
 			page = append(page, *load(d, a.AppliedIndex))
 		}
 	}
-	return page[:min(limit, len(page))], len(page) > limit, err
+	cutShort := a.More && len(page) == len(a.Documents)
+	return page[:min(limit, len(page))], len(page) > limit || cutShort, err
 }
 
 // Put creates a schedule, or replaces its definition, which must be valid. A pause stays in effect. The

@@ -312,7 +312,7 @@ func TestTopicChangesAreAudited(t *testing.T) {
 
 func TestATopicAppearsWithItsSubscriptions(t *testing.T) {
 	s, _ := newDeliveryServer(t, "")
-	for _, invalid := range []string{`null`, `{"orders":null}`, `["orders"]`, `{"a b":{}}`, `{"orders":{"filter":1}}`, `{"orders":{"deadLetterQueue":"orders"}}`} {
+	for _, invalid := range []string{`null`, `{"orders":null}`, `["orders"]`, `{"a b":{}}`, `{"orders":{"filter":1}}`, `{"orders":{},"orders":{}}`, `{"orders":{"deadLetterQueue":"orders"}}`} {
 		wantStatus(t, do(s, "PUT", testTopic, `{"subscriptions":`+invalid+`}`), 400)
 	}
 	created := do(s, "PUT", testTopic, `{"subscriptions":{"orders":{},"dead":{"filter":{"type":["paid"]}}}}`)

@@ -50,6 +50,9 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 	if json.Unmarshal([]byte(object), &bodies) != nil || bodies == nil || len(bodies) > fsm.MaxSubscriptions {
 		return nil, input.Errorf("The field subscriptions must be an object with an entry for each of up to %d queues", fsm.MaxSubscriptions)
 	}
+	if memberCount(object) > len(bodies) {
+		return nil, input.Errorf("The field subscriptions names a queue more than once")
+	}
 	var all fsm.Subscribers
 	for _, queue := range slices.Sorted(maps.Keys(bodies)) {
 		s, err := ParseSubscription(string(bodies[queue]))
@@ -66,6 +69,16 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 		all = append(all, fsm.Subscriber{Queue: queue, Subscription: s})
 	}
 	return &all, nil
+}
+
+// memberCount returns the number of members of a valid JSON object, including repeated ones.
+func memberCount(object string) (count int) {
+	s := jsonscan.New(object)
+	for s.Open('{'); s.More(); count++ {
+		s.Value() // the name
+		s.Value()
+	}
+	return count
 }
 
 // These are the values of a subscription's filterOn.

@@ -39,8 +39,11 @@ type Memory struct {
 	limit int64
 	live  func() int64
 
+	ledger *ledger
+
 	heap      atomic.Int64 // the last result of the live function
-	used      atomic.Int64 // heap plus reserved, as of the last call of Look
+	used      atomic.Int64 // heap plus reserved, less lent, as of the last call of Look
+	lent      atomic.Int64 // what requests have borrowed, and give back when stored data needs it
 	reserved  atomic.Int64
 	full      atomic.Bool
 	watched   atomic.Bool  // some work depends on Headroom
@@ -52,6 +55,7 @@ type Memory struct {
 
 	mu      sync.Mutex
 	changed chan struct{}
+	clients []func() int64
 }
 
 // Start sets the garbage collector's memory limit, and returns a Memory that tracks the process's usage
@@ -70,7 +74,7 @@ func Start(l Limit) *Memory {
 // New returns a Memory that measures usage by calling the live function. It measures once immediately, and
 // again in each call of [Memory.Look].
 func New(limit int64, live func() int64) *Memory {
-	m := &Memory{limit: limit, live: live, due: make(chan struct{}, 1), collected: make(chan struct{}, 1), changed: make(chan struct{})}
+	m := &Memory{limit: limit, live: live, ledger: newLedger(limit), due: make(chan struct{}, 1), collected: make(chan struct{}, 1), changed: make(chan struct{})}
 	m.Look()
 	return m
 }
@@ -102,12 +106,45 @@ func (m *Memory) MakeRoom(bytes int64) {
 	}
 }
 
-// Used returns the bytes in use, including reserved ones.
+// Used returns the bytes in use, including reserved ones, but without those of [Memory.Lent].
 func (m *Memory) Used() int64 {
 	if m == nil {
 		return 0
 	}
 	return m.used.Load()
+}
+
+// Lent returns the free memory that requests have borrowed, as of the last garbage collection. It does not make
+// the process full, because they give it back as stored data grows.
+func (m *Memory) Lent() int64 {
+	if m == nil {
+		return 0
+	}
+	return m.lent.Load()
+}
+
+// CountClients adds the result of a function to that of [Memory.Clients].
+func (m *Memory) CountClients(bytes func() int64) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.clients = append(m.clients, bytes)
+}
+
+// Clients returns an estimate of the memory that connections and requests take now.
+func (m *Memory) Clients() int64 {
+	if m == nil {
+		return 0
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	total := m.ledger.held()
+	for _, bytes := range m.clients {
+		total += bytes()
+	}
+	return total
 }
 
 // Full reports whether the process should stop retaining more data.
@@ -175,9 +212,16 @@ func (m *Memory) Reserve(bytes int64) {
 
 // Look updates the usage figures with the result of the last garbage collection.
 func (m *Memory) Look() {
-	m.added.Store(0)
+	added := max(m.added.Swap(0), 0)
 	m.heap.Store(m.live())
-	used, at := m.heap.Load()+m.reserved.Load(), m.limit/100
+	taken, at := m.heap.Load()+m.reserved.Load(), m.limit/100
+	loan := m.ledger.resize(at*fullPercent-taken, at*resumePercent)
+	// Requests that do not merely wait can take minutes to end, so they may fill only the gap up to the critical level.
+	used := max(taken-min(loan.bytes, loan.waiting+at*(criticalPercent-fullPercent)), 0)
+	if loan.strained { // A collection also marks what a crowd of requests has allocated and dropped while it ran.
+		used = min(used, m.used.Load()+added+at*stepPercent)
+	}
+	m.lent.Store(taken - used)
 	m.used.Store(used)
 	was := m.full.Load()
 	full := IsFull(used, m.limit, was)
@@ -185,7 +229,7 @@ func (m *Memory) Look() {
 	if full {
 		next = at * criticalPercent
 	}
-	m.allowance.Store(max(next-used, at*stepPercent))
+	m.allowance.Store(max(next-taken, at*stepPercent))
 	if full == was {
 		return
 	}

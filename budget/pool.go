@@ -62,6 +62,19 @@ func NewPool(size int64) *Pool {
 	return &Pool{size: size, reserve: size / 2, accounts: make(map[uint64]*account), transfers: make(map[*Reservation]struct{})}
 }
 
+// Held returns the bytes that all owners hold.
+func (p *Pool) Held() (bytes int64) {
+	if p == nil {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, a := range p.accounts {
+		bytes += a.held
+	}
+	return bytes
+}
+
 // Reservation is the memory that one request holds in a pool. It is not safe for concurrent use.
 type Reservation struct {
 	Pool  *Pool

@@ -52,10 +52,9 @@ func (c *request) admit(k *apikey.Key, digest apikey.Digest, need Scope) *proble
 	}
 	if again {
 		plain.Touch(c.r)
-	} else if !c.s.clients.Claim(c.r, ownerOf(digest)) {
-		return problemNoConnection
+		return nil
 	}
-	return nil
+	return c.claim(ownerOf(digest))
 }
 
 // permit records the request's API key, and checks that it is not blocked and has the required

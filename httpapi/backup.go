@@ -23,6 +23,9 @@ const (
 )
 
 func backup(c *request) *problem {
+	if !c.hold.Grow(c.s.memory.Share(responsesDivisor*2, backupBytes)) {
+		return problemNoRequestMemory
+	}
 	ctx, cancel := context.WithTimeout(c.permitted(context.Background()), brokerTimeout)
 	defer cancel()
 	state, err := c.s.cluster.Backup(ctx)

@@ -23,6 +23,9 @@ func sendBatch(c *request) *problem {
 	if err != nil {
 		return problemOfInput(err)
 	}
+	if p := c.holdItems(len(items)); p != nil {
+		return p
+	}
 	if p := c.authorizeProvenance(items); p != nil {
 		return p
 	}
@@ -116,6 +119,9 @@ func settleBatch(c *request) *problem {
 	items, err := encoding.DecodeSettlements(c.payload)
 	if err != nil {
 		return problemOfInput(err)
+	}
+	if p := c.holdItems(len(items)); p != nil {
+		return p
 	}
 	b := newBatchPlan(len(items))
 	for i := range items {

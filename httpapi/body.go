@@ -72,6 +72,7 @@ func (c *request) readBody() *problem {
 		maxBytes = limit + 1
 	}
 	buf, err := c.readUpTo(maxBytes)
+	plain.EndBody(c.r)
 	if err != nil || c.bytesIn > limit {
 		c.bodyMemory.Set(0) // Release the memory now, because a slow client can make discarding the rest of the body take arbitrarily long.
 	}

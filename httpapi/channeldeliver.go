@@ -40,12 +40,7 @@ func deliver(c *request) *problem {
 		// webhook delivery is authenticated by its signature and never reaches authorize.
 		return orNil(c.rejectOwnChannel())
 	}
-	d.Admit = func() error {
-		if !c.s.clients.Claim(c.r, channelOwner(c.document)) {
-			return problemNoConnection
-		}
-		return nil
-	}
+	d.Admit = func() error { return orNil(c.claim(channelOwner(c.document))) }
 	var unread *problem // why the last call of d.Read failed
 	d.Read = func(maxBytes int) error {
 		if partlyRead := unread != nil && c.bytesIn > 0; partlyRead {
@@ -123,6 +118,7 @@ func (c *request) respondDelivery(a *channel.Answer, body string) {
 		_ = c.respondBody(http.StatusOK, echo.MIMETextPlain, "")
 		return
 	}
+	c.hold.Add(int64(len(body))) // The steps have had their effects, so only the key's next requests can be refused.
 	for name, values := range a.Header {
 		c.w.Header()[name] = values
 	}

@@ -184,12 +184,10 @@ func getDocument(c *request) *problem {
 }
 
 func listDocuments(c *request) *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.documentKind, Limit: c.query.limit, After: c.query.afterName})
-	if p != nil {
-		return p
-	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Documents, answer.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }))
-	return nil
+	return respondInParts(c, func(after string, limit int) (page[documentJSON], *problem) {
+		answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: c.op.documentKind, Limit: limit, After: after, MaxBytes: partBytes})
+		return pageOf(answer.Documents, answer.More, c.documentOf, func(d *fsm.DocumentInfo) string { return d.Name }), p
+	})
 }
 
 func (c *request) documentOf(d *fsm.DocumentInfo) documentJSON {

@@ -97,11 +97,12 @@ var (
 	problemStaleToken = &problem{status: 410, kind: "stale_token",
 		message: "The lease or handle is no longer valid, because the message was settled, its lease expired or its state changed. Nothing was changed. Do not retry with this token."}
 
-	problemNoState      = unavailable(fsm.ErrNoState)
-	problemShuttingDown = unavailable(fsm.ErrShuttingDown)
-	problemNoBodyMemory = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for request bodies"))
-	problemNoConnection = unavailable(fsm.NotAppliedError("this node has reached its limit of connections"))
-	problemKeyLookups   = unavailable(fsm.NotAppliedError("this node is checking too many unknown API keys"))
+	problemNoState         = unavailable(fsm.ErrNoState)
+	problemShuttingDown    = unavailable(fsm.ErrShuttingDown)
+	problemNoBodyMemory    = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for request bodies"))
+	problemNoRequestMemory = unavailable(fsm.NotAppliedError("this API key has more requests in progress than this node has memory for (send fewer at once)"))
+	problemNoConnection    = unavailable(fsm.NotAppliedError("this node has reached its limit of connections"))
+	problemKeyLookups      = unavailable(fsm.NotAppliedError("this node is checking too many unknown API keys"))
 
 	problemUnconfirmed = &problem{status: 500, kind: "operation_unconfirmed",
 		message: "The outcome of this request is unknown: it may have been applied, or may still be. It is safe to retry with the same deduplication key, the same receive key or repeatable=true. Check the current state before you retry any other request."}

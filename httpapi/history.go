@@ -39,6 +39,9 @@ func readHistory(c *request) *problem {
 	if len(c.query.queues) > history.MaxQueues {
 		return badRequest("The query parameter queue may be given at most %d times in a history request", history.MaxQueues)
 	}
+	if p := c.reserveResponse(int64(len(c.query.queues)+1) * historyBytes); p != nil {
+		return p
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), brokerTimeout)
 	defer cancel()
 	a, err := c.s.broker.History(ctx, history.Query{Period: c.query.period, Spool: c.spool, Queues: c.query.queues})

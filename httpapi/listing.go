@@ -123,7 +123,7 @@ func listQueues(c *request) *problem {
 const preferPageTotals = "page-totals"
 
 func readStats(c *request) *problem {
-	query := fsm.Query{Kind: fsm.QueryStats, Names: c.query.queues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName}
+	query := fsm.Query{Kind: fsm.QueryStats, Names: c.query.queues, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName, MaxBytes: partBytes}
 	pageTotals := c.prefers(preferPageTotals)
 	if pageTotals {
 		query.Kind = fsm.QueryQueues
@@ -135,6 +135,10 @@ func readStats(c *request) *problem {
 	if pageTotals {
 		c.set("Preference-Applied", preferPageTotals)
 		answer.QueueCount, answer.Sum = uint64(len(answer.Queues)), sumOf(answer.Queues, c.s.broker.NowMs())
+	}
+	if cutShort := answer.More && len(answer.Queues) < query.Limit; cutShort && len(query.Names) > 0 {
+		c.streamStats(query, &answer)
+		return nil
 	}
 	c.respondJSON(http.StatusOK, spoolStatsJSON{
 		QueueCount: uint64(answer.QueueCount),

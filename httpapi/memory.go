@@ -32,6 +32,10 @@ const (
 	memoryTimeout = 5 * time.Second
 	// resetTimeout is how long an HTTP/2 connection may take to accept the reset of a stream.
 	resetTimeout = 2 * time.Second
+	// batchItemBytes is the memory of an item of a batch apart from its payload: its command, outcome and result, and its part of the response.
+	batchItemBytes = 2 << 10
+	// backupBytes is the memory of the buffers of a backup.
+	backupBytes = 4 << 20
 )
 
 // batchLimits returns the length up to which a body is always read, and the length of the longest batch
@@ -46,7 +50,7 @@ func batchLimits(memory *budget.Memory, maxPayloadBytes int64) (assured, most in
 func (s *Server) roomForBody(read int64) int64 {
 	runtime.GC() // The last measurement may include an earlier body, or lack the latest messages.
 	s.memory.Look()
-	return (s.memory.Limit()/100*95 - s.memory.Used() + read) / 2
+	return (s.memory.Limit()/100*95 - s.memory.Used() - s.memory.Lent() + read) / 2
 }
 
 // ownerOf returns the owner id of an API key. Memory and connections are accounted to this id.
@@ -66,6 +70,34 @@ func (c *request) unverified(named uint64) uint64 {
 		remote = netip.AddrPortFrom(client, 0).String()
 	}
 	return named ^ plain.AddressOwner(remote)
+}
+
+// claim counts the request and its connection toward what a key or a channel may hold.
+func (c *request) claim(owner uint64) *problem {
+	if !c.s.clients.Claim(c.r, owner) {
+		return problemNoConnection
+	}
+	if !c.hold.Claim(owner) {
+		return problemNoRequestMemory
+	}
+	c.owner = owner
+	return nil
+}
+
+// holdItems counts the memory for the items of a batch, which can be far more than that of its body.
+func (c *request) holdItems(count int) *problem {
+	bytes := int64(count) * batchItemBytes
+	if bytes <= plain.ConnectionBytes/2 {
+		return nil
+	}
+	if c.hold == nil {
+		c.hold = plain.NewHold(c.r)
+		c.ownsHold = true
+	}
+	if !c.hold.Claim(c.owner) || !c.hold.Grow(bytes) {
+		return problemNoRequestMemory
+	}
+	return nil
 }
 
 // chargeTo sets the owner of the request's memory.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,6 +18,8 @@ const (
 	// metricsTimeout limits how long a client may take to read a page. It thereby also limits how many old
 	// pages slow clients can keep in memory.
 	metricsTimeout = 20 * time.Second
+	// A page counts as at most the memory limit divided by pageDivisor, so that a few scrapers fit however long it is.
+	pageDivisor = 32
 )
 
 // metricsPage shares one rendering of the metrics among concurrent requests. A request never
@@ -66,9 +69,10 @@ func (p *metricsPage) since(ctx context.Context, after time.Time) (*recordedResp
 
 // recordedResponse implements [http.ResponseWriter].
 type recordedResponse struct {
-	header http.Header
-	status int
-	body   strings.Builder
+	header  http.Header
+	status  int
+	body    strings.Builder
+	readers atomic.Int64
 }
 
 func (a *recordedResponse) Header() http.Header         { return a.header }
@@ -85,6 +89,8 @@ func serveMetrics(c *request) *problem {
 		c.outcome = outcomeClientGone
 		return nil
 	}
+	// A slow client keeps its page in memory. Clients that share a page count for less, the more of them there are.
+	c.hold.Add(c.s.memory.Share(pageDivisor, int64(response.body.Len())) / response.readers.Add(1))
 	if encoding := response.header.Get("Content-Encoding"); encoding != "" {
 		c.set("Content-Encoding", encoding)
 	}

@@ -3339,6 +3339,13 @@ components:
         state: { type: string, enum: [active, draining, deleting] }
         settings: { $ref: "#/components/schemas/Settings" }
         stats: { $ref: "#/components/schemas/Stats" }
+        sqs:
+          type: object
+          additionalProperties: true
+          description: The tags, and the SQS attributes that have no native setting. Present only if the request names the queue.
+          properties:
+            attributes: { type: object, additionalProperties: { type: string } }
+            tags: { type: object, additionalProperties: { type: string } }
     SpoolStats:
       type: object
       additionalProperties: true

@@ -152,6 +152,11 @@ func (c *request) readParam(name, value string) *problem {
 			return badRequest("The query parameter %s is given more than once", name)
 		}
 		c.query.given |= p.bit()
+		if isCompiled := p == paramMatch && len(value) <= maxMatchBytes; isCompiled {
+			if refusal := c.reserveResponse(matchBytes(value)); refusal != nil {
+				return refusal
+			}
+		}
 		if mistake := c.query.set(p, value); mistake != "" {
 			return badRequest("The query parameter %s %s", name, mistake)
 		}

@@ -137,7 +137,7 @@ func TestQueriesReachTheBroker(t *testing.T) {
 		{"/v1/spools/s1/queues", fsm.Query{Kind: fsm.QueryQueues, Spool: "s1", Limit: 100}},
 		{"/v1/spools/s1/queues?limit=7&after=b&match=a%2Bb", fsm.Query{Kind: fsm.QueryQueues, Spool: "s1", Limit: 7, After: "b", Match: "a+b"}},
 		{"/v1/spools/s1/queues?match=a+b", fsm.Query{Kind: fsm.QueryQueues, Spool: "s1", Limit: 100, Match: "a b"}},
-		{"/v1/spools/s1/stats?queue=b&queue=a", fsm.Query{Kind: fsm.QueryStats, Spool: "s1", Limit: 100, Names: []string{"b", "a"}}},
+		{"/v1/spools/s1/stats?queue=b&queue=a", fsm.Query{Kind: fsm.QueryStats, Spool: "s1", Limit: 100, Names: []string{"b", "a"}, MaxBytes: partBytes}},
 		{"/v1/spools/s1/queues/q1/messages?after=1-9&state=delayed&limit=2",
 			fsm.Query{Kind: fsm.QueryMessages, Spool: "s1", Queue: "q1", Limit: 2, AfterMessage: 9, State: fsm.StateDelayed}},
 		{"/v1/spools/s1/queues/q1", fsm.Query{Kind: fsm.QueryQueues, Spool: "s1", Limit: 1, Names: []string{"q1"}}},

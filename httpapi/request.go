@@ -71,6 +71,9 @@ type request struct {
 	bodyRead     bool   // whether the whole body has been read
 
 	bodyMemory, responseMemory budget.Reservation
+	hold                       *budget.Hold // the rest of the request's memory
+	owner                      uint64       // see [request.claim]
+	ownsHold                   bool         // whether the request must release its hold, which package plain otherwise does
 
 	wrote     bool
 	status    int
@@ -101,7 +104,7 @@ func (s *Server) serve(op *operation, ec echo.Context) error {
 // begin returns the state for a new request. The caller must then call [request.runAndEnd] on it.
 func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *request {
 	c := s.requests.Get().(*request)
-	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string)}
+	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string), hold: plain.HoldOf(r)}
 	c.bodyMemory.Pool, c.responseMemory.Pool = s.bodies, s.responses
 	w.Header()[echo.HeaderCacheControl] = noStore
 	s.metrics.inFlight.Inc()
@@ -223,6 +226,9 @@ func (c *request) end() {
 	c.endSpan()
 	c.bodyMemory.Set(0)
 	c.responseMemory.Set(0)
+	if c.ownsHold {
+		c.hold.Release()
+	}
 	s := c.s
 	*c = request{}
 	s.requests.Put(c)
@@ -349,13 +355,16 @@ func (c *request) read(q fsm.Query) (fsm.Answer, *problem) {
 		// disconnects.
 		parent = c.r.Context()
 	}
+	q.Spool = c.spool
+	if p := c.reserveAnswer(q); p != nil {
+		return fsm.Answer{}, p
+	}
 	timeout := brokerTimeout
 	if q.Kind == fsm.QueryInspect {
 		timeout += transferSteps(c.s.maxPayloadBytes) * transferStep
 	}
 	ctx, cancel := context.WithTimeout(c.permitted(parent), timeout)
 	defer cancel()
-	q.Spool = c.spool
 	read := c.s.broker.Read
 	if c.query.stale {
 		read = c.s.broker.ReadStale

@@ -69,7 +69,13 @@ func (c *request) respondBody(status int, contentType, body string) error {
 	c.holdWhileWriting(len(body))
 	c.wrote, c.status = true, status
 	c.w.WriteHeader(status)
-	for c.bytesOut = 0; ; c.extendWriteDeadline() {
+	c.bytesOut = 0
+	return c.write(body)
+}
+
+// write writes a response's body, or a part of it.
+func (c *request) write(body string) error {
+	for ; ; c.extendWriteDeadline() {
 		n, err := c.w.Write(input.AsBytes(body[:min(len(body), responsePieceBytes)])) // Use Write, because WriteString would need a system call for every 4 KiB.
 		c.bytesOut += int64(n)
 		if body = body[n:]; body == "" || err != nil {
@@ -93,7 +99,9 @@ func (c *request) extendWriteDeadline() bool {
 
 // respondJSON writes a response with v as its body.
 func (c *request) respondJSON(status int, v any) {
-	_ = c.respondBody(status, typeJSON, encodeJSON(v))
+	body := encodeJSON(v)
+	c.keepOnly(len(body))
+	_ = c.respondBody(status, typeJSON, body)
 }
 
 // encodeJSON encodes one of this package's own types, which cannot fail.
@@ -102,7 +110,7 @@ func encodeJSON(v any) string {
 	if err != nil {
 		panic(err)
 	}
-	return string(append(b, '\n'))
+	return input.AsString(append(b, '\n'))
 }
 
 // errorJSON is the body of an error response.
@@ -148,6 +156,7 @@ func (c *request) reject(p *problem) {
 
 // dropBody discards the unread part of a rejected body.
 func (c *request) dropBody() {
+	plain.EndBody(c.r)
 	control := http.NewResponseController(c.w)
 	switch {
 	case c.r.ProtoMajor == 1:

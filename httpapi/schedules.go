@@ -119,13 +119,19 @@ func deleteSchedule(c *request) *problem {
 }
 
 func listSchedules(c *request) *problem {
-	found, more, err := c.schedules().List(c.commandContext(), c.query.afterName, c.query.limit)
-	if err != nil {
-		return c.problemOfSchedule(err)
+	if p := c.reserveAnswer(fsm.Query{Kind: fsm.QueryDocuments, Limit: c.query.limit + 1, MaxBytes: partBytes}); p != nil {
+		return p
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
-	defer cancel()
-	item := func(s *schedule.Schedule) scheduleJSON { return c.scheduleOf(ctx, s) }
-	c.respondJSON(http.StatusOK, pageOf(found, more, item, func(s *schedule.Schedule) string { return s.Name }))
-	return nil
+	store := c.schedules()
+	store.MaxBytes = partBytes
+	return respondInParts(c, func(after string, limit int) (page[scheduleJSON], *problem) {
+		found, more, err := store.List(c.commandContext(), after, limit)
+		if err != nil {
+			return page[scheduleJSON]{}, c.problemOfSchedule(err)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+		defer cancel()
+		item := func(s *schedule.Schedule) scheduleJSON { return c.scheduleOf(ctx, s) }
+		return pageOf(found, more, item, func(s *schedule.Schedule) string { return s.Name }), nil
+	})
 }

@@ -195,6 +195,7 @@ func New(config Config) (*Server, error) {
 		MaxConnections: config.MaxConnections,
 		Spare:          config.SpareConnections,
 		Headers:        append([]string{headerDelay, headerDedupString, headerDedupHash, headerLease, headerHandle, headerQueue, headerTopic, headerAttributes, headerGroup, headerTenant, headerDeliverAt, headerPriority, headerReason, echo.HeaderXForwardedFor}, sigv4.Headers...),
+		Memory:         s.memory,
 		Logger:         s.logger,
 		Metrics:        s.registry,
 		Draining:       s.draining,
@@ -203,6 +204,7 @@ func New(config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.memory.CountClients(func() int64 { return s.clients.Bytes() + s.bodies.Held() + s.responses.Held() })
 	s.register()
 	return s, nil
 }
@@ -227,12 +229,16 @@ func (s *Server) Listener(l net.Listener, server *http.Server) net.Listener {
 	return s.clients.Listener(l, server)
 }
 
+// Counted returns a handler whose requests count against the memory budget. A program that replaces the Handler of
+// HTTPServer or TLSServer wraps its own in this, once.
+func (s *Server) Counted(h http.Handler) http.Handler { return s.clients.Counted(h) }
+
 // HTTPServer returns an [http.Server] that is configured for the API. The server limits headers and idle
 // connections. It has no read timeout, because a read timeout would end long polls. Calling its Shutdown
 // method ends the long polls that are waiting.
 func (s *Server) HTTPServer() *http.Server {
 	h := &http.Server{
-		Handler:           s,
+		Handler:           s.Counted(s),
 		MaxHeaderBytes:    maxHeaderBytes,
 		ReadHeaderTimeout: readHeaderTimeout,
 		WriteTimeout:      writeTimeout,
@@ -250,12 +256,15 @@ func (s *Server) HTTPServer() *http.Server {
 // counts as one.
 const maxStreams = 1000
 
+// maxFrameBytes limits an HTTP/2 frame. A connection keeps a buffer for the longest frame that it has announced.
+const maxFrameBytes = 16 << 10
+
 // TLSServer is like HTTPServer, for use with ServeTLS. It supports HTTP/2, HTTP/1.1 and
 // HTTP/1.0.
 func (s *Server) TLSServer(config *tls.Config) *http.Server {
 	h := s.HTTPServer()
 	h.TLSConfig = config.Clone()
 	h.TLSConfig.NextProtos = []string{"h2", "http/1.1", "http/1.0"} // net/http would omit HTTP/1.0.
-	h.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams}
+	h.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes, MaxReceiveBufferPerConnection: plain.StreamWindow}
 	return h
 }

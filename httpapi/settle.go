@@ -64,6 +64,7 @@ func inspect(c *request) *problem {
 	c.setMetadata(answer.Envelope, m.Reason, m.Origin, m.Publication, m.Priority)
 	c.setIdentity(format.IdentityOf(answer.StableID, m.First))
 	c.noteSQSFields(answer.Envelope, m.Publication)
+	c.keepOnly(len(answer.Payload))
 	_ = c.respondBody(http.StatusOK, typePayload, answer.Payload)
 	return nil
 }

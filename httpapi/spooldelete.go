@@ -82,18 +82,24 @@ func (c *request) deleteEmptySpool() *problem {
 // checkNoChannelDelivers refuses to delete a spool that a channel names, because the channel would deliver
 // into the next spool of that name.
 func (c *request) checkNoChannelDelivers() *problem {
-	answer, p := c.read(fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: fsm.MaxDocuments})
-	if p != nil {
-		return p
-	}
 	delivers := func(s channel.Step) bool { return s.Enqueue != nil && s.Enqueue.Spool == c.spool }
-	for _, d := range answer.Documents {
-		if config, err := channel.Parse([]byte(d.Document)); err == nil && slices.ContainsFunc(config.Steps, delivers) {
-			return &problem{status: problemSpoolNotEmpty.status, kind: problemSpoolNotEmpty.kind,
-				message: "The channel " + d.Name + " delivers into this spool, so the spool was not deleted. Change or delete the channel first."}
+	query := fsm.Query{Kind: fsm.QueryDocuments, Document: fsm.ChannelDocument, Limit: fsm.MaxDocuments, MaxBytes: partBytes}
+	for {
+		answer, p := c.read(query)
+		if p != nil {
+			return p
+		}
+		for _, d := range answer.Documents {
+			if config, err := channel.Parse([]byte(d.Document)); err == nil && slices.ContainsFunc(config.Steps, delivers) {
+				return &problem{status: problemSpoolNotEmpty.status, kind: problemSpoolNotEmpty.kind,
+					message: "The channel " + d.Name + " delivers into this spool, so the spool was not deleted. Change or delete the channel first."}
+			}
+			query.After = d.Name
+		}
+		if !answer.More {
+			return nil
 		}
 	}
-	return nil
 }
 
 // deleteSpoolInSteps deletes a spool without queues in a cluster below log version [fsm.WholeSpools]. It

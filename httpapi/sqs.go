@@ -175,8 +175,10 @@ func (c *request) performSQS() *problem {
 		return problemOfSQS(errSQSUpgrade)
 	}
 	sqsCall.Sealer, sqsCall.Trace = c.sealer, c.senderTrace()
+	sqsCall.Memory = (*answerMemory)(c)
 	err := c.s.sqs.adapter.Run(c.commandContext(), sqsCall)
 	c.recordSQS(&sqsCall.Report)
+	c.keepOnly(0)
 	switch {
 	case err != nil:
 		return problemOfSQS(err)

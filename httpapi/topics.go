@@ -126,6 +126,9 @@ func updateTopic(c *request) *problem {
 	if patch == (fsm.TopicPatch{}) {
 		return badRequest("The body must contain at least one setting")
 	}
+	if p := c.reserveTopic(); p != nil {
+		return p
+	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpUpdateTopic, Spool: c.spool, Topic: c.topic, UID: c.query.uid, TopicPatch: &patch})
 	if p != nil {
 		return p
@@ -178,19 +181,19 @@ func getTopic(c *request) *problem {
 }
 
 func listTopics(c *request) *problem {
-	query, convert := fsm.Query{Kind: fsm.QueryTopics, Match: c.query.match, Limit: c.query.limit, After: c.query.afterName}, listedTopicOf
+	query, convert := fsm.Query{Kind: fsm.QueryTopics, Match: c.query.match, MaxBytes: partBytes}, listedTopicOf
 	if len(c.query.queues) > 1 {
 		return badRequest("The query parameter queue is given more than once")
 	}
 	if len(c.query.queues) == 1 {
 		query.Queue, convert = c.query.queues[0], topicOf
 	}
-	answer, p := c.read(query)
-	if p != nil {
-		return p
-	}
-	c.respondJSON(http.StatusOK, pageOf(answer.Topics, answer.More, convert, func(t *fsm.TopicStats) string { return t.Name }))
-	return nil
+	return respondInParts(c, func(after string, limit int) (page[topicJSON], *problem) {
+		query.After = after
+		query.Limit = limit
+		answer, p := c.read(query)
+		return pageOf(answer.Topics, answer.More, convert, func(t *fsm.TopicStats) string { return t.Name }), p
+	})
 }
 
 func subscribe(c *request) *problem {
@@ -200,6 +203,9 @@ func subscribe(c *request) *problem {
 	}
 	if fields.DeadLetterQueue == c.queue {
 		return badRequest("The field deadLetterQueue must name another queue than the subscribed one")
+	}
+	if p := c.reserveTopic(); p != nil {
+		return p
 	}
 	result, p := c.do(&fsm.Command{Op: fsm.OpSubscribe, Spool: c.spool, Topic: c.topic, Queue: c.queue, Subscription: &fields})
 	if p != nil {

@@ -42,6 +42,8 @@ type waiter struct {
 var (
 	errGone   = errors.New("the client disconnected")
 	errParked = errors.New("the request was parked")
+
+	errRevokedWait = errors.New("another request needs the memory of the long poll")
 )
 
 // preferWaiting is the value of the Prefer header (RFC 7240) with which a receive asks to wait for a rate
@@ -89,8 +91,11 @@ func (c *request) wait(until time.Time, retryAfterMs int64, tryReceive func(woke
 // parked. A parked request has been taken from net/http and continues in another goroutine.
 func (w *waiter) run(sleep func() error) *problem {
 	for {
-		switch sleep() {
+		switch w.sleepRevocably(sleep) {
 		case nil:
+		case errRevokedWait:
+			w.leave()
+			return problemNoRequestMemory
 		case errParked:
 			return nil
 		case errDraining:
@@ -128,6 +133,20 @@ func (w *waiter) run(sleep func() error) *problem {
 		return w.c.finishReceive(&result, err, w.deliver)
 	}
 }
+
+// sleepRevocably calls sleep, and lets another request take the long poll's memory meanwhile.
+func (w *waiter) sleepRevocably(sleep func() error) error {
+	w.c.hold.BeginWait(w)
+	err := sleep()
+	revoked := w.c.hold.EndWait()
+	if revoked && err == nil {
+		return errRevokedWait
+	}
+	return err
+}
+
+// Interrupt implements [budget.Client].
+func (w *waiter) Interrupt() { w.wake() }
 
 // await registers the waiter with the [Broker], so that it is woken when a message is available. There is
 // one exception. Until the cluster has upgraded to log version [fsm.RateLimitedWaits], the leader may run

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/spoolraft/spoolraft/budget"
 )
 
 // SpareConnections is the least number of connections that are accepted beyond the limit, for clients that
@@ -16,15 +18,22 @@ import (
 // have taken all regular connections, because the node is still healthy then.
 const SpareConnections = 16
 
+// These are the estimates for the memory of a connection with a waiting long poll.
+const (
+	ConnectionBytes          = 20 << 10
+	EncryptedConnectionBytes = 60 << 10
+)
+
 // leavingTime is how long a connection stays open after its key has had to give it up.
 const leavingTime = time.Second
 
 // Config configures [Clients].
 type Config struct {
 	Times
-	MaxConnections int      // 0 means no limit
-	Spare          int      // the connections beyond the limit, if that is more than [SpareConnections]
-	Headers        []string // the API's frequent request headers
+	MaxConnections int            // 0 means no limit
+	Spare          int            // the connections beyond the limit, if that is more than [SpareConnections]
+	Headers        []string       // the API's frequent request headers
+	Memory         *budget.Memory // nil for no limit
 	Logger         *slog.Logger
 	Metrics        prometheus.Registerer
 	Draining       context.Context // canceled when the server shuts down
@@ -47,11 +56,13 @@ type Clients struct {
 	limit, spare int
 	refused      prometheus.Counter
 	headerNames  map[string]string // maps spellings of well-known header names to their canonical form; see [namesOf]
+	memory       *budget.Memory
 	logger       *slog.Logger
 	draining     context.Context
 	drain        func()
 
 	mu               sync.Mutex
+	bytes            int64  // the estimate for all connections
 	byKey, byAddress owners // byKey holds the connections that an API key owns (see [Clients.Claim]); byAddress holds the rest, grouped by client address
 }
 
@@ -63,9 +74,10 @@ func NewClients(config Config) (*Clients, error) {
 		spare: max(config.Spare, SpareConnections),
 		refused: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "spoolraft_http_connections_refused_total",
-			Help: "Client connections rejected, or closed in favor of another client, because the connection limit was reached.",
+			Help: "Client connections rejected, or closed in favor of another client, because the limit on connections or on their memory was reached.",
 		}),
 		headerNames: namesOf(config.Headers),
+		memory:      config.Memory,
 		logger:      config.Logger,
 		draining:    config.Draining,
 		drain:       config.Drain,
@@ -87,6 +99,13 @@ func (c *Clients) Connected() int64 {
 	return int64(c.byKey.total + c.byAddress.total)
 }
 
+// Bytes returns an estimate of the memory of the open connections.
+func (c *Clients) Bytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes
+}
+
 // CountRefused counts, in a metric, a connection that was rejected or closed because the connection limit
 // was reached.
 func (c *Clients) CountRefused() { c.refused.Inc() }
@@ -95,19 +114,19 @@ func (c *Clients) CountRefused() { c.refused.Inc() }
 // authenticated request uses it. If the connection limit and the spare connections beyond it are used up,
 // enter first closes another connection that has not authenticated. A client without an API key therefore
 // never displaces a client that has one.
-func (c *Clients) enter(conn *net.TCPConn) *socket {
-	s := &socket{TCPConn: conn, clients: c}
+func (c *Clients) enter(conn *net.TCPConn, encrypted bool) *socket {
+	s := &socket{TCPConn: conn, clients: c, address: AddressOwner(conn.RemoteAddr().String()), encrypted: encrypted, cut: make(chan struct{})}
 	s.use()
-	address := AddressOwner(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.limit > 0 && c.byKey.total+c.byAddress.total >= c.limit+c.spare {
 		other, _ := c.byAddress.leastNeeded()
-		c.byAddress.remove(other)
+		c.remove(other)
 		c.CountRefused()
 		_ = other.TCPConn.Close()
 	}
-	c.byAddress.add(s, address)
+	c.byAddress.add(s, s.address)
+	c.bytes += s.bytes()
 	return s
 }
 
@@ -162,7 +181,7 @@ func (c *Clients) displace(s *socket) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if s.in == &c.byAddress {
-			c.byAddress.remove(s)
+			c.remove(s)
 			_ = s.TCPConn.Close()
 		}
 	})
@@ -172,6 +191,12 @@ func (c *Clients) leave(s *socket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s.in != nil {
-		s.in.remove(s)
+		c.remove(s)
 	}
+}
+
+// remove forgets a connection that is being closed. The caller holds c.mu.
+func (c *Clients) remove(s *socket) {
+	s.in.remove(s)
+	c.bytes -= s.bytes()
 }

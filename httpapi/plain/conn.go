@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/spoolraft/spoolraft/budget"
 )
 
 // Conn is a connection that prevents net/http's background read. While a handler runs, net/http
@@ -18,6 +20,10 @@ type Conn struct {
 	from  *listener
 	early []byte      // the bytes of the next request that were already read
 	busy  atomic.Bool // whether net/http is running a handler or is about to
+
+	short  bool         // whether the current request is on the fast path, and fits into its buffer
+	hold   *budget.Hold // the memory of the current request; see [HoldOf]
+	parked *bool        // where [Conn.Park] reports that it has taken over the hold
 }
 
 // Read implements [net.Conn].
@@ -30,6 +36,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if len(c.early) > 0 {
 		n := copy(p, c.early)
 		c.early = c.early[n:]
+		c.head.add(n)
 		return n, nil
 	}
 	return c.socket.Read(p)
@@ -48,7 +55,7 @@ func (c *Conn) Listen(p []byte) error {
 func (c *Conn) IsFull() bool { return len(c.early) >= MaxBytes }
 
 // Interrupt unblocks a call of [Conn.Listen].
-func (c *Conn) Interrupt() { _ = c.SetReadDeadline(time.Unix(1, 0)) }
+func (c *Conn) Interrupt() { _ = c.SetReadDeadline(longAgo) }
 
 // hurry prepares the connection for a shutdown. It interrupts [Conn.Listen], which waits for data from the
 // client, and shortens the write deadline.
@@ -69,8 +76,14 @@ func (c *Conn) sendsMore() bool {
 
 // ConnState is the function to set as [http.Server.ConnState].
 func ConnState(conn net.Conn, state http.ConnState) {
-	if c, ok := conn.(*Conn); ok {
+	switch c := conn.(type) {
+	case *Conn:
 		c.busy.Store(state == http.StateActive)
+		c.head.follow(state)
+	case *tls.Conn:
+		if s, ok := c.NetConn().(*socket); ok {
+			s.head.followEncrypted(c, state)
+		}
 	}
 }
 

@@ -53,7 +53,7 @@ func (l *listener) accept() {
 			}
 			continue
 		}
-		if own := l.clients.enter(tcp); l.hold() {
+		if own := l.clients.enter(tcp, false); l.hold() {
 			go l.serve(&Conn{socket: own, from: l})
 		} else {
 			own.Close()
@@ -78,6 +78,7 @@ func (l *listener) arrive(a arrival) bool {
 // pass gives a connection to net/http.
 func (l *listener) pass(c *Conn) {
 	_ = c.SetDeadline(time.Time{})
+	c.short = false
 	l.arrive(arrival{conn: c})
 }
 
@@ -152,7 +153,7 @@ type socketListener struct {
 func (l *socketListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		return l.clients.enter(tcp), nil
+		return l.clients.enter(tcp, true), nil
 	}
 	return conn, err
 }

@@ -27,6 +27,10 @@ func (c *Conn) Park(w http.ResponseWriter, r *http.Request) *Parked {
 	}
 	early, _ := buffered.Reader.Peek(buffered.Reader.Buffered())
 	c.early = bytes.Clone(early)
+	if c.hold != nil {
+		*c.parked = true
+		c.hold.Add(-requestBytes)
+	}
 	return p
 }
 
@@ -44,6 +48,8 @@ func (p *Parked) Finish(until time.Time, drained, respond func()) {
 	respond()
 	err := p.FlushError()
 	stop()
+	c.hold.Release()
+	c.hold = nil
 	if err != nil || p.last || !c.sendsMore() {
 		c.from.end(c)
 		c.from.held.Done()

@@ -108,6 +108,7 @@ func (p *plainConn) serveOne() error {
 		return errOther
 	}
 	p.size = min(size, p.have)
+	p.short = size <= MaxBytes
 	if ok := p.respond(); p.response.hijacked {
 		return errHijack
 	} else if !ok {

@@ -18,10 +18,19 @@ const (
 type socket struct {
 	*net.TCPConn
 	clients   *Clients
+	address   uint64 // see [AddressOwner]
+	encrypted bool
 	responded atomic.Bool // whether something was written after the last read
 	closing   atomic.Bool
 	claimed   atomic.Bool  // whether [Clients.Claim] has assigned the connection to an API key or a webhook's channel
 	usedAt    atomic.Int64 // time.Since(epoch) when the connection was opened or last passed to [Clients.Claim]
+
+	head         head
+	streams      atomic.Int32 // the HTTP/2 requests in progress
+	uploads      uploads
+	writingSince atomic.Int64  // over HTTP/2, time.Since(epoch) when the current write began, or 0
+	cut          chan struct{} // closed by Interrupt
+	interrupted  atomic.Bool
 
 	// These fields record where the connection is registered in an [owners] set, which groups connections by
 	// API key or address. They are guarded by clients.mu.
@@ -30,20 +39,64 @@ type socket struct {
 	index int
 }
 
-var epoch = time.Now()
+var (
+	epoch   = time.Now()
+	longAgo = time.Unix(1, 0)
+)
 
 func (s *socket) use() { s.usedAt.Store(int64(time.Since(epoch))) }
+
+// bytes returns the estimate for the connection's memory.
+func (s *socket) bytes() int64 {
+	if s.encrypted {
+		return EncryptedConnectionBytes
+	}
+	return ConnectionBytes
+}
 
 // Read implements [net.Conn].
 func (s *socket) Read(p []byte) (int, error) {
 	s.responded.Store(false)
-	return s.TCPConn.Read(p)
+	counted := s.countHead()
+	if demanding := counted || s.streams.Load() >= busyStreams; demanding {
+		s.clients.memory.AwaitLeavers(s.cut, s.clients.Header)
+	}
+	if s.interrupted.Load() {
+		s.head.forget()
+		return 0, &net.OpError{Op: "read", Net: "tcp", Err: net.ErrClosed}
+	}
+	n, err := s.TCPConn.Read(p)
+	s.head.add(n)
+	if err != nil {
+		s.head.forget()
+	}
+	return n, err
 }
 
 // Write implements [net.Conn].
 func (s *socket) Write(p []byte) (int, error) {
 	s.responded.Store(true)
+	if s.head.multiplexed.Load() {
+		s.head.forget() // A client that reads responses sends frames for flow control, which take no memory.
+		s.writingSince.Store(int64(time.Since(epoch)))
+		defer s.writingSince.Store(0)
+	}
 	return s.TCPConn.Write(p)
+}
+
+// isBlocked reports whether the client of an HTTP/2 connection has stopped reading.
+func (s *socket) isBlocked() bool {
+	since := time.Duration(s.writingSince.Load())
+	return since != 0 && time.Since(epoch)-since >= blockedAfter
+}
+
+// Interrupt implements [budget.Client] by closing the connection.
+func (s *socket) Interrupt() {
+	if !s.interrupted.Swap(true) {
+		close(s.cut)
+		s.clients.CountRefused()
+		go s.TCPConn.Close() // It waits for a read or write in progress.
+	}
 }
 
 // Close implements [net.Conn]. After a response, the client may still be sending, usually the
@@ -67,6 +120,7 @@ func (s *socket) Close() error {
 // end closes the connection immediately.
 func (s *socket) end() error {
 	s.clients.leave(s)
+	s.head.forget()
 	return s.TCPConn.Close()
 }
 

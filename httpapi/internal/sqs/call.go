@@ -32,6 +32,12 @@ type Adapter struct {
 	spools   sync.Map // maps AWS account ids to spool names; entries never go stale, because the id is a hash of the name
 }
 
+// Memory limits the memory of a call.
+type Memory interface {
+	// Reserve waits until there is memory for the answer to a query.
+	Reserve(q fsm.Query) error
+}
+
 // Caller is the API key of a request.
 type Caller struct {
 	Digest [sha256.Size]byte
@@ -51,6 +57,7 @@ type Call struct {
 	Trace    fsm.TraceContext
 	Sealer   fsm.Sealer
 	Rules    fsm.Version // the cluster's log version, as far as this node knows
+	Memory   Memory      // nil if there is no limit
 
 	Response wire.Response
 	Receive  *PlannedReceive // set by ReceiveMessage, which only validates the request; the caller of [Adapter.Run] performs the receive
@@ -138,6 +145,11 @@ func (c *Call) read(q fsm.Query) (fsm.Answer, *wire.Error) { return c.readIn(c.S
 
 func (c *Call) readIn(spool string, q fsm.Query) (fsm.Answer, *wire.Error) {
 	q.Spool = spool
+	if c.Memory != nil {
+		if err := c.Memory.Reserve(q); err != nil {
+			return fsm.Answer{}, wire.Unavailable(fsm.CauseOf(err))
+		}
+	}
 	answer, err := c.adapter.Broker.Read(c.ctx, q)
 	if err != nil {
 		return answer, wire.Unavailable(fsm.CauseOf(err))

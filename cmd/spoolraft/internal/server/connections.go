@@ -1,6 +1,9 @@
 package server
 
-import "github.com/spoolraft/spoolraft/budget"
+import (
+	"github.com/spoolraft/spoolraft/budget"
+	"github.com/spoolraft/spoolraft/httpapi/plain"
+)
 
 // These are the minimum and maximum number of file descriptors that are reserved for the log, snapshots
 // and peer connections. The reserve is needed because a node exits if it runs out of descriptors for these
@@ -10,14 +13,9 @@ const (
 	maxOwnFiles = 1000
 )
 
-// Client connections may use a quarter of the memory budget. Each connection is estimated to cost as much
-// memory as one with a waiting long poll, which is the most expensive kind. Such a connection costs more
-// over TLS.
-const (
-	connectionsPart = 4
-	waitingBytes    = 20 << 10
-	waitingTLSBytes = 60 << 10
-)
+// Client connections may use a quarter of the memory budget. Package plain counts what their requests
+// take beyond that.
+const connectionsPart = 4
 
 // Connections that have yet to authenticate get an eighth as many places again as the node can afford, so
 // that a crowd of rejected clients does not displace the others behind the same proxy.
@@ -40,9 +38,9 @@ func connectionLimits(asked int, memory budget.Size, encrypted bool) (limit, spa
 // connectionsAllowed returns the requested connection limit, lowered if necessary to fit the memory budget
 // and the open file limit. A limit of 0 means unlimited.
 func connectionsAllowed(asked int, memory budget.Size, encrypted bool) int {
-	each := budget.Size(waitingBytes)
+	each := budget.Size(plain.ConnectionBytes)
 	if encrypted {
-		each = waitingTLSBytes
+		each = plain.EncryptedConnectionBytes
 	}
 	if most := int(memory / connectionsPart / each); memory > 0 && (asked == 0 || most < asked) {
 		asked = most

@@ -103,7 +103,7 @@ func (d apiListener) server(api *httpapi.Server, handler http.Handler) *http.Ser
 	} else {
 		s = api.TLSServer(d.tls)
 	}
-	s.Handler = handler
+	s.Handler = api.Counted(handler)
 	return s
 }
 

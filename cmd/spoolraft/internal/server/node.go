@@ -130,7 +130,7 @@ func startNode(ctx context.Context, all nodeConfig, at ...apiListener) (*node, e
 	for _, d := range at {
 		server := d.server(handler, front)
 		if d.sqs {
-			server.Handler = sqs
+			server.Handler = handler.Counted(sqs)
 		}
 		n.lameDuck.watch(server)
 		d.Listener = n.lameDuck.listener(d.Listener)

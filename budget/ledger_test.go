@@ -1,0 +1,158 @@
+package budget
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// holdingRequest is a request that records how it was interrupted.
+type holdingRequest struct {
+	hold             *Hold
+	bytes            int64
+	claimed, waiting bool
+	cut, woken       interruptions
+}
+
+type interruptions int
+
+func (n *interruptions) Interrupt() { *n++ }
+
+func begin(m *Memory, address uint64, bytes int64) *holdingRequest {
+	r := &holdingRequest{bytes: bytes}
+	r.hold = m.Hold(address, bytes, &r.cut)
+	return r
+}
+
+// beginPolls starts requests that wait, and returns them.
+func beginPolls(t *testing.T, m *Memory, key uint64, count int) (polls []*holdingRequest) {
+	for range count {
+		r := begin(m, 0, 1000)
+		if !r.hold.Claim(key) {
+			t.Fatal("a poll was refused, although an older one could end")
+		}
+		r.hold.BeginWait(&r.woken)
+		polls = append(polls, r)
+	}
+	return polls
+}
+
+func stillWaiting(polls []*holdingRequest) (count int) {
+	for _, r := range polls {
+		if r.woken == 0 {
+			count++
+		}
+	}
+	return count
+}
+
+func TestPollsBorrowFreeMemoryAndGiveItBack(t *testing.T) {
+	const limit = 800_000
+	data := int64(limit / 10)
+	var polls []*holdingRequest
+	m := New(limit, func() int64 { return data + 1000*int64(stillWaiting(polls)) })
+	few := beginPolls(t, m, 1, 20)
+	polls = append(beginPolls(t, m, 2, 1000), few...)
+	if got := stillWaiting(polls); got != 480 {
+		t.Errorf("%d polls wait, want 480 in the 60%% that are free", got)
+	}
+	data = limit * 2 / 10
+	m.Look()
+	if got := stillWaiting(polls); got != 400 || m.Full() {
+		t.Errorf("beside more data, %d polls wait, want 400; full: %v", got, m.Full())
+	}
+	data = limit * 7 / 10
+	m.Add(limit / 2)
+	m.Look()
+	m.Look()
+	if got := stillWaiting(polls); got != 100 || !m.Full() {
+		t.Errorf("on a full node, %d polls wait, want the assured 100; full: %v", got, m.Full())
+	}
+	if stillWaiting(few) != len(few) {
+		t.Error("the key with few polls lost some")
+	}
+}
+
+func TestACrowdMakesTheProcessFullOnlyIfItsMemoryLasts(t *testing.T) {
+	const limit = 800_000
+	live := int64(limit / 10)
+	m := New(limit, func() int64 { return live })
+	for begin(m, 0, 1000).hold.Claim(1) {
+	}
+	live = limit * 9 / 10
+	m.Look()
+	if m.Full() {
+		t.Error("one measurement made the process full, although no data was added")
+	}
+	m.Add(limit * 6 / 10)
+	m.Look()
+	if !m.Full() {
+		t.Error("the process is not full, although the requests cannot give their memory back")
+	}
+}
+
+func TestAKeyThatHoldsLittleIsAdmitted(t *testing.T) {
+	m := New(800_000, func() int64 { return 800_000 })
+	admitted := 0
+	for begin(m, 0, 1000).hold.Claim(1) {
+		admitted++
+	}
+	if other := begin(m, 0, 1000).hold.Claim(2); admitted != 100 || !other {
+		t.Errorf("one key got %d requests, want 100; another key was admitted: %v", admitted, other)
+	}
+}
+
+func TestGeneratedHoldsKeepTheRules(t *testing.T) {
+	const limit, keys = 800_000, 4
+	for seed := range uint64(50) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		m := New(limit, func() int64 { return limit })
+		var open []*holdingRequest
+		for range 1000 {
+			open = append(open, begin(m, dice.Uint64N(3), dice.Int64N(5000)))
+			for range 3 {
+				step(dice, open[dice.IntN(len(open))], keys)
+			}
+			if dice.IntN(2) == 0 {
+				at := dice.IntN(len(open))
+				open[at].hold.Release()
+				open = slices.Delete(open, at, at+1)
+			}
+			var ofStrangers, ofKeys int64
+			for _, r := range open {
+				switch running := r.claimed && r.woken == 0; {
+				case r.cut > 1, r.woken > 1, r.cut > 0 && running, r.woken > 0 && !r.waiting:
+					t.Fatalf("seed %d: a request was interrupted wrongly: %+v", seed, r)
+				case running:
+					ofKeys += r.bytes
+				case r.cut == 0:
+					ofStrangers += r.bytes
+				}
+			}
+			if ofStrangers > limit/assuredPart || ofKeys > limit/assuredPart+2*limit/newcomersPart || ofStrangers+ofKeys != m.Clients() {
+				t.Fatalf("seed %d: strangers hold %d, keys hold %d, and %d are counted", seed, ofStrangers, ofKeys, m.Clients())
+			}
+		}
+		for _, r := range open {
+			r.hold.Release()
+		}
+		if l := m.ledger; l.held() != 0 || l.waiting != 0 || l.leaving != 0 || len(l.keys.holders)+len(l.strangers.holders) != 0 {
+			t.Fatalf("seed %d: something remains after every request has ended", seed)
+		}
+	}
+}
+
+// step takes a request to one of its possible next stages.
+func step(dice *rand.Rand, r *holdingRequest, keys uint64) {
+	switch {
+	case !r.claimed:
+		r.claimed = r.hold.Claim(dice.Uint64N(keys))
+	case r.waiting:
+		r.waiting = r.hold.EndWait()
+	case dice.IntN(2) == 0:
+		r.hold.BeginWait(&r.woken)
+		r.waiting = true
+	case r.hold.Grow(500):
+		r.bytes += 500
+	}
+}

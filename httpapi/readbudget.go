@@ -1,0 +1,110 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// This file reserves the memory for the response to a read. Like a receive, a read cannot know what it will get, so
+// it reserves an estimate first, and keeps only the length of the response while the client reads that.
+
+const (
+	// answerCopies is how often an answer is in memory: as the leader has sent it, decoded, converted, and in the
+	// growing buffer of the response, where escapes may lengthen it.
+	answerCopies = 6
+	// itemBytes is the length of an item of a listing, apart from a document or filters.
+	itemBytes = 1 << 10
+	// historyBytes is the memory for the history of one queue.
+	historyBytes = 128 << 10
+	// matchFactor is the most memory that a byte of a regular expression takes once it is compiled.
+	matchFactor = 16 << 10
+	// unreservedBytes is the estimate up to which a read reserves nothing, so that it never waits.
+	unreservedBytes = 32 << 10
+)
+
+// answerBytes estimates the length of the answer to a query.
+func (s *Server) answerBytes(q fsm.Query) int {
+	items := max(q.Limit, len(q.IDs), 1)
+	switch q.Kind {
+	case fsm.QueryQueues, fsm.QueryStats:
+		if len(q.Names) > 0 {
+			items = min(items, len(q.Names))
+			return items*itemBytes + min(items*fsm.MaxMetadataBytes, partBytes)
+		}
+	case fsm.QueryTopic:
+		return s.localTopicBytes(q)
+	case fsm.QueryTopics:
+		if q.Queue != "" {
+			return items*itemBytes + partBytes
+		}
+	case fsm.QueryDocument:
+		return fsm.MaxDocumentBytes
+	case fsm.QueryDocuments:
+		if q.MaxBytes > 0 {
+			return min(items*fsm.MaxDocumentBytes, q.MaxBytes+fsm.MaxDocumentBytes)
+		}
+	case fsm.QueryJobs:
+		return fsm.MaxJobs * itemBytes
+	case fsm.QueryTrail:
+		return (items + fsm.MaxSubscriptions) * itemBytes
+	}
+	return items * itemBytes
+}
+
+func matchBytes(expression string) int64 { return matchFactor * int64(len(expression)) }
+
+// localTopicBytes returns the length of a topic in this node's own state, which is read without a copy of its
+// filters. The largest topic is thousands of times as long as a usual one.
+func (s *Server) localTopicBytes(q fsm.Query) int {
+	local, _ := s.broker.ReadStale(context.Background(), q)
+	if len(local.Topics) == 0 {
+		return itemBytes
+	}
+	return itemBytes + local.Topics[0].Bytes()
+}
+
+// reserveAnswer waits until there is memory for the answer to a query, and for a response that is made of it.
+func (c *request) reserveAnswer(q fsm.Query) *problem {
+	if c.s.responses == nil {
+		return nil
+	}
+	if q.Kind == fsm.QueryInspect { // The payload is written as it is.
+		return c.reserveResponse(c.s.maxPayloadBytes)
+	}
+	return c.reserveResponse(int64(answerCopies*c.s.answerBytes(q)) + matchBytes(q.Match))
+}
+
+// reserveTopic reserves the memory to read the request's topic. A handler that reads the topic after it has changed
+// it calls this first, so that a lack of memory leaves the topic unchanged.
+func (c *request) reserveTopic() *problem {
+	return c.reserveAnswer(fsm.Query{Kind: fsm.QueryTopic, Spool: c.spool, Topic: c.topic})
+}
+
+// reserveResponse waits until the request holds at least so many bytes for its response.
+func (c *request) reserveResponse(bytes int64) *problem {
+	if bytes <= max(unreservedBytes, c.responseMemory.Bytes()) {
+		return nil
+	}
+	c.responseMemory.Set(0) // Requests that wait while they hold memory could deadlock.
+	if !c.responseMemory.Grow(bytes, bytes, memoryTimeout) {
+		return unreadable(errNoMemory)
+	}
+	return nil
+}
+
+// keepOnly gives back what a read has reserved beyond the length of its response.
+func (c *request) keepOnly(length int) {
+	c.responseMemory.Set(min(c.responseMemory.Bytes(), int64(length)))
+}
+
+// answerMemory adapts a request to [sqs.Memory].
+type answerMemory request
+
+// Reserve implements [sqs.Memory].
+func (c *answerMemory) Reserve(q fsm.Query) error {
+	if (*request)(c).reserveAnswer(q) != nil {
+		return errNoMemory
+	}
+	return nil
+}

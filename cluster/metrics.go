@@ -132,6 +132,7 @@ var (
 	descNodeFull = desc("node_full", "1 if this node has too little of a resource to store more messages.", "resource")
 	descMemory   = desc("memory_limit_bytes", "The memory budget of this process, or 0 if it is unlimited.")
 	descUsed     = desc("memory_used_bytes", "Memory in use after the last garbage collection. Above 70% of the budget, sends are rejected.")
+	descClients  = desc("memory_clients_bytes", "Estimated memory of client connections and requests in progress.")
 	descKeyBytes = desc("dedup_key_bytes", "Estimated memory of the deduplication keys of all queues, topics and channels.")
 	descKeyLimit = desc("dedup_key_limit_bytes", "The memory that the smallest member has for deduplication keys, or 0 if it is unlimited.")
 	descKeyTrend = desc("dedup_key_projected_bytes", "The memory that deduplication keys will need if they keep arriving at their recent rate for a whole window.")
@@ -157,7 +158,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (c stateCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descOldData, descFree, descLog, descDamaged, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descHeld, descClocks, descAhead, descSplit, descSetBack} {
+	for _, d := range []*prometheus.Desc{descTerm, descLeader, descKnown, descApplied, descCommit, descHashAt, descHashHi, descHashLo, descFull, descNodeFull, descMemory, descUsed, descClients, descKeyBytes, descKeyLimit, descKeyTrend, descStored, descKept, descOldData, descFree, descLog, descDamaged, descMember, descLag, descBehind, descOld, descHealthy, descFault, descMayFail, descHeld, descClocks, descAhead, descSplit, descSetBack} {
 		ch <- d
 	}
 	for _, d := range slices.Concat(queueDescs, topicDescs) {
@@ -195,6 +196,7 @@ func (c stateCollector) Collect(ch chan<- prometheus.Metric) {
 	flag(descNodeFull, c.n.disk.Low(), fsm.OnDisk)
 	gauge(descMemory, float64(c.n.cfg.Memory.Limit()))
 	gauge(descUsed, float64(c.n.cfg.Memory.Used()))
+	gauge(descClients, float64(c.n.cfg.Memory.Clients()))
 	gauge(descKeyBytes, float64(c.n.replica.KeyBytes()))
 	gauge(descKeyLimit, float64(c.n.capacity.KeyLimit()))
 	stored := c.n.replica.Shared().PayloadSizes()

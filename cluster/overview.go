@@ -180,12 +180,35 @@ func (n *Node) warnings() (texts []string) {
 	}
 	texts = append(texts, n.meetingView().Warnings()...)
 	if full := n.capacity.Full(); full != nil {
-		texts = append(texts, full.Name+" has too little "+full.On+" left, so sends are rejected: ack or delete messages, or give it more "+full.On)
+		texts = append(texts, n.fullWarning(full))
 	}
 	for _, id := range n.raft.Members() {
 		texts = append(texts, diskWarnings(id.Node(), n.statusOf(id))...)
 	}
 	return texts
+}
+
+// fullWarning says why a node is full, and what to do.
+func (n *Node) fullWarning(full *fsm.FullNode) string {
+	for _, id := range n.raft.Members() {
+		if id.Node() == full.Name {
+			return fullWarning(full, n.statusOf(id).Resources)
+		}
+	}
+	return fullWarning(full, mesh.Resources{})
+}
+
+// crowdedPercent is the share of a full node's memory from which its clients count as a cause.
+const crowdedPercent = 10
+
+func fullWarning(full *fsm.FullNode, r mesh.Resources) string {
+	crowded := r.Memory > 0 && 100*r.MemoryClients/r.Memory >= crowdedPercent
+	if full.On == fsm.OnMemory && crowded {
+		return fmt.Sprintf("connections and requests take about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
+			"use fewer connections and concurrent requests, or give it more memory. If it is still full then, ack or delete messages",
+			100*r.MemoryClients/r.Memory, full.Name)
+	}
+	return full.Name + " has too little " + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
 }
 
 // clockWarnings names the members whose clocks are far off.

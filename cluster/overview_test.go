@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spoolraft/spoolraft/cluster/internal/mesh"
+	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/test/await"
 )
 
@@ -97,4 +99,21 @@ func TestOverviewShowsAJoiningNode(t *testing.T) {
 			t.Error(s)
 		}
 	})
+}
+
+func TestAFullNodeNamesItsClientsOnlyIfTheyTakeMuch(t *testing.T) {
+	for _, test := range []struct {
+		on      string
+		clients int64
+		want    string
+	}{
+		{fsm.OnMemory, 30, "connections and requests take about 30% of the memory of a,"},
+		{fsm.OnMemory, 9, "a has too little memory left, so sends are rejected: ack or delete"},
+		{fsm.OnDisk, 30, "a has too little disk left"},
+	} {
+		got := fullWarning(&fsm.FullNode{Name: "a", On: test.on}, mesh.Resources{Memory: 100, MemoryClients: test.clients})
+		if !strings.HasPrefix(got, test.want) {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
 }

@@ -23,6 +23,9 @@ const healthyVoters = now => `${now.votersWell} of ${plural(now.voters, 'voter')
 
 const stalled = now => now.warnings?.some(text => text.startsWith('writes are stalled'));
 
+/** Whether a warning, which has the remedy, names clients as the cause of a full node. */
+const crowded = now => now.warnings?.some(text => text.startsWith('connections and requests take'));
+
 /** The cluster's health as a colour, a label and a sentence. */
 export function verdict(now) {
   if (stalled(now)) return ['bad', 'Writes stalled', `${now.leader} is the leader, but completes no writes. ${healthyVoters(now)}.`];
@@ -47,7 +50,7 @@ export function aboutNodes(now) {
     now.healthy && of(lost, 'bad', () => 'is unreachable', 'Restart it. If its disk is lost, start it with an empty data directory and the same name.'),
     of(those(node => node.outdated), 'bad', () => 'runs a version that cannot read the log', 'It counts as lost. Start it with the version that the other nodes run.'),
     those(node => node.reachable && node.behind).map(node => notice('warn', `${node.name} does not keep up with the log: ${node.behindDetail}.`, 'Stop no other node until it has caught up.')),
-    of(those(node => node.full === 'memory'), 'bad', () => 'is short of memory', 'Sends are rejected. Consume the backlog or give the node more memory.'),
+    of(those(node => node.full === 'memory'), 'bad', () => 'is short of memory', crowded(now) ? 'Sends are rejected.' : 'Sends are rejected. Consume the backlog or give the node more memory.'),
     of(those(node => node.full === 'disk' && !node.diskFull), 'bad', () => 'is short of disk space', 'Sends are rejected once this is true of a quorum. Consume the backlog or enlarge the disk.'),
     of(those(node => node.diskFull), 'bad', () => 'has a full disk', 'It rejects sends while it is the leader. Free some space or enlarge the disk.'),
     of(those(node => Math.abs(node.clockOffsetMs) > 1000), 'warn', node => `has a clock that is off by ${span(Math.abs(node.clockOffsetMs) / 1000)}`, 'Deduplication windows, delays and leases follow the leader’s clock. Fix time synchronization on that machine.'),

@@ -169,7 +169,14 @@ groups:
         annotations:
           runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
           summary: "{{ $labels.instance }} has too little {{ $labels.resource }} to store more messages"
-          description: "Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data."
+          description: >-
+            Sends get 507 when any node is short of memory, or when a quorum is short of disk space.
+            {{ with printf "spoolraft_memory_clients_bytes / spoolraft_memory_limit_bytes >= 0.1 and ignoring (resource) spoolraft_node_full{job=%q, instance=%q, resource='memory'} == 1" $labels.job $labels.instance | query -}}
+            Connections and requests take about {{ . | first | value | humanizePercentage }} of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog.
+            {{- else -}}
+            Consume the backlog or give the node more capacity.
+            {{- end }}
+            If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
 
       - alert: SpoolraftKeysWillNotFit
         # The largest holder's new keys are rejected from 94% of the limit on.

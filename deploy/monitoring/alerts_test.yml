@@ -155,6 +155,30 @@ tests:
               summary: The subscribed queue audit uses 75% of the messages quota of spool default of spoolraft
               description: Once the spool is full, it rejects all publishes and sends. Consume this queue's backlog, shorten its retention, unsubscribe it or raise the quota.
 
+  - name: a full node's alert names its clients only if they take much of its memory
+    interval: 1m
+    input_series:
+      - {series: 'spoolraft_node_full{job="spoolraft", instance="a", resource="memory"}', values: 1x3}
+      - {series: 'spoolraft_memory_limit_bytes{job="spoolraft", instance="a"}', values: 100x3}
+      - {series: 'spoolraft_memory_clients_bytes{job="spoolraft", instance="a"}', values: 30 30 9 9}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: SpoolraftNodeFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: spoolraft, instance: a, resource: memory}
+            exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
+              summary: a has too little memory to store more messages
+              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Connections and requests take about 30% of this node's memory. Use fewer of them, or give the node more memory. If it is still full then, consume the backlog. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
+      - eval_time: 3m
+        alertname: SpoolraftNodeFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: spoolraft, instance: a, resource: memory}
+            exp_annotations:
+              runbook_url: https://github.com/spoolraft/spoolraft/blob/main/docs/operations/capacity.md#when-a-node-is-full
+              summary: a has too little memory to store more messages
+              description: Sends get 507 when any node is short of memory, or when a quorum is short of disk space. Consume the backlog or give the node more capacity. If spoolraft_disk_old_data_bytes is above 0, `spoolraft cluster prune` on the node frees that much. See docs/operations/recovery.md#old-data.
+
   - name: keys alert if their rate lasts or if they already fill their memory, but not after a burst or without a limit
     interval: 1m
     input_series:

@@ -75,7 +75,7 @@ func (c *Monitor) lacks() string {
 // Resources returns this node's memory and disk use, for its peers.
 func (c *Monitor) Resources() mesh.Resources {
 	return mesh.Resources{
-		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(),
+		Lacks: c.lacks(), Memory: c.cfg.Memory.Limit(), MemoryUsed: c.cfg.Memory.Used(), MemoryClients: c.cfg.Memory.Clients(),
 		Disk: c.cfg.Disk.sizeBytes.Load(), DiskFree: c.cfg.Disk.freeBytes.Load(), DiskOld: c.cfg.Disk.OldBytes(),
 		DiskRefuses: c.cfg.Disk.refuses.Load(),
 	}

@@ -56,6 +56,8 @@ type Resources struct {
 	DiskFree   uint64 `json:",omitempty"`
 	DiskOld    uint64 `json:",omitempty"` // the space that old data takes; see [storage.OldData]
 
+	MemoryClients int64 `json:",omitempty"` // the memory of connections and requests
+
 	DiskRefuses bool `json:",omitempty"` // the disk refuses writes, although it reports free bytes
 }
 

@@ -122,14 +122,14 @@ func (c *cluster) freeMiB() (free []int) {
 }
 
 // peakMiB returns the peak resident memory of a node, without mapped files such as the program.
-func (c *cluster) peakMiB(n *parts.Node) int {
+func peakMiB(n *parts.Node) (int, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
-	c.must(err)
 	kib := func(field string) (value int) {
 		_, rest, _ := strings.Cut(string(status), field+":")
-		_, err := fmt.Sscan(rest, &value)
-		c.must(err)
+		_, errField := fmt.Sscan(rest, &value)
+		err = errors.Join(err, errField)
 		return value
 	}
-	return (kib("VmHWM") - kib("RssFile") - kib("RssShmem")) >> 10
+	peak := kib("VmHWM") - kib("RssFile") - kib("RssShmem")
+	return peak >> 10, err
 }

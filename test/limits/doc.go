@@ -1,3 +1,4 @@
 // Package limits tests requests that reach several documented limits at once, on real nodes with small
-// disks and the smallest memory budget. It needs Linux and root.
+// disks and the smallest memory budget. It also tests that no crowd of requests takes a node
+// beyond its budget, or harms another team. It needs Linux, and root for the disks.
 package limits

@@ -73,7 +73,8 @@ func (r *run) test() {
 	r.deleteQueues(fsm.MaxSubscriptions)
 	r.awaitRoom()
 	for _, n := range r.nodes {
-		peak := r.peakMiB(n)
+		peak, err := peakMiB(n)
+		r.must(err)
 		if r.t.Logf("%s peaked at %d MiB", n.Name, peak); peak > budgetMiB {
 			r.t.Errorf("%s exceeded its budget of %d MiB", n.Name, budgetMiB)
 		}

@@ -1,0 +1,180 @@
+package limits
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/spoolraft/spoolraft/test/await"
+)
+
+const (
+	connections    = 1200 // about as many as the node accepts
+	streams        = 1000 // what the node allows on one connection
+	crowdedStreams = 20 * streams
+	emptyPoll      = crowdSpool + "/queues/empty/recv?waitSeconds=60"
+)
+
+// TestEveryProtocolKeepsTheBudget makes the node hold requests at each stage, from the handshake to the response.
+func TestEveryProtocolKeepsTheBudget(t *testing.T) {
+	n := startShared(t)
+	const start = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n"
+	var tinyFields strings.Builder
+	for i := 0; tinyFields.Len() < 60_000; i++ {
+		fmt.Fprintf(&tinyFields, "%x:\r\n", i)
+	}
+	poll := "POST " + emptyPoll + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + crowdKey + "\r\n"
+	handshakeRecord := "\x16\x03\x01\x40\x00\x01\x00\xff\xf0" + strings.Repeat("\x00", 1<<14-4)
+	secure := strings.TrimPrefix(n.secureURL, "https://")
+	plain := strings.TrimPrefix(n.URL, "http://")
+	for _, test := range []struct {
+		name, address, protocol string
+		connections             int
+		sent                    string
+	}{
+		{"unfinished handshakes", secure, "", connections, strings.Repeat(handshakeRecord, 4)[:65_000]},
+		{"unfinished long header", plain, "", connections, start + "Cookie: " + strings.Repeat("c", 60_000)},
+		{"unfinished tiny headers", plain, "", connections, start + tinyFields.String()},
+		{"unfinished tiny headers over TLS", secure, "http/1.1", connections, start + tinyFields.String()},
+		{"long polls with tiny headers", plain, "", 1000, poll + tinyFields.String() + "\r\n"},
+		{"unfinished HTTP/2 frames", secure, "h2", connections, preface + frame(headersFrame, 0, 1, strings.Repeat("x", mib-1))[:500_000]},
+		{"unfinished HTTP/2 headers", secure, "h2", connections, unfinishedStream()},
+		{"unsent bodies", secure, "h2", crowdedStreams / streams, openStreams("POST", crowdSpool+"/queues/empty/send", endHeaders)},
+		{"unread listings", secure, "h2", crowdedStreams / streams, openStreams("GET", crowdSpool+"/queues", endHeaders|endStream)},
+		{"unread OpenAPI documents", secure, "h2", crowdedStreams / streams, openStreams("GET", "/openapi.yaml", endHeaders|endStream)},
+		{"unread metrics", secure, "h2", crowdedStreams / streams, openStreams("GET", "/metrics", endHeaders|endStream)},
+		{"unread console", secure, "h2", crowdedStreams / streams, openStreams("GET", "/console/app.js", endHeaders|endStream)},
+	} {
+		n.withstands(t, test.name, func(ctx context.Context, t *testing.T) {
+			for range test.connections {
+				n.sendAndStall(ctx, test.address, test.protocol, test.sent)
+			}
+		})
+	}
+	for name, r := range map[string]request{
+		"long polls over HTTP/2": n.request("POST", emptyPoll, ""),
+		"SQS polls over HTTP/2":  n.sqsRequest("ReceiveMessage", `{"QueueUrl":"`+n.queueURL("empty")+`","WaitTimeSeconds":20}`),
+	} {
+		n.withstands(t, name, func(ctx context.Context, t *testing.T) {
+			statuses := n.poll(ctx, r, crowdedStreams)
+			if statuses.other.Load() > 0 {
+				t.Errorf("%d polls got neither a message nor 503", statuses.other.Load())
+			}
+		})
+	}
+}
+
+// sendAndStall opens a connection, with TLS if a protocol is given. It sends some bytes, and reads nothing. It ignores
+// errors, because the node may close the connection.
+func (n *sharedNode) sendAndStall(ctx context.Context, address, protocol, sent string) {
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return
+	}
+	context.AfterFunc(ctx, func() { raw.Close() })
+	conn := raw
+	if protocol != "" {
+		config := n.tls.Clone()
+		config.NextProtos = []string{protocol}
+		config.CurvePreferences = []tls.CurveID{tls.X25519}
+		conn = tls.Client(raw, config)
+	}
+	_, _ = conn.Write([]byte(sent))
+}
+
+// These are the parts of HTTP/2 that the tests need.
+const (
+	headersFrame      = 1
+	settingsFrame     = 4
+	continuationFrame = 9
+	endStream         = 1
+	endHeaders        = 4
+)
+
+var preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settingsFrame, 0, 0, "")
+
+func frame(kind, flags byte, stream int, body string) string {
+	head := binary.BigEndian.AppendUint32(nil, uint32(len(body))<<8|uint32(kind))
+	return string(binary.BigEndian.AppendUint32(append(head, flags), uint32(stream))) + body
+}
+
+// field encodes a header whose name and value are shorter than 127 bytes.
+func field(name, value string) string {
+	return string([]byte{0, byte(len(name))}) + name + string([]byte{byte(len(value))}) + value
+}
+
+func requestFields(method, path string) string {
+	return field(":method", method) + field(":scheme", "https") + field(":authority", "localhost") + field(":path", path) + field("authorization", "Bearer "+crowdKey)
+}
+
+// openStreams returns as many requests as a connection may carry.
+func openStreams(method, path string, flags byte) string {
+	var sent strings.Builder
+	sent.WriteString(preface)
+	for i := range streams {
+		sent.WriteString(frame(headersFrame, flags, 2*i+1, requestFields(method, path)))
+	}
+	return sent.String()
+}
+
+func unfinishedStream() string {
+	more := frame(continuationFrame, 0, 1, strings.Repeat(field("a", strings.Repeat("v", 30)), 300))
+	return preface + frame(headersFrame, 0, 1, requestFields("GET", "/healthz")) + strings.Repeat(more, 3)
+}
+
+// pollStatuses counts the long polls that have ended before their context.
+type pollStatuses struct{ refused, other atomic.Int64 }
+
+// poll starts long polls as a Go program does, and returns once all have been sent.
+func (n *sharedNode) poll(ctx context.Context, r request, count int) *pollStatuses {
+	statuses := new(pollStatuses)
+	const perClient = streams / 2
+	for range count / perClient {
+		client := n.newClient(0)
+		_, _, _ = request{method: "HEAD", url: r.url, header: http.Header{}}.fetch(ctx, client) // Otherwise each poll would open a connection.
+		var sending sync.WaitGroup
+		sending.Add(perClient)
+		for range perClient {
+			sent := sync.OnceFunc(sending.Done)
+			traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { sent() }})
+			go func() {
+				defer sent()
+				defer client.CloseIdleConnections()
+				response, err := r.do(traced, client)
+				if err != nil {
+					return
+				}
+				defer response.Body.Close()
+				if response.StatusCode == http.StatusServiceUnavailable {
+					statuses.refused.Add(1)
+				} else if response.StatusCode/100 != 2 {
+					statuses.other.Add(1)
+				}
+			}()
+		}
+		sending.Wait()
+	}
+	return statuses
+}
+
+// TestLongPollsMayUseFreeMemory checks that a node keeps more long polls than it could keep if it were full.
+func TestLongPollsMayUseFreeMemory(t *testing.T) {
+	const polls = 5 * streams
+	n := startShared(t)
+	statuses := n.poll(t.Context(), n.request("POST", emptyPoll, ""), polls)
+	await.Until(t, "every poll waits, or one is refused", func() bool {
+		_, body := n.must(t, n.request("GET", crowdSpool+"/queues/empty", ""))
+		return strings.Contains(string(body), fmt.Sprint(`"waitingReceives":`, polls)) || statuses.refused.Load() > 0
+	})
+	if refused := statuses.refused.Load(); refused > 0 {
+		t.Errorf("%d of %d polls were refused", refused, polls)
+	}
+}

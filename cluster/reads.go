@@ -99,6 +99,9 @@ func (n *Node) readOnce(ctx context.Context, q fsm.Query) (fsm.Answer, error) {
 	if !mesh.SupportsVersion(l, fsm.Permits) {
 		q.Permit = fsm.Permit{}
 	}
+	if !mesh.SupportsVersion(l, fsm.PageBytes) {
+		q.MaxBytes = 0 // The caller also accepts a whole page.
+	}
 	behind := &fsm.BehindError{Nodes: []string{l.Peer.Node()}}
 	if !mesh.SupportsVersion(l, q.Needs()) {
 		return fsm.Answer{}, behind

@@ -216,7 +216,7 @@ type Query struct {
 	Scan   bool        `json:",omitempty"`
 
 	// MaxBytes, unless it is 0, ends a page of documents, topics or named queues early, once their documents, filters
-	// or metadata are that long. A node of an earlier release ignores it, and answers with a whole page.
+	// or metadata are that long.
 	MaxBytes int `json:",omitempty"`
 
 	Permit Permit `json:",omitzero"` // see [Permits]
@@ -239,6 +239,8 @@ func (q *Query) Needs() Version {
 	switch {
 	case q.Kind > lastQuery:
 		return LastVersion + 1
+	case q.MaxBytes != 0:
+		return PageBytes
 	case q.Permit != Permit{}:
 		return Permits
 	case q.Kind == QueryTrail, q.Stable, q.Scan, q.IDs != nil:

@@ -215,6 +215,9 @@ const (
 
 	// PeekScope lets the document of an API key have the scope peek. Earlier releases reject such a key.
 	PeekScope Version = 33
+
+	// PageBytes lets a query have [Query.MaxBytes]. It changes nothing in the log.
+	PageBytes Version = 33
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

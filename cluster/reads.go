@@ -186,5 +186,8 @@ func (n *Node) readState(q fsm.Query) fsm.Answer {
 	if q.Kind == fsm.QueryStats {
 		a.Sum.WaitingConsumers = uint64(n.waits.CountSpool(q.Spool))
 	}
+	if full := n.capacity.Full(); full != nil && a.Diagnosis != nil {
+		a.Diagnosis.Lacking = full.On
+	}
 	return a
 }

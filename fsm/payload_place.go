@@ -9,8 +9,8 @@ import (
 )
 
 // Place is a store, such as a file, for payloads that were moved out of memory. It must stay readable for
-// as long as anything refers to it. The state machine never reads from a Place. Instead, the state
-// machine's callers read the payloads with [Result.Load].
+// as long as anything refers to it. The state machine reads from a Place only for a [QueryPayloads].
+// Otherwise its callers read the payloads with [Result.Load].
 type Place interface {
 	ReadAt(p []byte, offset int64) (int, error)
 }

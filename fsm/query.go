@@ -181,7 +181,14 @@ const (
 	// If that takes a scan of the spool and Scan is not set, it only sets More.
 	QueryTrail QueryKind = 18 // IDs, Stable, Scan -> Found, LostCopies, OtherCopiesAcked, More
 
-	lastQuery = QueryTrail
+	// QueryDiagnosis says why the messages of a queue wait. Without a Queue, it covers the named queues or else all, and
+	// leaves out the normal waits. It works even while the spool is suspended.
+	QueryDiagnosis QueryKind = 19 // Queue, Names -> Spools[0], Diagnosis
+
+	// QueryPayloads is like QueryMessages for the messages whose payloads contain Text. It may stop before it has found any.
+	QueryPayloads QueryKind = 20 // Queue, Text, State, Tenant, Group, Limit, AfterMessage -> Messages, More, Search
+
+	lastQuery = QueryPayloads
 )
 
 // Query asks for a part of the state.
@@ -219,6 +226,8 @@ type Query struct {
 	// or metadata are that long.
 	MaxBytes int `json:",omitempty"`
 
+	Text string `json:",omitempty"`
+
 	Permit Permit `json:",omitzero"` // see [Permits]
 
 	// Abandoned reports whether the caller has stopped waiting. If it returns true, the query ends early with
@@ -241,6 +250,8 @@ func (q *Query) Needs() Version {
 		return LastVersion + 1
 	case q.MaxBytes != 0:
 		return PageBytes
+	case q.Kind >= QueryDiagnosis, q.Text != "":
+		return Diagnoses
 	case q.Permit != Permit{}:
 		return Permits
 	case q.Kind == QueryTrail, q.Stable, q.Scan, q.IDs != nil:
@@ -302,6 +313,9 @@ type Answer struct {
 	FromChannels     []Found `json:",omitempty"` // on the first page of QueryFindKey: what channels have stored under the key
 	LostCopies       []Found `json:",omitempty"` // the copies of the publishes that were discarded, expired or replaced
 	OtherCopiesAcked bool    `json:",omitempty"` // Found and LostCopies have every copy of the publishes that was not acked
+
+	Diagnosis *Diagnosis    `json:",omitempty"`
+	Search    PayloadSearch `json:",omitzero"`
 
 	placed *Placed // the payload's location, if it is not loaded
 }

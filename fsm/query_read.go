@@ -32,6 +32,9 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 	case QuerySpools:
 		m.readSpools(&q, &a)
 		return a
+	case QueryDiagnosis:
+		m.diagnose(nowMs, &q, &a)
+		return a
 	}
 	a.Code = m.SpoolState(q.Spool)
 	if a.Code == CodeOK {
@@ -42,6 +45,8 @@ func (m *Machine) Read(nowMs int64, q Query) Answer {
 			m.readQueues(nowMs, &q, &a)
 		case QueryMessages:
 			m.readMessages(nowMs, &q, &a)
+		case QueryPayloads:
+			m.searchPayloads(nowMs, &q, &a)
 		case QueryInspect:
 			m.inspect(nowMs, &q, &a)
 		case QueryTenants:

@@ -218,6 +218,9 @@ const (
 
 	// PageBytes lets a query have [Query.MaxBytes]. It changes nothing in the log.
 	PageBytes Version = 33
+
+	// Diagnoses adds [QueryDiagnosis] and [QueryPayloads]. It changes nothing in the log.
+	Diagnoses Version = 33
 )
 
 // laterOps maps each command after [BaseVersion] to the version that introduced it.

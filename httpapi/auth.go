@@ -73,6 +73,9 @@ func (c *request) permit(k *apikey.Key, need Scope) *problem {
 	return nil
 }
 
+// seesHiddenSettings reports whether the API key may see the quotas of spools and the messages of schedules.
+func (c *request) seesHiddenSettings() bool { return c.key.Scopes&(ScopeAdmin|ScopePeek) != 0 }
+
 // rejectOwnChannel rejects the request if one of this cluster's own channels sent it. A channel is a
 // processing pipeline that can make HTTP requests, but may not call its own cluster.
 func (c *request) rejectOwnChannel() *problem {

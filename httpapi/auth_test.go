@@ -93,7 +93,7 @@ func TestScopes(t *testing.T) {
 		target := example(op)
 		for key, scopes := range keys {
 			w := do(s, op.method, target, "", "Authorization", "Bearer "+key)
-			if allowed := op.scope&^scopes == 0 || (op.spools || op.name == "schedule_get" || op.name == "schedules_list") && scopes&ScopeAdmin != 0 || op.name == "job_get" && scopes&ScopeReceive != 0; allowed == (w.Code == 403) {
+			if allowed := matrixPermits(t, op.name, scopes.String()); allowed == (w.Code == 403) {
 				t.Errorf("%s with %s: %d", op.name, key, w.Code)
 			}
 		}

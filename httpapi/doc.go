@@ -34,6 +34,7 @@
 //	export.go, provenance.go          an exported message, and what only an import may set
 //	wait.go, park.go                  long polls
 //	queues.go, settings.go            queues; coalescing.go has their warnings about coalescing
+//	diagnosis.go, search.go           why messages wait, in the words of internal/explain, and the search in payloads
 //	listing.go, find.go, tenants.go   listings and searches; history.go has past statistics
 //	jobs.go                           bulk jobs
 //	topic*.go, schedule*.go           topics and subscriptions; schedules

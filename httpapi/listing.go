@@ -161,22 +161,32 @@ func sumOf(queues []fsm.QueueStats, nowMs int64) fsm.Stats {
 }
 
 func listMessages(c *request) *problem {
-	after := c.query.afterID
 	if c.query.handle && !c.loadSealer() {
 		return unreadable(fsm.ErrNoState)
 	}
-	answer, p := c.read(fsm.Query{
-		Kind: fsm.QueryMessages, Queue: c.queue, State: c.query.state, Tenant: c.query.tenant, Group: c.query.group,
-		Limit: c.query.limit, AfterMessage: after.Message,
-	})
+	answer, p := c.read(c.messagesQuery())
 	if p != nil {
 		return p
 	}
-	if after.Queue != 0 && after.Queue != answer.QueueNumber {
-		return badRequest("The query parameter after is the id of a message of another queue")
+	if p := c.checkCursor(&answer); p != nil {
+		return p
 	}
 	last := func(m *fsm.MessageInfo) string { return format.ID(m.ID) }
 	c.respondJSON(http.StatusOK, pageOf(answer.Messages, answer.More, c.messageOf, last))
+	return nil
+}
+
+func (c *request) messagesQuery() fsm.Query {
+	return fsm.Query{
+		Kind: fsm.QueryMessages, Queue: c.queue, State: c.query.state, Tenant: c.query.tenant, Group: c.query.group,
+		Limit: c.query.limit, AfterMessage: c.query.afterID.Message,
+	}
+}
+
+func (c *request) checkCursor(a *fsm.Answer) *problem {
+	if after := c.query.afterID; after.Queue != 0 && after.Queue != a.QueueNumber {
+		return badRequest("The query parameter after is the id of a message of another queue")
+	}
 	return nil
 }
 

@@ -307,6 +307,41 @@ paths:
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
+  /v1/spools/{spool}/troubles:
+    get:
+      operationId: listTroubles
+      tags: [queues]
+      summary: List what is wrong with a spool and its queues.
+      description: Requires the scope `read`. It also works for a suspended spool.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - name: queue
+          in: query
+          description: Include only this queue. May be repeated up to 1,000 times.
+          style: form
+          explode: true
+          schema:
+            type: array
+            maxItems: 1000
+            items: { $ref: "#/components/schemas/Name" }
+        - $ref: "#/components/parameters/consistency"
+      responses:
+        "200":
+          description: The troubles of the whole spool, and then those of its queues with the most severe first.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/TroubleList" }
+              example:
+                items:
+                  - { cause: paused, severity: warning, label: paused, advice: Resume the queue to deliver its messages., queueCount: 1, queues: [{ name: orders, count: 12 }] }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
   /v1/spools/{spool}/history:
     get:
       operationId: readHistory
@@ -413,7 +448,7 @@ paths:
       operationId: getQueue
       tags: [queues]
       summary: Get a queue.
-      description: Requires the scope `read`.
+      description: "Requires the scope `read`. With `Prefer: causes`, the response also says why the queue's messages wait."
       parameters:
         - $ref: "#/components/parameters/spoolName"
         - $ref: "#/components/parameters/queueName"
@@ -552,6 +587,48 @@ paths:
         "403": { $ref: "#/components/responses/Forbidden" }
         "404": { $ref: "#/components/responses/NotFound" }
         "409": { $ref: "#/components/responses/Conflict" }
+        "500": { $ref: "#/components/responses/Unconfirmed" }
+        "503": { $ref: "#/components/responses/Unavailable" }
+
+  /v1/spools/{spool}/queues/{queue}/search:
+    post:
+      operationId: searchMessages
+      tags: [messages]
+      summary: List the messages of a queue whose payloads contain a text.
+      description: |
+        Requires the scope `read`, and one that permits reading payloads, which is peek or receive. A request stops after 20,000 messages or
+        16 MiB, so a page may be empty although it has `next`.
+      parameters:
+        - $ref: "#/components/parameters/spoolName"
+        - $ref: "#/components/parameters/queueName"
+        - { name: state, in: query, schema: { $ref: "#/components/schemas/MessageState" } }
+        - { name: tenant, in: query, schema: { $ref: "#/components/schemas/TenantName" } }
+        - { name: group, in: query, schema: { $ref: "#/components/schemas/Group" } }
+        - $ref: "#/components/parameters/limit"
+        - { name: after, in: query, description: The `next` value of the previous page., schema: { $ref: "#/components/schemas/MessageId" } }
+        - $ref: "#/components/parameters/handle"
+        - $ref: "#/components/parameters/consistency"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/SearchRequest" }
+            example: { text: order-1042 }
+      responses:
+        "200":
+          description: The matches, without their payloads.
+          headers: { X-Request-Id: { $ref: "#/components/headers/RequestId" }, Spooler-Leader: { $ref: "#/components/headers/Leader" }, Spooler-Applied-Index: { $ref: "#/components/headers/AppliedIndex" } }
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/SearchPage" }
+              example: { items: [], next: 7-20000, searched: 20000 }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "402": { $ref: "#/components/responses/Suspended" }
+        "403": { $ref: "#/components/responses/Forbidden" }
+        "404": { $ref: "#/components/responses/NotFound" }
+        "408": { $ref: "#/components/responses/SlowBody" }
+        "413": { $ref: "#/components/responses/TooLarge" }
         "500": { $ref: "#/components/responses/Unconfirmed" }
         "503": { $ref: "#/components/responses/Unavailable" }
 
@@ -3080,6 +3157,7 @@ components:
       required: [name, uid, createdAt, state, settings, stats]
       properties:
         warnings: { type: array, items: { type: string }, description: Why the queue may not coalesce as expected. Absent if there are none. }
+        causes: { type: array, items: { $ref: "#/components/schemas/Cause" }, description: "Why its messages wait. Present only with `Prefer: causes`." }
         name: { $ref: "#/components/schemas/Name" }
         uid: { type: string, minLength: 1, maxLength: 64, description: A unique id. A queue that is recreated under the same name has a different one. }
         createdAt: { $ref: "#/components/schemas/Time" }
@@ -3573,6 +3651,53 @@ components:
       properties:
         items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Message" } }
         next: { $ref: "#/components/schemas/MessageId" }
+    SearchRequest:
+      type: object
+      additionalProperties: false
+      required: [text]
+      properties:
+        text: { type: string, minLength: 1, maxLength: 256, description: At most 256 bytes. ASCII letters match in either case. }
+    SearchPage:
+      type: object
+      additionalProperties: true
+      required: [items, searched]
+      properties:
+        items: { type: array, maxItems: 1000, items: { $ref: "#/components/schemas/Message" } }
+        next: { $ref: "#/components/schemas/MessageId" }
+        searched: { type: integer, description: The number of payloads that this request has read. }
+        unreadable: { type: integer, description: "The number of payloads that it has left out, because the node could not read them." }
+    Cause:
+      type: object
+      additionalProperties: true
+      description: A reason why messages wait. The sentences are for people, and a later release may change them or add causes.
+      required: [cause, severity, label, advice]
+      properties:
+        cause: { type: string, description: "A name, such as `paused`, `no_consumer` or `group_leased`." }
+        severity: { type: string, description: "One of `normal`, `notice`, `warning` and `error`." }
+        label: { type: string }
+        title: { type: string }
+        detail: { type: string }
+        advice: { type: string }
+        message: { $ref: "#/components/schemas/Message" }
+        queueCount: { type: integer, description: "In a list of troubles, the number of queues that have this one." }
+        queues:
+          type: array
+          maxItems: 100
+          description: The queues that have had it longest, or else have the most messages that it affects.
+          items:
+            type: object
+            additionalProperties: true
+            required: [name]
+            properties:
+              name: { $ref: "#/components/schemas/Name" }
+              count: { type: integer, description: "For the causes `failed` and `dead_letters`, the number of those messages." }
+              seconds: { type: integer, description: "How long the queue has had the trouble at least, if that is known." }
+    TroubleList:
+      type: object
+      additionalProperties: true
+      required: [items]
+      properties:
+        items: { type: array, items: { $ref: "#/components/schemas/Cause" } }
     SendBatch:
       type: object
       additionalProperties: false

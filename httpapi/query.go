@@ -63,6 +63,8 @@ var (
 	pageParams = paramLimit.bit() | paramAfterName.bit()
 	listParams = paramMatch.bit() | pageParams
 
+	messageParams = paramState.bit() | paramTenant.bit() | paramGroup.bit() | paramLimit.bit() | paramAfterID.bit() | paramHandle.bit() | paramConsistency.bit()
+
 	// receiveOptions are the parameters of a receive that work only once the cluster's log format has reached
 	// the version [fsm.DeliveryOptions].
 	receiveOptions = paramLease.bit() | paramReceiveKey.bit()

@@ -34,7 +34,7 @@ type scheduleJSON struct {
 
 func (c *request) scheduleOf(ctx context.Context, s *schedule.Schedule) scheduleJSON {
 	out := scheduleJSON{Name: s.Name, Definition: s.Definition, ChangedAt: format.Time(s.ChangedAtMs), State: "active", NextTicks: []string{}}
-	if c.key.Scopes&(ScopeAdmin|ScopePeek) == 0 { // The scope read never shows what a message contains.
+	if !c.seesHiddenSettings() { // The scope read never shows what a message contains.
 		out.Payload, out.Attributes = nil, nil
 	}
 	if utf8.Valid(out.Payload) {

@@ -58,6 +58,7 @@ func (s scenario) run(fill func(*backlog, int), size int, ageSeconds int64, cove
 var scanningQueries = map[fsm.QueryKind]string{
 	fsm.QueryMessages: "an index by state or tenant would cost every message memory, so a listing skips the others",
 	fsm.QueryTenants:  "the largest tenants are not indexed, because every send and ack would change that index",
+	fsm.QueryPayloads: "a search reads up to MaxSearchedMessages, which is more than these backlogs have",
 	fsm.QueryTrail:    "a search that has lost a message's trail scans the moved messages, only if the caller asks",
 }
 
@@ -67,7 +68,7 @@ func queries(b *backlog) (all []fsm.Query) {
 	for kind := fsm.QueryKind(1); (&fsm.Query{Kind: kind}).Needs() <= fsm.LastVersion; kind++ {
 		q := fsm.Query{
 			Kind: kind, Spool: spool, Queue: "q", Topic: "t", Limit: batch, Token: b.handle, Document: fsm.ChannelDocument,
-			Message: last, IDs: []fsm.MessageID{last}, Key: fsm.FingerprintOf("1"),
+			Message: last, IDs: []fsm.MessageID{last}, Key: fsm.FingerprintOf("1"), Text: "absent",
 		}
 		named, filtered, grouped := q, q, q
 		named.Name = "c"

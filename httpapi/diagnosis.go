@@ -1,0 +1,94 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/spoolraft/spoolraft/fsm"
+	"github.com/spoolraft/spoolraft/httpapi/internal/explain"
+)
+
+// preferCauses is the value of the Prefer header that adds the causes of its messages' waits to a queue.
+const preferCauses = "causes"
+
+// causeJSON is a reason why the messages of one queue wait.
+type causeJSON struct {
+	explain.Explanation
+	Message *messageJSON `json:"message,omitempty"`
+}
+
+// troubleJSON is a trouble of a whole spool, or one that some of its queues share.
+type troubleJSON struct {
+	explain.Explanation
+	QueueCount uint64              `json:"queueCount,omitempty"`
+	Queues     []troubledQueueJSON `json:"queues,omitempty"`
+}
+
+type troubledQueueJSON struct {
+	Name    string `json:"name"`
+	Count   uint64 `json:"count,omitempty"`
+	Seconds int64  `json:"seconds,omitempty"`
+}
+
+func listTroubles(c *request) *problem {
+	answer, p := c.readOrReadLocally(fsm.Query{Kind: fsm.QueryDiagnosis, Names: c.query.queues})
+	if p != nil {
+		return p
+	}
+	out := page[troubleJSON]{Items: []troubleJSON{}}
+	for _, e := range c.explainSpool(&answer) {
+		out.Items = append(out.Items, troubleJSON{Explanation: e})
+	}
+	for _, t := range answer.Diagnosis.Troubles {
+		item := troubleJSON{Explanation: explain.Cause(&t.Findings[0]), QueueCount: t.QueueCount}
+		for _, f := range t.Findings {
+			queue := troubledQueueJSON{Name: f.Queue, Count: f.Count}
+			if f.SinceMs != 0 {
+				queue.Seconds = (answer.Diagnosis.AtMs - f.SinceMs) / 1000
+			}
+			item.Queues = append(item.Queues, queue)
+		}
+		out.Items = append(out.Items, item)
+	}
+	c.respondJSON(http.StatusOK, out)
+	return nil
+}
+
+func (c *request) explainSpool(a *fsm.Answer) []explain.Explanation {
+	return explain.Spool(&a.Spools[0], a.Diagnosis.Lacking, c.seesHiddenSettings())
+}
+
+// causesOf explains why the messages of a queue wait, and then what is wrong with its spool. It returns nil if
+// it cannot tell, because the queue is worth showing without the causes.
+func (c *request) causesOf(q *fsm.QueueStats) []causeJSON {
+	askedForStale := c.query.stale
+	answer, p := c.readOrReadLocally(fsm.Query{Kind: fsm.QueryDiagnosis, Queue: c.queue})
+	if p != nil {
+		return nil
+	}
+	if !askedForStale {
+		delete(c.w.Header(), headerAppliedIndex) // The queue itself came from the leader.
+	}
+	c.query.handle = c.loadSealer()
+	causes := []causeJSON{}
+	for _, t := range answer.Diagnosis.Troubles {
+		f := &t.Findings[0]
+		cause := causeJSON{Explanation: explain.Finding(f, q, answer.Diagnosis.AtMs)}
+		if f.Message != nil {
+			cause.Message = new(c.messageOf(f.Message))
+		}
+		causes = append(causes, cause)
+	}
+	for _, e := range c.explainSpool(&answer) {
+		causes = append(causes, causeJSON{Explanation: e})
+	}
+	return causes
+}
+
+// readOrReadLocally runs a query that the leader may not know during an upgrade. Until the cluster has adopted the
+// query's log version, it reads this node's own state.
+func (c *request) readOrReadLocally(q fsm.Query) (fsm.Answer, *problem) {
+	if c.s.delivery.Rules() < q.Needs() {
+		c.query.stale = true
+	}
+	return c.read(q)
+}

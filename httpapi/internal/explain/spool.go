@@ -1,0 +1,74 @@
+package explain
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spoolraft/spoolraft/fsm"
+)
+
+// Spool explains what keeps a whole spool from accepting or delivering messages. The argument lacking is
+// [fsm.Diagnosis.Lacking]. Only if showQuotas is set do the sentences give the spool's quotas and usage.
+func Spool(s *fsm.SpoolInfo, lacking string, showQuotas bool) (all []Explanation) {
+	if s.Suspended {
+		return []Explanation{{
+			Cause: "suspended", Severity: severityNames[fsm.SeverityWarning], Label: "suspended",
+			Title:  "The spool " + s.Name + " is suspended.",
+			Detail: "It rejects every request for its queues, and its messages still expire.",
+			Advice: "An administrator of the cluster can resume it.",
+		}}
+	}
+	if lacking != "" {
+		all = append(all, Explanation{
+			Cause: "cluster_full", Severity: severityNames[fsm.SeverityError], Label: "cluster full",
+			Title:  "The cluster is full.",
+			Detail: "A node has too little " + resourceNames[lacking] + ", so sends are rejected.",
+			Advice: "The cluster's status tells an administrator the cause.",
+		})
+	}
+	if e, isTight := explainQuotas(s, showQuotas); isTight {
+		all = append(all, e)
+	}
+	return all
+}
+
+var resourceNames = map[string]string{fsm.OnMemory: "memory", fsm.OnDisk: "disk space"}
+
+// nearlyFull is the share of a quota from which it is worth a warning.
+const nearlyFull = 0.9
+
+func explainQuotas(s *fsm.SpoolInfo, showQuotas bool) (_ Explanation, isTight bool) {
+	quotas := [...]struct {
+		unit        string
+		used, limit uint64
+	}{
+		{"messages", s.Messages, s.Caps.MaxMessages},
+		{"payload bytes", s.DataBytes, s.Caps.MaxDataBytes},
+		{"deduplication keys", s.DedupKeys, s.Caps.MaxDedupKeys},
+		{"queues", s.Queues, s.Caps.MaxQueues},
+	}
+	severity := fsm.SeverityWarning
+	state := "nearly full"
+	var sentences []string
+	for _, q := range quotas {
+		if q.limit == 0 || float64(q.used) < nearlyFull*float64(q.limit) {
+			continue
+		}
+		sentence := fmt.Sprintf("%s has almost reached its quota of %s.", s.Name, q.unit)
+		if q.used >= q.limit {
+			severity = fsm.SeverityError
+			state = "full"
+			sentence = fmt.Sprintf("%s has reached its quota of %s.", s.Name, q.unit)
+		}
+		if showQuotas {
+			sentence = fmt.Sprintf("%s holds %s of %s %s.", s.Name, number(q.used), number(q.limit), q.unit)
+		}
+		sentences = append(sentences, "Spool "+sentence)
+	}
+	return Explanation{
+		Cause: "quota", Severity: severityNames[severity], Label: "spool " + state,
+		Title:  "The spool is " + state + ".",
+		Detail: strings.Join(sentences, " ") + " Requests that exceed a quota are rejected.",
+		Advice: "Make room, or have the quota raised.",
+	}, len(sentences) > 0
+}

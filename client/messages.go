@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 )
@@ -57,6 +58,10 @@ type MessageList struct {
 
 // Messages lists the messages of a queue by id, without payloads.
 func (c *Client) Messages(ctx context.Context, queue string, l MessageList) (Page[MessageInfo], error) {
+	return fetch[Page[MessageInfo]](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue) + "/messages", query: l.query()})
+}
+
+func (l MessageList) query() url.Values {
 	q := List{Limit: l.Limit, After: l.After}.query()
 	set(q, "state", l.State)
 	set(q, "tenant", l.Tenant)
@@ -64,7 +69,7 @@ func (c *Client) Messages(ctx context.Context, queue string, l MessageList) (Pag
 	if l.Handles {
 		q.Set("handle", "true")
 	}
-	return fetch[Page[MessageInfo]](ctx, c, call{method: http.MethodGet, path: c.queuePath(queue) + "/messages", query: q})
+	return q
 }
 
 // Inspected is a message as [Client.Inspect] returns it. A time that does not apply is zero.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,7 @@ func peekCommand() *cobra.Command {
 		list  = client.MessageList{Handles: true}
 		all   bool
 		limit int
+		text  string
 	)
 	c := &cobra.Command{
 		Use:        "peek QUEUE",
@@ -33,9 +35,13 @@ func peekCommand() *cobra.Command {
 nor counts a retry. Consumers may receive them at any time. If fewer than --count are
 visible, the command reports the messages in other states.
 
+--contains searches the payloads of messages in every state, and says how far it got. It
+stops after a million messages, unless --all is given.
+
 Exits with code 3 if there are none.`,
 		Example: `  spoolraft peek jobs
   spoolraft peek jobs --state failed --count 20 --json
+  spoolraft peek orders --contains order-1042
   spoolraft peek exports --tenant acme --all --json > acme.jsonl`,
 		Args: cobra.ExactArgs(1),
 	}
@@ -44,19 +50,30 @@ Exits with code 3 if there are none.`,
 	c.Flags().StringVar(&list.Group, "group", "", groupFilterUsage)
 	c.Flags().IntVar(&limit, "count", 1, "number of messages to read")
 	c.Flags().BoolVar(&all, "all", false, "read all messages, in every state unless --state is given")
+	c.Flags().StringVar(&text, "contains", "", "only messages whose payload contains this text; ASCII letters match in either case")
+	c.Flags().StringVar(&list.After, "after", "", "only messages after this ID")
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
 		switch {
 		case limit < 1:
 			return exit.Usagef("--count must be at least 1")
 		case all && c.Flags().Changed("count"):
 			return exit.Usagef("use --all or --count, not both")
+		case !utf8.ValidString(text):
+			return exit.Usagef("--contains needs a text in UTF-8")
 		case all:
-			if limit = math.MaxInt; !c.Flags().Changed("state") {
-				list.State = ""
-			}
+			limit = math.MaxInt
+		}
+		if (all || text != "") && !c.Flags().Changed("state") {
+			list.State = ""
 		}
 		defer r.warnOfSQSFields(c.ErrOrStderr())
-		printed, truncated, err := r.peek(c, api, args[0], list, limit)
+		if text != "" {
+			return r.peekMatches(c, &payloadSearch{api: api, queue: args[0], text: text, bounded: !all}, list, limit)
+		}
+		listAll := func(ctx context.Context, list client.MessageList) (client.Page[client.MessageInfo], error) {
+			return api.Messages(ctx, args[0], list)
+		}
+		printed, truncated, err := r.peek(c, api, listAll, list, limit)
 		if err != nil {
 			return err
 		}
@@ -74,11 +91,26 @@ Exits with code 3 if there are none.`,
 	})
 }
 
+func (r *remote) peekMatches(c *cobra.Command, search *payloadSearch, list client.MessageList, limit int) error {
+	printed, _, err := r.peek(c, search.api, search.list, list, limit)
+	if err != nil {
+		return err
+	}
+	search.noteProgress(c.ErrOrStderr())
+	if printed == 0 {
+		return errNothing
+	}
+	return nil
+}
+
+// lister returns a page of a queue's messages.
+type lister func(context.Context, client.MessageList) (client.Page[client.MessageInfo], error)
+
 // peek prints at most limit messages, a page at a time, and reports whether there are more.
-func (r *remote) peek(c *cobra.Command, api *client.Client, queue string, list client.MessageList, limit int) (printed int, more bool, err error) {
+func (r *remote) peek(c *cobra.Command, api *client.Client, nextPage lister, list client.MessageList, limit int) (printed int, more bool, err error) {
 	for more = true; more && printed < limit; more = list.After != "" {
 		list.Limit = min(limit-printed, maxPage)
-		page, err := api.Messages(c.Context(), queue, list)
+		page, err := nextPage(c.Context(), list)
 		if err != nil {
 			return printed, more, err
 		}

@@ -61,13 +61,17 @@ func queueGetCommand() *cobra.Command {
 	var r remote
 	c := &cobra.Command{
 		Use:     "get QUEUE",
-		Short:   "Show a queue and its settings",
+		Short:   "Show a queue, its settings and why its messages wait",
 		Example: `  spoolraft queue get jobs`,
 		Args:    cobra.ExactArgs(1),
 	}
 	return r.command(c, func(c *cobra.Command, api *client.Client, args []string) error {
-		q, err := api.QueueCounts(c.Context(), args[0])
-		return r.printQueue(c, q.Queue, err, append(sqsRows(q.SQS), countRows(q.Stats)...)...)
+		q, err := api.ExplainQueue(c.Context(), args[0])
+		err = r.printQueue(c, q.Queue, err, append(sqsRows(q.SQS), countRows(q.Stats)...)...)
+		if err != nil || r.json {
+			return err
+		}
+		return printCauses(c.OutOrStdout(), q.Causes, r.spool)
 	})
 }
 

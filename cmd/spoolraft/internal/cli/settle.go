@@ -113,13 +113,20 @@ func releaseCommand() *cobra.Command {
 		Use:   "release LEASE | --handle HANDLE",
 		Short: "Return a message to its queue without counting a retry",
 		Long: `Return a message to its queue without counting a retry. If the lease was lost, get the
-message's handle from "spoolraft messages --handle" and take it back from its consumer.`,
+message's handle from "spoolraft queue get" or "spoolraft messages --handle", and take it
+back. Its consumer may still be working on it, so the job may then run twice.`,
 		Example: `  spoolraft release "$LEASE" --delay 1m
   spoolraft release --handle "$HANDLE"`,
 	}
 	c.Flags().Var(&delay, "delay", "time before the message becomes visible")
 	c.Flags().StringVar(&s.handle, "handle", "", "take back the leased message that has this handle")
-	s.byHandle = func(c *cobra.Command, api *client.Client) error { return api.TakeBack(c.Context(), s.handle, s.Delay) }
+	s.byHandle = func(c *cobra.Command, api *client.Client) error {
+		err := api.TakeBack(c.Context(), s.handle, s.Delay)
+		if err == nil {
+			term.Notef(c.ErrOrStderr(), "took the lease back. If its consumer is still working on the message, the job may run twice")
+		}
+		return err
+	}
 	return s.command(client.OpRelease, c, func() { s.Delay = time.Duration(delay) })
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -159,15 +160,37 @@ func (r *remote) printSpool(c *cobra.Command, s client.Spool, err error) error {
 	if err != nil || r.json {
 		return r.printResponse(c, err)
 	}
-	return table(c.OutOrStdout(), [][]string{
-		{"Name", s.Name},
-		{"State", spoolState(s)},
+	var got spoolFields
+	_ = json.Unmarshal(r.answer.body.Load().Bytes(), &got) // The client has already decoded this response.
+	rows := [][]string{{"Name", s.Name}, {"State", spoolState(s)}}
+	if got.Usage == nil {
+		term.Notef(c.ErrOrStderr(), "left out the quotas, which need an API key with the scope peek or admin")
+		return table(c.OutOrStdout(), append(rows, got.countRows()...))
+	}
+	return table(c.OutOrStdout(), append(rows, [][]string{
 		{"Queues", used(s.Usage.Queues, s.MaxQueues)},
 		{"Messages", used(s.Usage.Messages, s.MaxMessages)},
 		{"Data bytes", used(s.Usage.DataBytes, s.MaxDataBytes)},
 		{"Dedup keys", used(s.Usage.DedupKeys, s.MaxDedupKeys)},
 		{"Max retention", retentionQuota(s)},
-	})
+	}...))
+}
+
+// spoolFields holds the parts of a spool that a response may lack, depending on the API key and the spool's state.
+type spoolFields struct {
+	Usage      *client.SpoolUsage
+	QueueCount *int64
+	Stats      *client.Stats
+}
+
+func (s spoolFields) countRows() (rows [][]string) {
+	if s.QueueCount != nil {
+		rows = append(rows, []string{"Queues", count(*s.QueueCount)})
+	}
+	if s.Stats != nil {
+		rows = append(rows, []string{"Messages", count(s.Stats.Total)}, []string{"Data bytes", count(s.Stats.DataBytes)})
+	}
+	return rows
 }
 
 func spoolState(s client.Spool) string {

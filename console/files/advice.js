@@ -1,10 +1,9 @@
 // What is wrong, and what to do about it.
 
-import { allQueues, documents, linkTo, may, spoolSums, spools } from './api.js';
-import { count, h, notice, plural, span } from './ui.js';
-import { deadLetterNotice } from './deadletters.js';
+import { documents, may, spools } from './api.js';
+import { h, notice, plural, span } from './ui.js';
 import { caps } from './spools.js';
-import { troubleNotices } from './trouble.js';
+import { readTroubles, troubleNotices } from './trouble.js';
 import { undeliveredNotices } from './undelivered.js';
 
 /** A node's health as a label and a colour. */
@@ -58,29 +57,26 @@ export function aboutNodes(now) {
   ].flat().filter(Boolean);
 }
 
-/** What is to be done about channels, spools, topics, schedules, failed messages and dead letters. */
-export async function aboutContents(countDeadLetters, scanUndelivered, listTroubles, signal) {
+/** What is to be done about channels, and about each spool what its own first page says. */
+export async function aboutContents(scanUndelivered, signal) {
   const [{ items: all }, { items: teams }] = await Promise.all([documents('channels', { limit: 1000 }, signal), spools({ limit: 1000 }, signal)]);
-  const scans = may('read') ? await scanUndelivered(teams.map(({ name }) => name)) : [];
-  const failed = [], dead = [], troubles = [];
-  for (const { name, usage } of teams) {
-    const { stats } = usage.messages ? await spoolSums(name, signal).catch(() => ({})) : {};
-    if (!stats) continue;
-    let queues;
-    const readQueuesOnce = () => queues ??= allQueues('', signal, name);
-    const deadLetters = await countDeadLetters(name, stats, scans.find(({ spool }) => spool === name)?.deadLetterQueues, readQueuesOnce).catch(() => new Map());
-    for (const entry of deadLetters) dead.push([name, ...entry]);
-    troubles.push(await listTroubles(name, stats, deadLetters, readQueuesOnce).catch(() => []));
-    if (stats.failed) failed.push(h('li', {}, h('a', { href: linkTo('/queues?most=failed', name) }, `${count(stats.failed)} in spool ${name}${stats.failedGroups ? `, blocking ${plural(stats.failedGroups, 'group')}` : ''}`)));
-  }
   const shut = all.filter(channel => channel.state === 'quarantined');
-  const full = teams.flatMap(team => caps.filter(cap => cap.share(team) >= 0.9).map(cap => `${team.name} holds ${cap.text(team)} ${cap.unit}`));
   return [
     shut.length > 0 && notice('bad', `${plural(shut.length, 'channel is', 'channels are')} quarantined.`, `Deliveries to ${shut.map(({ name }) => name).join(', ')} are rejected. `, h('a', { href: '#/channels' }, 'Show channels')),
-    ...undeliveredNotices(scans, true),
-    full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools')),
-    ...troubleNotices(troubles.flat()),
-    failed.length > 0 && notice('warn', 'Messages have failed.', 'Recover or discard them: ', h('ul', { class: 'links' }, failed)),
-    deadLetterNotice(dead, true),
+    ...may('read') ? await aboutSpools(teams, scanUndelivered, signal) : [aboutQuotas(teams)],
   ].filter(Boolean);
+}
+
+async function aboutSpools(teams, scanUndelivered, signal) {
+  const scans = await scanUndelivered(teams.map(({ name }) => name));
+  const troubles = [];
+  for (const { name, usage } of teams) if (usage.queues) troubles.push(...await readTroubles(name, signal).catch(() => []));
+  const ofSpools = troubles.filter(({ cause }) => cause !== 'cluster_full'); // The notices about nodes say which one is full.
+  return [...undeliveredNotices(scans, true), ...troubleNotices(ofSpools, true)];
+}
+
+/** An administrator without the scope read cannot ask for troubles, but sees the quotas. */
+function aboutQuotas(teams) {
+  const full = teams.flatMap(team => caps.filter(cap => cap.share(team) >= 0.9).map(cap => `${team.name} holds ${cap.text(team)} ${cap.unit}`));
+  return full.length > 0 && notice('warn', 'A spool is nearly full.', `${full.join('; ')}. Requests that exceed a quota are rejected. `, h('a', { href: '#/spools' }, 'Show spools'));
 }

@@ -39,7 +39,23 @@ export class Problem extends Error {
 let ahead = 0; // ms, of the node's clock where the browser's is wrong
 export const serverNow = () => Date.now() + ahead;
 
-const lost = 'This node is not responding, so the data shown is out of date. Try the console of another node.';
+const lost = 'This node is not responding. Try the console of another node.';
+
+/** A response of something between the browser and the node. It says nothing about the node or the key, so it has status 0. */
+const proxyProblem = ({ status, redirected }) => new Problem(0, {
+  kind: 'proxy',
+  message: `A proxy in front of this node ${redirected ? 'redirected the request' : `responded with status ${status}`}. ${redirected || status < 500
+    ? 'It may need you to sign in, and must pass on the Authorization header with the API key.' : 'The node may be down.'}`,
+});
+
+/** The node's errors are JSON with a message, and it asks only for a bearer token. */
+async function problemOf(answer) {
+  const body = await answer.json().catch(() => null);
+  const asksForOtherLogin = answer.status === 401 && answer.headers.get('WWW-Authenticate') !== 'Bearer';
+  const isGatewayError = answer.status === 502 || answer.status === 504;
+  return typeof body?.message !== 'string' || asksForOtherLogin || isGatewayError ? proxyProblem(answer) : new Problem(answer.status, body);
+}
+
 const patience = 15_000; // ms, more than a node takes for an answer at worst
 
 /** Makes one call. The answer is a Response of a success, else a Problem is thrown. */
@@ -56,8 +72,9 @@ export async function call(method, path, { query = {}, headers = {}, body, signa
   }
   const off = Date.parse(answer.headers.get('Date')) - Date.now();
   ahead = Math.abs(off) > 2000 ? off : 0;
-  if (answer.ok) return answer;
-  throw new Problem(answer.status, await answer.json().catch(() => ({})));
+  if (!answer.ok) throw await problemOf(answer);
+  if (answer.headers.get('Content-Type')?.startsWith('text/html')) throw proxyProblem(answer);
+  return answer;
 }
 
 export const read = async (path, options) => (await call('GET', path, options)).json();
@@ -110,6 +127,10 @@ export const queuePath = name => inSpool(`/queues/${encodeURIComponent(name)}`);
 
 export const cluster = signal => read('/v1/cluster', { signal });
 export const stats = (query, signal) => look(inSpool('/stats'), { query, signal });
+export const troubles = (name, query, signal) => look(`${spoolPath(name)}/troubles`, { query, signal })
+  .catch(error => error.status === 404 && !error.kind ? { items: [] } : Promise.reject(error)); // An older node lists no troubles.
+export const explainedQueue = (name, signal) => look(queuePath(name), { headers: { Prefer: 'causes' }, signal });
+export const searchPayloads = async (name, text, query, signal) => (await ask('POST', `${queuePath(name)}/search`, { query, body: JSON.stringify({ text }), signal })).json();
 
 /** Reads every item of a listing, a thousand per request. */
 async function allPages(list) {
@@ -123,7 +144,7 @@ async function allPages(list) {
 }
 
 /** Reads all queues of a spool that match, with their statistics, in the order of their names. */
-export const allQueues = (match, signal, name = spool.get()) => allPages(async page => (await look(`${spoolPath(name)}/stats`, { query: { match, ...page }, headers: { Prefer: 'page-totals' }, signal })).queues);
+export const allQueues = (match, signal) => allPages(async page => (await look(inSpool('/stats'), { query: { match, ...page }, headers: { Prefer: 'page-totals' }, signal })).queues);
 
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
 const namesOf = kind => async match => (await look(inSpool(`/${kind}`), { query: { match, limit: 20 } })).items.map(({ name }) => name);
@@ -163,7 +184,6 @@ export async function spoolNames() {
   return items && !next ? items.map(({ name }) => name) : null;
 }
 
-export const spoolSums = (name, signal) => look(spoolPath(name), { signal });
 export const createSpool = (name, caps) => call('PUT', spoolPath(name), { body: JSON.stringify(caps) });
 export const changeSpool = (name, caps) => call('PATCH', spoolPath(name), { body: JSON.stringify(caps) });
 export const deleteSpool = name => call('DELETE', spoolPath(name));
@@ -227,7 +247,7 @@ export const jobs = (queue, signal) => read(`${queuePath(queue)}/jobs`, { signal
 export const openJob = (queue, id, job) => call('PUT', jobPath(queue, id), { body: JSON.stringify(job) });
 export const stopJob = (queue, id) => call('DELETE', jobPath(queue, id));
 
-/** Recovers or discards the message of a handle. */
+/** Runs, takes back, recovers or discards the message of a handle. */
 export const settle = (verb, handle, query, signal) => call('POST', inSpool(`/${verb}`), { query, headers: { 'Spooler-Handle': handle }, signal });
 
 /** How many keyed sends to this spool were answered with an earlier message, by whichever node. */

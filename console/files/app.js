@@ -203,7 +203,7 @@ async function lookAtCluster() {
     if (refused(error) || error.name === 'AbortError') return;
     watch(null, error);
     health.className = 'state bad';
-    health.textContent = error.status === 0 ? 'Node not responding' : '';
+    health.textContent = error.kind === 'proxy' ? 'Proxy error' : error.status === 0 ? 'Node not responding' : 'Health unknown';
   }
 }
 

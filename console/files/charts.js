@@ -1,7 +1,7 @@
 // Charts of queue statistics: the history that the nodes keep, followed by this page's own samples.
 
 import { history, serverNow } from './api.js';
-import { count, h, moment, rate, secondsSince, set, span, time } from './ui.js';
+import { clock, count, h, moment, rate, secondsSince, set, span, zoneAt } from './ui.js';
 
 const looks = 90; // that a line keeps: three minutes, where one is taken every two seconds
 
@@ -92,7 +92,7 @@ function chart(title, { format, tick, top }, series) {
     const toMs = Math.max(...ends), fromMs = Math.min(...ends, toMs - 60_000);
     const at = share => fromMs + share * (toMs - fromMs), most = top(Math.max(...lines.map(({ peak }) => peak)));
     values.forEach((label, i) => set(label, tick(most * (1 - i / 2))));
-    times.forEach((label, i) => set(label, time(at(i / 2)).slice(0, toMs - fromMs > 600_000 ? 5 : 8)));
+    times.forEach((label, i) => set(label, clock(at(i / 2)).slice(0, toMs - fromMs > 600_000 ? 5 : 8) + (i === 2 ? ` ${zoneAt(at(1))}` : '')));
     lines.forEach((line, i) => {
       line.draw(fromMs, toMs, most);
       const point = pointed === null ? line.latest : line.near(at(pointed));

@@ -1,20 +1,19 @@
 import { linkTo, may, spool, stats } from './api.js';
-import { h, plural, poll, rows, say, set, setNumber, table, tableRow, time } from './ui.js';
+import { failure, h, plural, poll, rows, say, set, setNumber, table, tableRow, time } from './ui.js';
 import { aboutContents, aboutNodes, stateOf, verdict } from './advice.js';
 import { recalling, trafficCharts } from './charts.js';
-import { deadLetterCounter } from './deadletters.js';
-import { troubleLister } from './trouble.js';
 import { undeliveredScanner } from './undelivered.js';
 
 const leads = []; // who led, as this page saw it: at, term, leader
 const lastKnown = new Map(); // the version and API address of each instance, which an unreachable node cannot report
-let latest, problem;
+let latest, problem, readAt;
 let update = () => {}; // the page, where it is shown
 
 /** Takes in how the cluster is, or why that is not known. */
 export function watch(now, error) {
   problem = error;
   latest = now ?? latest;
+  if (now) readAt = new Date();
   for (const { instance, version, apiAddress } of now?.nodes ?? []) if (apiAddress) lastKnown.set(instance, { version, apiAddress });
   const last = leads.at(-1);
   if (now && (last?.term !== now.term || last.leader !== now.leader)) leads.push({ at: new Date(), term: now.term, leader: now.leader });
@@ -24,7 +23,7 @@ export function watch(now, error) {
 export function forgetCluster() {
   leads.length = 0;
   lastKnown.clear();
-  latest = problem = undefined;
+  latest = problem = readAt = undefined;
 }
 
 const columns = [['Node', 'name'], ['Role'], ['Health', 'two'], ['Lag (entries)', 'n'], ['Applied index', 'n'], ['Clock offset', 'n'], ['Memory used', 'n'], ['Disk used', 'n'], ['Version'], ['Address', 'two']];
@@ -38,7 +37,7 @@ function nodeRow() {
   return {
     element,
     update(node) {
-      const [word, kind] = stateOf(node);
+      const [word, kind] = problem ? ['Unknown', 'soft'] : stateOf(node);
       set(cells[0], node.name);
       set(role, node.role);
       role.className = node.role === 'leader' ? 'badge info' : 'badge';
@@ -60,6 +59,7 @@ function nodeRow() {
 
 export function clusterPage({ signal }) {
   const summary = h('p', { class: 'state' }, 'Loading…');
+  const wrong = h('div', { role: 'alert' });
   const nodeAdvice = h('div', { role: 'status' }), advice = h('div', { role: 'status' });
   const nodes = table('Nodes', columns);
   const elections = h('p', { class: 'soft' });
@@ -68,10 +68,12 @@ export function clusterPage({ signal }) {
   const rest = h('div', { hidden: true }, nodes.element, may('read') && traffic(signal), h('h2', {}, 'Elections'), elections, changes);
   update = () => {
     if (!latest && !problem) return;
-    const [kind, , sentence] = problem ? ['bad', '', problem.message] : verdict(latest);
+    say(wrong, ...problem ? [failure(problem, readAt)] : []);
+    summary.hidden = Boolean(problem);
+    if (!latest) return;
+    const [kind, , sentence] = verdict(latest);
     set(summary, sentence);
     summary.className = `state ${kind}`;
-    if (!latest) return;
     rest.hidden = false;
     say(nodeAdvice, ...aboutNodes(latest));
     rows(nodes.body, latest.nodes, node => node.instance, nodeRow);
@@ -82,10 +84,10 @@ export function clusterPage({ signal }) {
   };
   signal.addEventListener('abort', () => { update = () => {}; });
   update();
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal), listTroubles = troubleLister();
+  const scanUndelivered = undeliveredScanner(signal);
   // What cannot be read is left out: the nodes are what is wrong then, or the key.
-  poll(signal, 5000, async () => say(advice, ...await aboutContents(countDeadLetters, scanUndelivered, listTroubles, signal).catch(() => [])));
-  return [h('h1', {}, 'Cluster'), summary, nodeAdvice, advice, rest];
+  poll(signal, 5000, async () => say(advice, ...await aboutContents(scanUndelivered, signal).catch(() => [])));
+  return [h('h1', {}, 'Cluster'), wrong, summary, nodeAdvice, advice, rest];
 }
 
 /** The charts of the selected spool. */

@@ -42,7 +42,7 @@ export function findPage({ signal, query, refused, trouble }) {
     const found = items.length > 0 || isPublish;
     if (!found && exact.length === 1) return location.replace(exact[0]);
     set(summary, found ? `Found ${countOf(items, publishes)} for ${what} in spool ${spool.get()}.`
-      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. ${looksLikeId(what) ? unknownId : limitsOfKeys}`);
+      : `No message in spool ${spool.get()} has the ID or deduplication key ${what}. ${looksLikeId(what) ? unknownId : limitsOfKeys} To search payloads, open a queue.`);
     const places = [...items, ...lostCopies];
     say(history, ...publishes.map(publish => publishNotice(publish, items)), ...isPublish ? [copiesNotice(trail)] : [], ...places.some(isGone) ? [timeline(places)] : []);
     const stored = items.filter(item => !isGone(item));

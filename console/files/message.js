@@ -9,8 +9,8 @@ import { redriveAll } from './selection.js';
 export const columns = [['Message', 'name'], ['State', 'two'], ['Failure reason', 'wide reason'], ['Payload', 'wide preview'], ['Retries', 'n'], ['Sent'], ['Expires'], ['', 'wide actions']];
 
 /** Explains to a read-only API key why payloads and actions are missing. */
-export const onlyLooks = () => !may('receive') && h('p', { class: 'soft looks' },
-  `Your API key can ${may('peek') ? 'read messages.' : 'list messages. Reading payloads needs the peek scope.'} Recovering and discarding need the receive scope.`);
+export const onlyLooks = () => !may('receive') && h('p', { class: may('peek') ? 'soft' : 'soft looks' },
+  `Your API key can ${may('peek') ? 'read messages.' : 'list messages. Reading payloads needs the peek scope.'} Changes to messages need the receive scope.`);
 
 const causes = { fail: 'failed by the consumer', nack: 'nacked, no retries left', lease: 'lease expired, no retries left', expiry: 'retention ended' };
 
@@ -43,7 +43,7 @@ function stateOf(message, queue) {
   if (isDead(message, queue)) return ['Dead letter', `${endOf(movedFrom)} in ${movedFrom.queue}`];
   if (failedAt) return [`Failed ${moment(failedAt)}`, causes[failedBy] ?? ''];
   if (state === 'delayed') return [stateNames.delayed, `${retries ? 'next attempt' : 'visible'} ${until(visibleAt)}`];
-  if (leaseExpiresAt) return [stateNames.pending, `lease ends ${until(leaseExpiresAt)}`];
+  if (state === 'pending') return [stateNames.pending, leaseExpiresAt ? `lease ends ${until(leaseExpiresAt)}` : 'lease never expires'];
   return [stateNames[state], movedFrom ? `failed in ${movedFrom.queue}` : ''];
 }
 
@@ -60,12 +60,12 @@ const detailsOf = (message, queue) => [
 
 const colours = { failed: 'bad', pending: 'good', delayed: 'warn', visible: 'info' };
 
-/** Whether the user can run, recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
+/** Whether the user can run, take back, recover, redrive or discard a message of a queue. A redriven message keeps its origin. */
 export const permits = (verb, { state, movedFrom }, queue) => may('receive') && ({
-  'run-now': state === 'delayed', recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
+  'run-now': state === 'delayed', 'take-back': state === 'pending', recover: state === 'failed', redrive: may('send') && state !== 'pending' && Boolean(movedFrom) && movedFrom.queue !== queue, discard: true,
 })[verb];
 
-export const verbs = ['run-now', 'recover', 'redrive', 'discard'];
+export const verbs = ['run-now', 'take-back', 'recover', 'redrive', 'discard'];
 
 export const titleOf = verb => verb[0].toUpperCase() + verb.slice(1).replace('-', ' ');
 
@@ -83,7 +83,8 @@ export function messageRow(first, queue, refresh) {
   const inspect = () => showPayload(row.latest, queue, detailsOf(row.latest, queue),
     verbs.filter(verb => permits(verb, row.latest, queue)).map(verb => [`${titleOf(verb)}…`, act(verb), verb === 'discard']));
   const runNow = button('Run now', act('run-now')), recover = button('Recover', act('recover')), redrive = button('Redrive', act('redrive'));
-  const actions = h('span', {}, button('Inspect', inspect), runNow, recover, redrive, may('receive') && button('Discard', act('discard'), true));
+  const takeBack = button('Take back', act('take-back'));
+  const actions = h('span', {}, button('Inspect', inspect), runNow, takeBack, recover, redrive, may('receive') && button('Discard', act('discard'), true));
   const id = h('span'), group = h('small'), stateName = h('span'), stateDetail = h('small');
   name.append(id, ' ', group);
   state.append(stateName, ' ', stateDetail);
@@ -92,13 +93,14 @@ export function messageRow(first, queue, refresh) {
   row.update = now => {
     row.latest = now;
     runNow.hidden = !permits('run-now', now, queue);
+    takeBack.hidden = !permits('take-back', now, queue);
     recover.hidden = !permits('recover', now, queue);
     redrive.hidden = !permits('redrive', now, queue);
     const [word, detail] = stateOf(now, queue);
     set(id, now.id);
     set(stateName, word);
     set(stateDetail, [detail, !isDead(now, queue) && now.priority && `priority ${now.priority}`].filter(Boolean).join(', '));
-    stateName.className = `state ${isDead(now, queue) ? 'bad' : colours[now.state] ?? 'soft'}`;
+    stateName.className = `state ${isDead(now, queue) ? 'bad' : now.isStuck ? 'warn' : colours[now.state] ?? 'soft'}`;
     if (reason.textContent !== reasonOf(now)) reason.replaceChildren(...clampedReason(reasonOf(now)));
     setNumber(retries, retriesOf(now, queue));
     set(sent, moment(now.createdAt));
@@ -127,12 +129,12 @@ export function retentionChoice(expiresAt, n) {
 
 const byState = messages => Object.entries(Object.groupBy(messages, message => message.state)).map(([state, some]) => `${count(some.length)} ${stateNames[state].toLowerCase()}`).join(' and ');
 
-/** Asks, then runs, recovers, redrives or discards messages of a queue, which must be in the queue's order. */
+/** Asks, then runs, takes back, recovers, redrives or discards messages of a queue, which must be in the queue's order. */
 export const actOn = (verb, messages, queue) => verb === 'redrive' ? redriveAll(messages, queue) : settleAll(verb, messages, queue);
 
 const atOnce = 6; // as many connections as a browser opens
 
-/** Asks, then runs, recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
+/** Asks, then runs, takes back, recovers or discards messages, each by itself: one that has moved on since it was listed is left alone. */
 function settleAll(verb, messages, queue) {
   const one = messages.length === 1;
   const left = new Set(messages);
@@ -155,6 +157,8 @@ function settleAll(verb, messages, queue) {
   const means = {
     discard: ['It is deleted permanently, even if a consumer is processing it.', 'They are deleted permanently, even if a consumer is processing them.'],
     'run-now': ['It becomes visible now, and keeps its retry count.', 'They become visible now, and keep their retry counts.'],
+    'take-back': ['It becomes visible again, and keeps its retry count. Its consumer is not stopped, so the job may run twice.',
+      'They become visible again, and keep their retry counts. Their consumers are not stopped, so the jobs may run twice.'],
     recover: ['It becomes visible again, with its retry count reset.', 'They become visible again, with their retry counts reset.'],
   };
   const name = titleOf(verb);

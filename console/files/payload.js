@@ -14,7 +14,7 @@ export async function showPayload(message, queue, details, actions) {
     box.close();
   }, danger));
   const box = dialog(`Message ${message.id} of queue ${queue} in spool ${spool.get()}`, body, h('div', { class: 'row buttons' }, buttons, close));
-  close.focus();
+  close.focus({ preventScroll: true });
   try {
     const answer = await inspect(message.handle);
     const bytes = new Uint8Array(await answer.arrayBuffer());
@@ -22,13 +22,14 @@ export async function showPayload(message, queue, details, actions) {
     const { text, json, views } = decode(bytes);
     const file = URL.createObjectURL(new Blob([bytes]));
     box.addEventListener('close', () => URL.revokeObjectURL(file));
-    body.replaceChildren(h('dl', {}, facts([...details,
+    const tools = h('div', { class: 'row' },
+      copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),
+      h('a', { class: 'button', href: file, download: `${queue}-${message.id}${json ? '.json' : ''}` }, 'Download'));
+    body.replaceChildren(...viewer(views), tools, h('dl', {}, facts([...details,
       ['Stable ID', answer.headers.get('Spooler-Stable-Id')], ['SQS MessageId', answer.headers.get('Spooler-Sqs-Message-Id')],
       ['Topic', topic && h('a', { href: pageOfTopic(topic) }, topic)], ['Publish ID', answer.headers.get('Spooler-Publish-Id')], ['Tenant', answer.headers.get('Spooler-Tenant')],
       ['Group', answer.headers.get('Spooler-Group')], ['Attributes', attributesOf(answer.headers)], ['Trace ID', trace], ['Size', plural(bytes.length, 'byte')],
-    ])), ...viewer(views), h('div', { class: 'row' },
-      copyButton('Copy', () => text ?? Array.from(bytes, hex).join(' ')),
-      h('a', { class: 'button', href: file, download: `${queue}-${message.id}${json ? '.json' : ''}` }, 'Download')));
+    ])));
   } catch (error) {
     body.replaceChildren(notice('bad', null, error.message));
   }
@@ -148,6 +149,9 @@ function formatJSON(text) {
 
 const djangoTask = /^\{(?:"id":"[0-9a-f]{32}",)?"task":"([\w.]+)",(?="args":)/; // Release 0.7.0 put the id first.
 
+/** Lets compact JSON wrap between its members. */
+const breakable = text => text.split(/(?<=[,:])/).flatMap(part => [part, h('wbr')]);
+
 let looks = Promise.resolve(); // one at a time, so that a list does not take all of the browser's connections
 
 /** Puts the size and the beginning of a payload into a cell, unless that is gone by then. Resolves to the message's group and tenant. */
@@ -158,7 +162,7 @@ export function preview(cell, handle) {
     const text = textOf(start.subarray(0, 200), true);
     const [head, task] = text?.match(djangoTask) ?? [];
     const name = task ? h('b', {}, task.split(/(?<=\.)/).flatMap(part => [part, h('wbr')])) : '', rest = task ? `…${text.slice(head.length)}` : text;
-    cell.replaceChildren(name, h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', rest === null ? Array.from(start.subarray(0, 32), hex).join(' ') : reveal(rest.replace(/\s+/g, ' '))));
+    cell.replaceChildren(name, h('div', {}, h('span', { class: 'soft' }, sized(size)), ' ', rest === null ? Array.from(start.subarray(0, 32), hex).join(' ') : breakable(reveal(rest.replace(/\s+/g, ' ')))));
     return { group, tenant };
   });
   looks = look.catch(() => {});

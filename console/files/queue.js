@@ -1,5 +1,5 @@
-import { linkTo, may, mayInSpools, messages, pageOf, spool, stats } from './api.js';
-import { button, count, facts, h, heading, notice, plural, poll, problems, rows, say, secondsSince, set, span, stateNames, table } from './ui.js';
+import { explainedQueue, linkTo, may, mayInSpools, mayReadPayloads, messages, pageOf, spool, stats } from './api.js';
+import { button, count, facts, filterForm, h, heading, notice, plural, poll, problems, rows, say, secondsSince, set, span, stateNames, table } from './ui.js';
 import { chartsToggle, periodChoice, recalling, trafficCharts } from './charts.js';
 import { groupPanel } from './groups.js';
 import { jobButtons, jobList } from './jobs.js';
@@ -10,19 +10,24 @@ import { askToChange, askToDelete, askToPauseOrResume } from './settings.js';
 import { tenantCounts, tenantPanel } from './tenants.js';
 import { topicLinks } from './topics.js';
 import { lastReceive } from './queues.js';
-import { finishesNothing, lacksConsumer } from './trouble.js';
+import { causeList } from './causes.js';
+import { describeSearch, findText } from './search.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
 const pageSize = 50;
 
 export function queuePage({ signal, query, refused, trouble }, name) {
-  const [state, after, period, group] = ['state', 'after', 'period', 'group'].map(name => query.get(name) ?? '');
-  const [reason, tenant] = ['reason', 'tenant'].map(name => group ? '' : query.get(name) ?? ''); // A group's view has no other filter than the state.
+  const [state, after, period, group, text] = ['state', 'after', 'period', 'group', 'text'].map(name => query.get(name) ?? '');
+  const [reason, tenant] = ['reason', 'tenant'].map(name => group || text && name === 'reason' ? '' : query.get(name) ?? ''); // A group excludes both, and a search excludes a reason.
   const filter = { state, tenant, reason };
-  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ ...filter, group, period, ...change }).filter(([, v]) => v))}`;
+  const address = change => `${pageOf(name)}?${new URLSearchParams(Object.entries({ ...filter, group, text, period, ...change }).filter(([, v]) => v))}`;
   const wrong = problems({ signal, refused, trouble });
   const settings = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), overview = h('dl', { class: 'overview' });
+  const causes = causeList(may('receive') && ((verb, message) => actOn(verb, [message], name).then(refresh)), address({ state: 'failed', group: '', tenant: '', reason: '', text: '' }));
+  const searchForm = filterForm('payload', text, text => address({ text, reason: '' }), { maxlength: 256 });
+  searchForm.classList.remove('foldable');
+  const searched = h('p', { class: 'soft', role: 'status' }, 'Searching…');
   const charts = trafficCharts();
   const recall = recalling(period, signal, past => past.queues.items.forEach(({ stats }) => charts.recall(past, stats)));
   const tabCounts = ['', ...states].map(() => h('b'));
@@ -32,7 +37,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const groups = groupPanel(name, group, group => address({ group, tenant: '', reason: '' }), () => refresh());
   const listing = table('Messages', [pick, ...columns]);
   listing.element.hidden = true;
-  const next = h('a', { class: 'button', hidden: true }, 'Next page');
+  const next = h('a', { class: 'button', hidden: true }, text ? 'Continue the search' : 'Next page');
   const chosen = new Map(); // by id: the message as it was listed last
   let queue, counts; // as they are shown
 
@@ -53,13 +58,13 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   choose();
   const bulk = jobButtons(name, filter, may('send'), () => counts, () => Promise.all([refresh(), lookAtJobs()]));
   const tools = h('div', { class: 'row tools', hidden: true }, h('label', { class: 'check' }, all, 'Select all on this page'), chosenButtons,
-    !group && h('span', { class: 'row' }, bulk.buttons)); // A job cannot select a group, so it would act on the whole queue.
+    !group && !text && h('span', { class: 'row' }, bulk.buttons)); // A job cannot select a group or a text, so it would act on the whole queue.
   const owner = group ? ` of group ${group}` : tenant && ` of tenant ${tenant}`;
   const none = h('p', { class: 'panel empty', hidden: true },
     state || owner ? `No ${state && `${(stateNames[state] ?? state).toLowerCase()} `}messages${owner}.` : 'The queue is empty.');
 
   const row = () => {
-    const row = messageRow(pick, name, refresh);
+    const row = messageRow(pick, name, () => refresh());
     const box = h('input', { type: 'checkbox', onchange: () => {
       if (box.checked) chosen.set(row.latest.id, row.latest); else chosen.delete(row.latest.id);
       choose();
@@ -86,9 +91,18 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const pages = h('p', { class: 'row' }, after && h('a', { class: 'button', href: address({}) }, 'First page'), next);
   const asked = { state, tenant, group, after, limit: pageSize, handle: 'true' };
 
-  const refresh = wrong.shown(async () => {
-    const [page, all] = await Promise.all([reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal), stats({ queue: name }, signal)]);
-    [queue] = all.queues.items;
+  let matches; // A search reads many payloads, so it is repeated only after the user has changed something.
+  const list = async () => {
+    if (text) return matches ??= await findText(name, text, asked, signal);
+    return reason ? searchMessages(name, asked, hasReason(reason), signal) : messages(name, asked, signal);
+  };
+  const refresh = () => {
+    matches = undefined;
+    return update();
+  };
+  const update = wrong.shown(async () => {
+    const [page, explained] = await Promise.all([list(), explainedQueue(name, signal)]);
+    queue = explained;
     const now = queue.stats, { deadLetterQueue } = queue.settings;
     const target = deadLetterQueue && (await stats({ queue: deadLetterQueue }, signal)).queues.items[0];
     counts = tenant ? await tenantCounts(name, tenant, now, signal) : now;
@@ -101,8 +115,9 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     sqs.hidden = !queue.sqs;
     say(sqs.lastChild, ...facts(sqsFacts(queue.sqs ?? {})));
     set(pause, queue.settings.paused ? 'Resume…' : 'Pause…');
-    say(warnings, ...warningsOf(queue, target, holdsDeadLetters, state !== 'failed' && address({ state: 'failed', group: '', tenant: '', reason: '' })));
-    rows(overview, overviewOf(queue, target, all.heldTo), ([term]) => term, factRow);
+    causes.show(queue.causes ?? []);
+    say(warnings, ...warningsOf(queue));
+    rows(overview, overviewOf(queue, target, queue.heldTo), ([term]) => term, factRow);
     actions.hidden = false;
     bulk.redrive.hidden = !holdsDeadLetters;
     recall([queue]);
@@ -111,27 +126,30 @@ export function queuePage({ signal, query, refused, trouble }, name) {
     ['total', ...states].forEach((one, i) => set(tabCounts[i], group || counts[one] === undefined ? '' : count(counts[one])));
     const here = new Set(page.items.map(message => message.id));
     for (const id of chosen.keys()) if (!here.has(id)) chosen.delete(id);
-    rows(listing.body, page.items, message => message.id, row);
+    const stuck = new Set(queue.causes?.filter(({ severity }) => severity !== 'normal').map(({ message }) => message?.id));
+    rows(listing.body, page.items.map(message => ({ ...message, isStuck: stuck.has(message.id) })), message => message.id, row);
     listing.element.hidden = !page.items.length;
     tools.hidden = !page.items.length && !page.next || !may('receive');
-    none.hidden = page.items.length > 0;
+    none.hidden = page.items.length > 0 || text !== '';
+    if (text) set(searched, describeSearch(page, after));
     if (reason) set(none, `${page.next ? `None of the ${after ? 'next' : 'first'} ${count(page.searched)} messages` : `No ${after ? 'further ' : ''}message`} has this reason.`);
     choose();
     next.hidden = !page.next;
     next.href = address({ after: page.next });
-    return page;
+    return queue;
   });
-  poll(signal, reason ? 5000 : 2000, refresh);
+  poll(signal, reason ? 5000 : 2000, update);
   poll(signal, 2000, lookAtJobs); // apart: without a majority nobody tells of jobs
 
   const wide = matchMedia('(min-width: 701px)').matches; // The messages come before the charts, which narrow screens fold instead.
   return [
     h('p', { class: 'back' }, h('a', { href: linkTo('/queues') }, `← Queues in ${spool.get()}`)),
-    heading(name, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, warnings, overview,
+    heading(name, chartsToggle('Charts and settings'), actions), topicLinks(name, signal), wrong.element, causes.element, warnings, overview,
     !wide && about,
     !group && tenants.element, groups.element,
-    h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs),
-    jobs.element, !group && reasons.element, tools, onlyLooks(), listing.element, none,
+    h('div', { class: 'filters' }, h('nav', { class: 'tabs states', 'aria-label': 'Messages by state' }, tabs), mayReadPayloads() && searchForm),
+    text && searched,
+    jobs.element, !group && !text && reasons.element, tools, onlyLooks(), listing.element, none,
     pages,
     wide && about,
   ].filter(Boolean);
@@ -173,19 +191,5 @@ function factRow([term]) {
   };
 }
 
-/** The notices that explain why a queue is not making progress. target is its dead-letter queue, if that exists. */
-function warningsOf({ state, warnings = [], stats: s, settings }, target, holdsDeadLetters, failedTab) {
-  const { paused, deadLetterQueue } = settings;
-  return [
-    state === 'draining' && notice('warn', 'This queue is draining.', 'It rejects sends and will be deleted once it is empty.'),
-    paused && notice('warn', 'This queue is paused.', 'It accepts sends but delivers no messages.'),
-    deadLetterQueue && target?.state !== 'active' && notice('bad', `The dead-letter queue ${deadLetterQueue} ${target ? 'is draining' : 'does not exist'}.`,
-      'Failed messages stay here until you create it again or change the setting.'),
-    s.failedGroups && notice('bad', `${plural(s.failedGroups, 'ordered group is', 'ordered groups are')} blocked.`,
-      'A group waits until its failed message is recovered or discarded. ', failedTab && h('a', { href: failedTab }, 'Show failed messages')),
-    finishesNothing(s) && notice('warn', 'This queue finishes nothing.',
-      `It has delivered messages for ${span(s.unackedSeconds)} without an ack. Read their reasons below, and the consumers’ logs.`),
-    lacksConsumer({ settings, stats: s }, holdsDeadLetters) && notice('warn', 'No consumer is active.', 'Messages are ready, but none was received in the last minute.'),
-    ...warnings.map(text => notice('warn', 'Warning:', text)),
-  ].filter(Boolean);
-}
+/** The warnings about a queue's coalescing. One about a debounced group would repeat its cause. */
+const warningsOf = ({ warnings = [] }) => warnings.filter(text => !text.startsWith('The debounced group')).map(text => notice('warn', 'Warning:', text));

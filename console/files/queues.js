@@ -1,19 +1,18 @@
 import { allQueues, dedupHits, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
-import { ago, bytes, button, count, h, heading, notice, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
+import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
-import { deadLetterCounter, deadLetterNotice } from './deadletters.js';
 import { askForQueue } from './settings.js';
-import { finishesNothing, isUnattended } from './trouble.js';
+import { colourOf, readTroubles, troubledNames, troubleNotices } from './trouble.js';
 import { undeliveredNotices, undeliveredScanner } from './undelivered.js';
 
 const pageSize = 25;
 const rescan = 30_000; // ms between looks at all queues, where that is what it takes
 
 // With the member of the stats by which they can be put in order, those with the most of it first.
-const columns = [['Queue', 'name two', ''], ['Messages', 'n', 'total'], ['Visible', 'n rare', 'visible'], ['Delayed', 'n rare', 'delayed'], ['In flight', 'n rare', 'pending'],
+const columns = [['Queue', 'name two', 'name'], ['Messages', 'n', 'total'], ['Visible', 'n rare', 'visible'], ['Delayed', 'n rare', 'delayed'], ['In flight', 'n rare', 'pending'],
   ['Failed', 'n rare', 'failed'], ['Size', 'n rare', 'dataBytes'], ['Longest wait', 'n rare', 'deliverableSince'], ['Waiting consumers', 'n rare', 'waitingReceives'],
   ['Last receive', 'n', 'lastReceiveAt'], ['Sent/s', 'n rare', 'addedTotal'], ['Acked/s', 'n rare', 'ackedTotal']];
-const orders = [...columns, ['Time without an ack', '', 'unackedSeconds']];
+const orders = [['Trouble', '', ''], ...columns, ['Time without an ack', '', 'unackedSeconds']];
 
 /** When a queue last delivered a message. Deliveries before an upgrade from an older release have no recorded time. */
 export function lastReceive({ lastReceiveAt, pending, ackedTotal, nackedTotal, releasedTotal, failedTotal }) {
@@ -21,24 +20,31 @@ export function lastReceive({ lastReceiveAt, pending, ackedTotal, nackedTotal, r
   return pending + ackedTotal + nackedTotal + releasedTotal + failedTotal ? 'unknown' : 'never';
 }
 
+/** A badge for each trouble of a queue, and for the dead letters that it has caused elsewhere. */
+function badgesOf({ name, settings: { deadLetterQueue }, stats }, troubles) {
+  const entryOf = (trouble, wanted) => trouble.queues.find(queue => queue.name === wanted);
+  return troubles.flatMap(trouble => {
+    const badge = (queue, text) => h('a', { class: `badge ${colourOf(trouble)}`, href: pageOf(queue) }, text, ' ');
+    const own = entryOf(trouble, name);
+    if (trouble.cause !== 'dead_letters') return own ? h('span', { class: `badge ${colourOf(trouble)}` }, trouble.label, ' ') : [];
+    if (own) return badge(name, plural(own.count, 'dead letter'));
+    const target = stats.deadLetteredTotal && entryOf(trouble, deadLetterQueue);
+    return target ? badge(deadLetterQueue, `${count(target.count)} in ${deadLetterQueue}`) : [];
+  });
+}
+
 function queueRow(queue) {
   const { element, cells } = tableRow(columns);
   const line = new Line(), sent = new Rate(), acked = new Rate();
-  const badge = h('span', { class: 'badge warn' });
-  const dead = h('a', { class: 'badge bad' });
-  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name), ' ', badge, ' ', dead);
+  const badges = h('span');
+  cells[0].append(h('a', { href: pageOf(queue.name) }, queue.name), ' ', badges);
   const total = h('span', { class: 'beside' });
   cells[1].append(line.element, total);
   return {
     element, line,
-    update({ name, state, settings, stats, deadLetters }) {
-      const holds = deadLetters.has(name) && stats.total, inTarget = deadLetters.get(settings.deadLetterQueue);
-      dead.hidden = !holds && !(inTarget && stats.deadLetteredTotal);
-      dead.href = pageOf(holds ? name : settings.deadLetterQueue);
-      set(dead, dead.hidden ? '' : holds ? plural(holds, 'dead letter') : `${count(inTarget)} in ${settings.deadLetterQueue}`);
-      set(badge, [state !== 'active' && state, settings.paused && 'paused', stats.failedGroups && `${plural(stats.failedGroups, 'group')} blocked`,
-        finishesNothing(stats) && 'finishes nothing', stats.postponedSeconds && 'a group never runs', isUnattended({ settings, stats }, deadLetters.has(name)) && 'no consumer'].filter(Boolean).join(', '));
-      badge.hidden = !badge.textContent;
+    update({ troubles, stale, ...now }) {
+      const { stats } = now;
+      say(badges, ...badgesOf(now, troubles));
       line.push(stats.total);
       [stats.visible, stats.delayed, stats.pending, stats.failed].forEach((n, i) => setNumber(cells[i + 2], n));
       set(total, count(stats.total));
@@ -46,7 +52,7 @@ function queueRow(queue) {
       cells[5].classList.toggle('bad', stats.failed > 0);
       setNumber(cells[6], stats.dataBytes, bytes);
       setNumber(cells[7], secondsSince(stats.deliverableSince), span);
-      setNumber(cells[8], stats.waitingReceives ?? 0);
+      setNumber(cells[8], stale ? NaN : stats.waitingReceives ?? 0); // Only the leader knows the long polls.
       set(cells[9], lastReceive(stats));
       cells[9].classList.toggle('zero', !stats.lastReceiveAt);
       setNumber(cells[10], sent.of(stats.addedTotal), rate);
@@ -58,7 +64,7 @@ function queueRow(queue) {
 /** The names of the queues that match: by name, or those that have something with the most of it first. */
 async function namesBy(most, match, signal) {
   let found = await allQueues(match, signal);
-  if (!most) return found.map(({ name }) => name);
+  if (!most || most === 'name') return found.map(({ name }) => name);
   let amount = ({ stats }) => typeof stats[most] === 'string' ? secondsSince(stats[most]) : stats[most];
   if (most.endsWith('Total')) { // that only grows: what counts is how much it does
     const before = new Map(found.map(queue => [queue.uid, amount(queue)]));
@@ -74,12 +80,12 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
-  const countDeadLetters = deadLetterCounter(signal), scanUndelivered = undeliveredScanner(signal);
+  const scanUndelivered = undeliveredScanner(signal);
   const charts = trafficCharts({ dedupHits: true });
-  const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
+  const queues = table('Queues', columns.map(([name, kind, by]) => [name, kind, h('a', { href: address({ match, most: by }), title: by !== 'name' ? 'Sort with the highest first' : 'Sort by name', 'aria-current': by === most && 'true' }, name)]));
   queues.element.hidden = true;
   const filter = h('input', { name: 'match', value: match, type: 'search', maxlength: 1000, autocomplete: 'off', spellcheck: 'false', placeholder: '^order-' });
-  const order = h('select', { name: 'most', onchange: () => search() }, orders.map(([name, , by]) => h('option', { value: by, selected: by === most }, by ? name : 'Name')));
+  const order = h('select', { name: 'most', onchange: () => search() }, orders.map(([name, , by]) => h('option', { value: by, selected: by === most }, by === 'name' ? 'Name' : name)));
   const search = event => { event?.preventDefault(); location.hash = address({ match: filter.value, most: order.value }); };
   const at = h('span', { class: 'soft' });
   const [previous, next] = [[page - 1, 'Previous page'], [page + 1, 'Next page']].map(([page, name]) => h('a', { hidden: true, class: 'button', href: address({ match, most, page }) }, name));
@@ -90,27 +96,33 @@ export function queuesPage({ signal, query, refused, trouble }) {
   });
 
   let names = null, lookedAt = -Infinity; // where it takes all queues to know which come first
-  const list = async () => {
-    if (!match && !most && page === 1) return stats({ limit: pageSize }, signal);
-    if (performance.now() - lookedAt > rescan) {
-      names = await namesBy(most, match && `(?i)${match}`, signal);
-      lookedAt = performance.now();
-    }
-    const here = names.slice((page - 1) * pageSize, page * pageSize);
+  const statsOf = async here => {
     const now = await stats({ queue: here, limit: pageSize }, signal);
     now.queues.items = here.flatMap(name => now.queues.items.find(queue => queue.name === name) ?? []);
     return now;
   };
+  const list = async troubled => {
+    const first = most ? [] : troubled;
+    if (!match && !most && page === 1) {
+      const now = await stats({ limit: pageSize }, signal);
+      return first.length ? statsOf([...new Set([...first, ...now.queues.items.map(({ name }) => name)])].slice(0, pageSize)) : now;
+    }
+    if (performance.now() - lookedAt > rescan) {
+      names = await namesBy(most, match && `(?i)${match}`, signal);
+      lookedAt = performance.now();
+    }
+    const matching = new Set(names);
+    return statsOf([...new Set([...first.filter(name => matching.has(name)), ...names])].slice((page - 1) * pageSize, page * pageSize));
+  };
   const refresh = wrong.shown(async () => {
-    const [now, scans] = await Promise.all([list(), scanUndelivered([spool.get()])]);
+    const [troubles, scans] = await Promise.all([readTroubles(spool.get(), signal), scanUndelivered([spool.get()])]);
+    say(warnings, ...undeliveredNotices(scans), ...troubleNotices(troubles, false));
+    const now = await list(troubledNames(troubles));
     charts.push(now.stats);
-    const deadLetters = await countDeadLetters(spool.get(), now.stats, scans[0].deadLetterQueues);
-    const items = now.queues.items.map(queue => ({ ...queue, deadLetters }));
+    const namesEveryQueue = troubles.every(({ queues, queueCount = 0 }) => queues.length === queueCount);
+    const ofRows = namesEveryQueue ? troubles : await readTroubles(spool.get(), signal, now.queues.items.flatMap(({ name, settings }) => [name, settings.deadLetterQueue]));
+    const items = now.queues.items.map(queue => ({ ...queue, troubles: ofRows, stale: now.heldTo }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
-    // The spool's sums show this trouble on any page. Finding its queues takes a scan, so that waits for a click.
-    const mayHideStuckQueues = !names && listed > pageSize && finishesNothing(now.stats);
-    const stuck = mayHideStuckQueues && notice('warn', 'At least one queue finishes nothing.', h('a', { href: address({ most: 'unackedSeconds' }) }, 'Sort by time without an ack'));
-    say(warnings, ...undeliveredNotices(scans), ...[stuck, deadLetterNotice([...deadLetters].map(entry => [spool.get(), ...entry]))].filter(Boolean));
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
     queues.element.hidden = !items.length;
     rows(queues.body, items, queue => queue.uid, queueRow);
@@ -128,7 +140,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
     h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, warnings,
     h('div', { class: 'foldable' }, charts.element),
     h('form', { class: 'row', role: 'search', onsubmit: search },
-      h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', { class: 'narrow' }, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),
+      h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', {}, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),
     queues.element,
     h('p', { class: 'row pages' }, previous, next, at),
   ];

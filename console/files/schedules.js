@@ -29,8 +29,9 @@ function showMessage(schedule) {
   const { name, tenant, group, delaySeconds, priority, attributes = {} } = schedule, bytes = bytesOf(schedule);
   const close = button('Close', () => box.close());
   const box = dialog(`Message of schedule ${name} in spool ${spool.get()}`,
+    ...bytes.length ? payloadViewer(bytes) : [],
     h('dl', {}, facts([['Tenant', tenant], ['Group', group], ['Delay', delaySeconds && duration.write(delaySeconds)], ['Priority', priority], ['Attributes', attributeList(attributes)], ['Size', plural(bytes.length, 'byte')]])),
-    ...bytes.length ? payloadViewer(bytes) : [], h('div', { class: 'row buttons' }, close));
+    h('div', { class: 'row buttons' }, close));
   close.focus();
 }
 

@@ -1,70 +1,93 @@
-// The queues whose work does not get done.
+// @ts-check
+// The troubles of spools, and the causes of a queue's waits. The server finds them and puts them into words.
 
-import { linkTo } from './api.js';
-import { h, linkList, notice, secondsSince, span } from './ui.js';
+import { linkTo, troubles } from './api.js';
+import { button, count, h, linkList, notice, span } from './ui.js';
 
-const rescan = 30_000; // ms between looks at all queues of a spool
+/**
+ * @typedef {{ cause: string, severity: string, label: string, title?: string, detail?: string, advice: string }} Explanation
+ * @typedef {{ name: string, spool: string, count?: number, seconds?: number }} TroubledQueue
+ * @typedef {Explanation & { queueCount?: number, queues: TroubledQueue[] }} Trouble
+ * @typedef {{ id: string, state: string, handle?: string }} Message
+ * @typedef {Explanation & { message?: Message }} Cause
+ */
 
-/** How long a queue may go without an ack, or without a receive, before the console says so. */
-const patienceSeconds = 60;
+/** @type {Record<string, string>} */
+const colours = { error: 'bad', warning: 'warn', notice: 'info', normal: 'soft' }; // the most severe first
 
-export const finishesNothing = stats => stats?.unackedSeconds >= patienceSeconds;
+/** @param {Explanation} explanation */
+export const colourOf = ({ severity }) => colours[severity] ?? 'warn';
 
-const hasWaited = stats => secondsSince(stats.deliverableSince) >= patienceSeconds;
-
-/** Whether a queue's messages are ready for a consumer, but none waits, holds a lease or has received lately. */
-export function lacksConsumer({ settings, stats }, holdsDeadLetters) {
-  const needsConsumer = Boolean(stats.deliverableSince) && !settings.paused && !holdsDeadLetters;
-  // After a delivery, a rate limit can turn every consumer away for its interval.
-  const limitSeconds = (settings.recvRateLimit?.intervalMicros ?? 0) / 1e6;
-  const receivedLately = secondsSince(stats.lastReceiveAt) < patienceSeconds + limitSeconds;
-  const hasConsumer = stats.waitingReceives > 0 || stats.pending > 0 || receivedLately;
-  return needsConsumer && !hasConsumer;
+/**
+ * Reads the troubles of a spool, or only those of the named queues.
+ * @param {string} spool
+ * @param {AbortSignal} signal
+ * @param {string[]} [names]
+ * @returns {Promise<Trouble[]>}
+ */
+export async function readTroubles(spool, signal, names) {
+  /** @type {{ items: (Explanation & { queues?: TroubledQueue[] })[] }} */
+  const { items } = await troubles(spool, { queue: names }, signal);
+  return items.map(item => ({ ...item, queues: (item.queues ?? []).map(queue => ({ ...queue, spool })) }));
 }
 
-/** Pages with many queues also wait for a minute, so that they do not mark a queue whose consumer is about to poll. */
-export const isUnattended = (queue, holdsDeadLetters) => hasWaited(queue.stats) && lacksConsumer(queue, holdsDeadLetters);
+/** The names of the queues in trouble, the most severe first. @param {Trouble[]} all */
+export const troubledNames = all => [...new Set(all.flatMap(({ queues }) => queues.map(({ name }) => name)))];
 
-/** `secondsOf` returns for how long a queue has had the trouble, and `shown` replaces the usual number of links. */
-const kinds = [
-  {
-    title: 'Messages are delivered, but none is acked.',
-    secondsOf: ({ stats }) => finishesNothing(stats) && stats.unackedSeconds,
-    shown: Infinity,
-  },
-  {
-    title: 'Messages are ready, but no consumer is active.',
-    secondsOf: ({ stats, settings, holdsDeadLetters }) => isUnattended({ settings, stats }, holdsDeadLetters) && secondsSince(stats.deliverableSince),
-  },
-  { title: 'A debounced group does not get to run.', secondsOf: ({ stats }) => stats.postponedSeconds },
-];
+/** These causes count what they name. Any other count needs its sentence on the queue's page. */
+const counted = new Set(['failed', 'dead_letters']);
 
-/** Returns a function that lists the troubles of a spool's queues, if the spool's sums leave room for any. */
-export function troubleLister() {
-  const latest = new Map(); // by spool
-  return async (spool, sums, deadLetters, readQueues) => {
-    const hasStuckQueue = finishesNothing(sums);
-    if (!hasStuckQueue && !hasWaited(sums) && !sums.replacedTotal) return [];
-    if (!hasStuckQueue && performance.now() < latest.get(spool)?.validUntil) return latest.get(spool).troubles;
-    const troubles = judge(spool, await readQueues(), deadLetters);
-    // While a queue finishes nothing, each call scans again, so that the notice ends as soon as the queue acks.
-    latest.set(spool, { troubles, validUntil: hasStuckQueue ? 0 : performance.now() + rescan });
-    return troubles;
-  };
+const queuesShown = 15;
+
+/**
+ * A line that links to the queues with one trouble, which may be in several spools.
+ * @param {Trouble[]} same
+ * @param {boolean} nameSpools
+ */
+function troubleLine(same, nameSpools) {
+  const [{ cause, label, advice }] = same;
+  /** @param {TroubledQueue} queue */
+  const link = ({ name, spool, count: n = 0, seconds = 0 }) => [
+    h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) },
+      counted.has(cause) && `${count(n)} in `, name, nameSpools && ` of spool ${spool}`),
+    seconds >= 60 ? h('small', {}, ` for ${span(seconds - seconds % 60)}`) : '', // Whole minutes keep the line still.
+  ];
+  const total = same.reduce((sum, { queueCount = 0 }) => sum + queueCount, 0);
+  return h('li', {},
+    h('strong', { class: `state ${colourOf(same[0])}` }, label[0].toUpperCase() + label.slice(1)), ' ',
+    linkList(same.flatMap(({ queues }) => queues), link, queuesShown, total), ' ',
+    h('span', { class: 'soft advice' }, advice));
 }
 
-/** The queues must have been read just now, because older statistics would make a busy consumer look idle. */
-function judge(spool, queues, deadLetters) {
-  return queues.flatMap(queue => kinds
-    .map(({ title, secondsOf }) => ({ title, spool, name: queue.name, seconds: secondsOf({ ...queue, holdsDeadLetters: deadLetters.has(queue.name) }) }))
-    .filter(({ seconds }) => seconds));
+/**
+ * The notices about whole spools, and one list of all troubles of their queues.
+ * @param {Trouble[]} all
+ * @param {boolean} nameSpools
+ * @returns {HTMLElement[]}
+ */
+export function troubleNotices(all, nameSpools) {
+  const order = Object.keys(colours);
+  const sorted = all.toSorted((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity));
+  const ofSpools = Map.groupBy(sorted.filter(({ queues }) => !queues.length), ({ title, detail }) => `${title} ${detail}`);
+  const ofQueues = Map.groupBy(sorted.filter(({ queues }) => queues.length), ({ cause, severity }) => `${cause} ${severity}`);
+  const notices = [...ofSpools.values()].map(([first]) => causeNotice(first));
+  const lines = [...ofQueues.values()].map(same => troubleLine(same, nameSpools));
+  return lines.length ? [...notices, h('ul', { class: 'panel troubles', 'aria-label': 'Queues in trouble' }, lines)] : notices;
 }
 
-const link = ({ name, spool, seconds }) => h('a', { href: linkTo(`/queues/${encodeURIComponent(name)}`, spool) }, `${name} in spool ${spool}, for ${span(seconds)}`);
+/** The verb that frees a message in each state, and the label of its button. @type {Record<string, string[]>} */
+const remedies = { pending: ['take-back', 'Take back…'], delayed: ['run-now', 'Run now…'] };
 
-export function troubleNotices(troubles) {
-  return kinds.flatMap(({ title, shown }) => {
-    const longestFirst = troubles.filter(one => one.title === title).sort((a, b) => b.seconds - a.seconds);
-    return longestFirst.length ? [notice('warn', title, linkList(longestFirst, link, shown))] : [];
-  });
+/**
+ * Explains one cause. If the user may act, it offers to free the message that the cause names.
+ * @param {Cause} cause
+ * @param {((verb: string, message: Message) => unknown) | false} [act]
+ * @returns {HTMLElement}
+ */
+export function causeNotice(cause, act) {
+  const { title, detail, advice, severity, message } = cause;
+  const [verb, label] = remedies[message?.state ?? ''] ?? [];
+  const isUnusual = severity !== 'normal';
+  const remedy = act && message && verb && isUnusual && button(label, () => act(verb, message), false);
+  return notice(colourOf(cause), title, `${detail} ${advice} `, remedy);
 }

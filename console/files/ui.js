@@ -46,13 +46,18 @@ const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 });
 const short3 = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
 export const count = n => whole.format(n);
 export const rate = n => n >= 10 || n === 0 ? whole.format(n) : short.format(n);
-export const time = text => new Date(text).toLocaleTimeString('en-GB');
+export const clock = text => new Date(text).toLocaleTimeString('en-GB');
 
-/** A time of today without its day. */
+const zones = new Intl.DateTimeFormat('en-GB', { timeZoneName: 'short' });
+export const zoneAt = text => zones.formatToParts(new Date(text)).find(({ type }) => type === 'timeZoneName').value;
+
+export const time = text => `${clock(text)} ${zoneAt(text)}`;
+
+/** A time with its zone, and without its day if that is today. */
 export function moment(text) {
   if (!text) return '';
   const at = new Date(text);
-  return at.toDateString() === new Date().toDateString() ? time(at) : at.toLocaleString('sv', { dateStyle: 'short', timeStyle: 'short' });
+  return at.toDateString() === new Date().toDateString() ? time(at) : `${at.toLocaleString('sv', { dateStyle: 'short', timeStyle: 'short' })} ${zoneAt(at)}`;
 }
 
 /** When something ends that has an end. */
@@ -149,14 +154,17 @@ export const notice = (kind, title, ...more) => h('div', { class: `notice ${kind
 
 const linksShown = 10;
 
-/** A list, within a line of text, of links to the first items. */
-export const linkList = (items, link, shown = linksShown) => h('ul', { class: 'links' },
-  items.slice(0, shown).map(item => h('li', {}, link(item))), items.length > shown && h('li', {}, `and ${count(items.length - shown)} more`));
+/** A list, within a line of text, of links to the first items. total may count items that are not given. */
+export const linkList = (items, link, shown = linksShown, total = items.length) => h('ul', { class: 'links' },
+  items.slice(0, shown).map(item => h('li', {}, link(item))), total > shown && h('li', {}, `and ${count(total - shown)} more`));
 
 /** Puts notices into an element. Those that say the same stay, so that they are read out once. */
 export function say(element, ...notices) {
   if (element.textContent !== notices.map(one => one.textContent).join('')) element.replaceChildren(...notices);
 }
+
+/** Says why a page cannot be refreshed. If it still has data from readAt, the style sheet greys out what follows. */
+export const failure = (error, readAt) => notice(readAt ? 'bad outdated' : 'bad', null, error.message, readAt && ` The data below is out of date. It is from ${moment(readAt)}.`);
 
 /**
  * A place of a page for what goes wrong, and steps that show it there until they go well. A step returns what it
@@ -164,12 +172,14 @@ export function say(element, ...notices) {
  */
 export function problems({ signal, refused, trouble }) {
   const element = h('div', { role: 'alert' }, h('p', { class: 'soft' }, 'Loading…'));
+  let readAt;
   const shown = step => async () => {
     try {
       const { heldTo } = await step() ?? {};
+      readAt = new Date();
       say(element, ...heldTo ? [notice('warn', 'This data may be stale.', trouble(), ` It comes from this node alone, as of log entry ${count(heldTo)}.`)] : []);
     } catch (error) {
-      if (!signal.aborted && !refused(error)) say(element, notice('bad', null, error.message));
+      if (!signal.aborted && !refused(error)) say(element, failure(error, readAt));
     }
   };
   return { element, shown };

@@ -1,6 +1,6 @@
 // Messages that never reach their queue, and so appear in no queue's statistics: copies that a topic misses, and ticks of blocked schedules.
 
-import { allOf, linkTo, pageOfTopic, topic } from './api.js';
+import { allOf, linkTo, pageOfTopic } from './api.js';
 import { button, h, linkList, notice, plural } from './ui.js';
 
 const msPerRequest = 500, maxAgeMs = 60_000; // A larger cluster is scanned less often.
@@ -9,15 +9,10 @@ const msPerRequest = 500, maxAgeMs = 60_000; // A larger cluster is scanned less
 async function scanSpool(spool, signal) {
   const list = kind => allOf(kind, spool, signal).catch(() => []);
   const [topics, schedules] = await Promise.all([list('topics'), list('schedules')]);
-  const deadLettering = topics.filter(({ stats }) => stats.deadLetteredTotal), deadLetterQueues = [];
-  for (const { name } of deadLettering) {
-    const { subscriptions = [] } = await topic(name, signal, spool).catch(() => ({}));
-    deadLetterQueues.push(...subscriptions.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []));
-  }
-  return { spool, topics, schedules, deadLetterQueues, requests: 2 + deadLettering.length + (topics.length + schedules.length) / 100 };
+  return { spool, topics, schedules, requests: 2 + (topics.length + schedules.length) / 100 };
 }
 
-/** Returns a function that takes the names of spools, and resolves to the topics, schedules and subscriptions' dead-letter queues of each. */
+/** Returns a function that takes the names of spools, and resolves to the topics and schedules of each. */
 export function undeliveredScanner(signal) {
   let scans, validUntil = -Infinity;
   return async spools => {

@@ -70,7 +70,7 @@ func TestChartsShowEarlierBacklogs(t *testing.T) {
 	peak("Sent: peak [1-9]")
 	peak("Wait: peak [1-9]")
 	b.shows(".values", `^400\s+200\s+0$`)
-	b.shows(".times", `^(\d\d:\d\d(:\d\d)?\s*){3}$`)
+	b.shows(".times", `^(\d\d:\d\d(:\d\d)?\s*){3}[A-Z]{3}\S*$`)
 	b.screenshot("past-hour")
 
 	b.write("period", kb.ArrowDown)
@@ -82,5 +82,5 @@ func TestChartsShowEarlierBacklogs(t *testing.T) {
 	b.await("no line where the node took no samples", `document.querySelector('.chart .stroke').getAttribute('d').match(/M/g).length === 2`)
 	b.screenshot("past-day")
 	b.click(".plot")
-	b.shows(".chart", `:\d\d\s+Total –`) // The click leaves the pointer over the period without samples, so the chart shows a dash.
+	b.shows(".chart", `:\d\d [A-Z]{3}\S*\s+Total –`) // The click leaves the pointer over the period without samples, so the chart shows a dash.
 }

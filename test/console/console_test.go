@@ -37,7 +37,7 @@ func TestConsole(t *testing.T) {
 	b.see("1 channel is quarantined")
 	b.see("team-a holds 960 of 1,000 messages")
 	b.open("#/spools/team-a/queues", "1 queue in spool team-a")
-	b.open("#/cluster", "10 in spool default") // This page does not depend on the selected spool.
+	b.open("#/cluster", "10 in orders of spool default") // This page does not depend on the selected spool.
 	b.see("Traffic in spool team-a")
 	b.shows(".legend", `Total 960`)
 	b.screenshot("cluster")

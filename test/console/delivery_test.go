@@ -78,7 +78,7 @@ func blockedGroup(t *testing.T, b *browser, c *client.Client) {
 	b.press("Charts and settings")
 	do(b, "use a desktop", chromedp.EmulateViewport(sizes[0].width, sizes[0].height))
 
-	b.open("#/queues", "1 group blocked")
+	b.open("#/queues", "orders group blocked by a failure")
 	b.press("orders")
 	b.press("Show failed messages")
 	b.see("Recover all")

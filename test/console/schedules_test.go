@@ -40,7 +40,7 @@ func TestSchedules(t *testing.T) {
 	_, err = c.Subscribe(t.Context(), "reports", "sales", client.SubscribeOptions{})
 	must(t, err)
 	b.pressIn("nightly", "Payload")
-	b.shows("dialog", `region = süd[^]*<b>sales</b>`)
+	b.shows("dialog", `<b>sales</b>[^]*region = süd`)
 	b.press("Close")
 	b.await("no dialog", `!document.querySelector('dialog')`)
 	b.pressIn("nightly", "Send now")

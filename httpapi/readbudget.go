@@ -15,6 +15,8 @@ const (
 	answerCopies = 6
 	// itemBytes is the length of an item of a listing, apart from a document or filters.
 	itemBytes = 1 << 10
+	// maxTroubles is about the number of ways in which a cause and a severity can go together.
+	maxTroubles = 32
 	// historyBytes is the memory for the history of one queue.
 	historyBytes = 128 << 10
 	// matchFactor is the most memory that a byte of a regular expression takes once it is compiled.
@@ -44,6 +46,11 @@ func (s *Server) answerBytes(q fsm.Query) int {
 		if q.MaxBytes > 0 {
 			return min(items*fsm.MaxDocumentBytes, q.MaxBytes+fsm.MaxDocumentBytes)
 		}
+	case fsm.QueryDiagnosis:
+		if q.Queue != "" {
+			return maxTroubles * itemBytes
+		}
+		return maxTroubles * fsm.MaxFindings * itemBytes / 4 // These findings name no message.
 	case fsm.QueryJobs:
 		return fsm.MaxJobs * itemBytes
 	case fsm.QueryTrail:

@@ -104,6 +104,7 @@ export function queuesPage({ signal, query, refused, trouble }) {
   const list = async troubled => {
     const first = most ? [] : troubled;
     if (!match && !most && page === 1) {
+      if (first.length >= pageSize) return statsOf(first.slice(0, pageSize));
       const now = await stats({ limit: pageSize }, signal);
       return first.length ? statsOf([...new Set([...first, ...now.queues.items.map(({ name }) => name)])].slice(0, pageSize)) : now;
     }

@@ -52,6 +52,11 @@ type Step struct {
 	run func(context.Context, *client.Client) error
 }
 
+// Deletes reports whether the plan deletes an object.
+func (p *Plan) Deletes(o Object) bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Action == actionDelete && s.Object == o })
+}
+
 // Differs reports whether the spool differs from its files in any way.
 func (p *Plan) Differs() bool { return len(p.Steps)+len(p.WithoutFile) > 0 }
 

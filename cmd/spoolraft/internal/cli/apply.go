@@ -75,6 +75,11 @@ func (a *applier) run(c *cobra.Command, api *client.Client, args []string) error
 	if err := reportMistakes(c.ErrOrStderr(), mistakes); err != nil {
 		return err
 	}
+	if a.prune {
+		if err := checkSubdirectories(args[0], plan); err != nil {
+			return err
+		}
+	}
 	if a.shared {
 		plan.WithoutFile = []apply.Object{}
 	}
@@ -103,11 +108,7 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 	if err != nil {
 		return nil, exit.Usagef("cannot read the directory: %v", err)
 	}
-	visited := map[string]bool{}
 	for _, path := range found.Skipped {
-		if a.prune && declaresAnything(path, visited) {
-			return nil, exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move those files up or away", path)
-		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
 	}
 	if isEmpty := len(found.Files)+len(found.Invalid) == 0; isEmpty && a.prune {
@@ -120,16 +121,29 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 	return found.Files, reportMistakes(stderr, mistakes)
 }
 
-// declaresAnything reports whether a path is a directory with queue files, at any depth. It reads each directory
+// filesBelow returns the queue files in those of the paths that are directories, at any depth. It reads each directory
 // once, because symbolic links can form a cycle.
-func declaresAnything(path string, visited map[string]bool) bool {
-	resolved, err := filepath.EvalSymlinks(path)
-	if err != nil || visited[resolved] {
-		return false
+func filesBelow(paths []string, visited map[string]bool) (files []queuefile.File) {
+	for _, path := range paths {
+		resolved, err := filepath.EvalSymlinks(path)
+		if err != nil || visited[resolved] {
+			continue
+		}
+		visited[resolved] = true
+		nested, _ := queuefile.ReadDirectory(path) // Anything else declares nothing.
+		files = slices.Concat(files, nested.Files, filesBelow(nested.Skipped, visited))
 	}
-	visited[resolved] = true
-	nested, _ := queuefile.ReadDirectory(path) // Anything else declares nothing.
-	return len(nested.Files) > 0 || slices.ContainsFunc(nested.Skipped, func(below string) bool { return declaresAnything(below, visited) })
+	return files
+}
+
+// checkSubdirectories refuses a plan that deletes something only because its file is in a subdirectory.
+func checkSubdirectories(directory string, plan *apply.Plan) error {
+	for _, f := range filesBelow([]string{directory}, map[string]bool{}) {
+		if plan.Deletes(apply.Object{Kind: f.Kind(), Name: f.Name}) {
+			return exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move that file up or away", f.Path)
+		}
+	}
+	return nil
 }
 
 // reportMistakes prints each mistake on its own line, and returns an error if there are any.

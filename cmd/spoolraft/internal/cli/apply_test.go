@@ -211,6 +211,19 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", outer)
 }
 
+func TestApplyPrunesBesideNestedFilesOfWhatItDoesNotDelete(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.applies(queueFiles{"jobs": "", "unused": ""}, "", exit.Done)
+	dir := queueFiles{"jobs": ""}.write(t)
+	archive := filepath.Join(dir, "archive")
+	if err := errors.Join(os.Mkdir(archive, 0o700), os.Rename(queueFiles{"retired": ""}.write(t), filepath.Join(archive, "2026"))); err != nil {
+		t.Fatal(err)
+	}
+	s.ok("apply --prune --force", dir)
+	s.ok("apply --check", dir)
+}
+
 func TestApplyPrunesBesideACycleOfLinks(t *testing.T) {
 	t.Parallel()
 	dir := queueFiles{"jobs": ""}.write(t)

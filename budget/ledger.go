@@ -230,7 +230,10 @@ func (l *ledger) resize(free, most int64) loan {
 func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.strained = l.strained || l.keys.held+bytes > l.assured
 	l.endWaits(bytes)
-	if l.keys.held+bytes <= l.keys.limit {
+	fits := l.keys.held+bytes <= l.keys.limit
+	// What cannot be taken back must leave room for the strangers, among whom the refused requests count.
+	leavesRoom := l.keys.held-l.waiting+bytes <= max(l.keys.limit-l.strangers.limit, l.assured)
+	if fits && leavesRoom {
 		return true
 	}
 	if own := l.keys.holders[key]; own != nil {

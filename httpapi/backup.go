@@ -23,8 +23,8 @@ const (
 )
 
 func backup(c *request) *problem {
-	if !c.hold.Grow(c.s.memory.Share(responsesDivisor*2, backupBytes)) {
-		return problemNoRequestMemory
+	if p := c.holdMore(c.s.memory.Share(backupDivisor, backupBytes)); p != nil {
+		return p
 	}
 	ctx, cancel := context.WithTimeout(c.permitted(context.Background()), brokerTimeout)
 	defer cancel()

@@ -34,8 +34,10 @@ const (
 	resetTimeout = 2 * time.Second
 	// batchItemBytes is the memory of an item of a batch apart from its payload: its command, outcome and result, and its part of the response.
 	batchItemBytes = 2 << 10
-	// backupBytes is the memory of the buffers of a backup.
-	backupBytes = 4 << 20
+	// backupBytes is the memory of the buffers of a backup. It counts as at most the memory limit divided by
+	// backupDivisor, so that a small node can always make one.
+	backupBytes   = 4 << 20
+	backupDivisor = 32
 )
 
 // batchLimits returns the length up to which a body is always read, and the length of the longest batch
@@ -78,6 +80,7 @@ func (c *request) claim(owner uint64) *problem {
 		return problemNoConnection
 	}
 	if !c.hold.Claim(owner) {
+		plain.EndBody(c.r) // Otherwise, refused uploads would cut each other off before they get their responses.
 		return problemNoRequestMemory
 	}
 	c.owner = owner
@@ -90,14 +93,24 @@ func (c *request) holdItems(count int) *problem {
 	if bytes <= plain.ConnectionBytes/2 {
 		return nil
 	}
-	if c.hold == nil {
-		c.hold = plain.NewHold(c.r)
-		c.ownsHold = true
-	}
+	return c.holdMore(bytes)
+}
+
+// holdMore counts memory that a request with a key is about to take.
+func (c *request) holdMore(bytes int64) *problem {
+	c.beginHold()
 	if !c.hold.Claim(c.owner) || !c.hold.Grow(bytes) {
 		return problemNoRequestMemory
 	}
 	return nil
+}
+
+// beginHold gives the request a hold if it has none, as an ordinary request over HTTP/1 may not.
+func (c *request) beginHold() {
+	if c.hold == nil {
+		c.hold = plain.NewHold(c.r)
+		c.ownsHold = true
+	}
 }
 
 // chargeTo sets the owner of the request's memory.

@@ -21,6 +21,8 @@ const (
 	historyBytes = 128 << 10
 	// matchFactor is the most memory that a byte of a regular expression takes once it is compiled.
 	matchFactor = 16 << 10
+	// readStackBytes is how much the stack of a large read outgrows that of other requests.
+	readStackBytes = 16 << 10
 	// unreservedBytes is the estimate up to which a read reserves nothing, so that it never waits.
 	unreservedBytes = 32 << 10
 )
@@ -92,6 +94,9 @@ func (c *request) reserveTopic() *problem {
 func (c *request) reserveResponse(bytes int64) *problem {
 	if bytes <= max(unreservedBytes, c.responseMemory.Bytes()) {
 		return nil
+	}
+	if c.responseMemory.Bytes() == 0 {
+		c.hold.Add(readStackBytes)
 	}
 	c.responseMemory.Set(0) // Requests that wait while they hold memory could deadlock.
 	if !c.responseMemory.Grow(bytes, bytes, memoryTimeout) {

@@ -27,8 +27,8 @@ const (
 
 type holdKey struct{}
 
-// HoldOf returns the memory that is counted for a request. It is nil for a short request on the fast path, which
-// needs no more than its connection is allowed.
+// HoldOf returns the memory that is counted for a request. It is nil for a short request on the fast path or over
+// HTTP/1 with TLS, which needs no more than its connection is allowed.
 func HoldOf(r *http.Request) *budget.Hold {
 	if conn := Of(r); conn != nil {
 		return conn.hold
@@ -47,19 +47,19 @@ func EndBody(r *http.Request) {
 	if r.ProtoMajor != 2 {
 		return
 	}
-	if st, ok := r.Context().Value(holdKey{}).(*stream); ok {
+	if st, ok := r.Context().Value(holdKey{}).(*stream); ok && st.isUpload {
 		st.socket.uploads.end(st)
 	}
 }
 
-// NewHold begins to count the memory of a short request on the fast path, which has turned out to need more. The
+// NewHold begins to count the memory of a request without a hold, which has turned out to need more. The
 // caller must release the hold. It is nil for a request that this package has not accepted.
 func NewHold(r *http.Request) *budget.Hold {
-	conn := Of(r)
-	if conn == nil {
+	s := socketOf(r)
+	if s == nil {
 		return nil
 	}
-	return conn.clients.memory.Hold(conn.address, requestBytes, conn.socket)
+	return s.clients.memory.Hold(s.address, requestBytes, s)
 }
 
 // Counted returns a handler that counts the memory of each request while it runs.
@@ -112,7 +112,12 @@ func (c *Conn) serveCounted(next http.Handler, w http.ResponseWriter, r *http.Re
 
 // serveEncrypted serves an HTTP/1 request over TLS. The limit on connections already allows for its requestBytes.
 func (s *socket) serveEncrypted(next http.Handler, w http.ResponseWriter, r *http.Request) {
-	hold := s.clients.memory.Hold(s.address, headerBytes(r), s)
+	bytes := headerBytes(r)
+	if bytes <= MaxBytes {
+		next.ServeHTTP(w, r)
+		return
+	}
+	hold := s.clients.memory.Hold(s.address, bytes, s)
 	defer hold.Release()
 	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), holdKey{}, hold)))
 }
@@ -121,12 +126,17 @@ func (s *socket) serveEncrypted(next http.Handler, w http.ResponseWriter, r *htt
 func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.Request) {
 	st := &stream{socket: s, w: w}
 	defer st.end()
-	st.hold = s.clients.memory.Hold(s.address, requestBytes+headerBytes(r), st)
+	bytes := requestBytes + headerBytes(r)
+	st.isUpload = r.ContentLength < 0 || r.ContentLength > MaxBytes
+	if !st.isUpload {
+		bytes += bufferFactor * r.ContentLength
+	}
+	st.hold = s.clients.memory.Hold(s.address, bytes, st)
 	defer st.hold.Release()
 	s.streams.Add(1)
 	defer s.streams.Add(-1)
 	s.head.forget()
-	if r.ContentLength != 0 {
+	if st.isUpload {
 		s.uploads.begin(st, r.ContentLength)
 		defer s.uploads.end(st)
 	}
@@ -139,8 +149,9 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 
 // stream is an HTTP/2 request in progress.
 type stream struct {
-	socket *socket
-	hold   *budget.Hold
+	socket   *socket
+	hold     *budget.Hold
+	isUpload bool // whether the body is long enough to be counted by [uploads]
 
 	mu sync.Mutex
 	w  http.ResponseWriter // nil once the request has ended

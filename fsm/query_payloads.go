@@ -19,7 +19,7 @@ type PayloadSearch struct {
 	Last       uint64 // the number of the last message that it has passed
 }
 
-// searchPayloads serves QueryPayloads. It reads from the disk, so it must run on an [Image]. It holds one payload at a time.
+// searchPayloads serves QueryPayloads. It reads from the disk, so it must run on an [Image].
 func (m *Machine) searchPayloads(nowMs int64, query *Query, a *Answer) {
 	q, ok := m.peek(query.Spool, query.Queue, nowMs)
 	switch {
@@ -35,32 +35,73 @@ func (m *Machine) searchPayloads(nowMs int64, query *Query, a *Answer) {
 	if query.AfterMessage == math.MaxUint64 || query.Tenant != "" && !known {
 		return
 	}
-	finder := newTextFinder(query.Text)
+	scan := payloadScan{q: q, limit: query.Limit, nowMs: nowMs, finder: newTextFinder(query.Text), answer: a}
 	var passed, readBytes int
 	q.ascendListed(query, func(number uint64, x message) bool {
-		a.More = len(a.Messages) == query.Limit || passed == MaxSearchedMessages || readBytes >= MaxSearchedBytes
+		a.More = passed == MaxSearchedMessages || readBytes >= MaxSearchedBytes
 		if a.More || query.abandoned() {
 			return false
 		}
 		passed++
 		a.Search.Last = number
-		info := q.describe(number, x, nowMs)
-		isSelected := (!known || x.tenant == tenant) && (query.State == AnyState || info.State == query.State)
-		if !isSelected {
+		isOfTenant := !known || x.tenant == tenant
+		if !isOfTenant || query.State != AnyState && q.describe(number, x, nowMs).State != query.State {
 			return true
 		}
 		readBytes += int(x.payload.size())
-		trace, envelope, payload, placed := m.shared.read(q, number, x.payload)
-		if load(&trace, &envelope, &payload, &placed) != nil {
+		d := Delivery{ID: MessageID{q.number, number}}
+		d.Trace, d.Envelope, d.Payload, d.placed = m.shared.read(q, number, x.payload)
+		scan.batch = append(scan.batch, d)
+		scan.batchBytes += int(x.payload.size())
+		if len(scan.batch) == searchBatchMessages || scan.batchBytes >= searchBatchBytes {
+			scan.searchBatch()
+		}
+		return !a.More
+	})
+	scan.searchBatch()
+}
+
+// A search loads its payloads in batches, because adjacent ones take a single read.
+const (
+	searchBatchMessages = 512
+	searchBatchBytes    = 256 << 10
+)
+
+// payloadScan adds the matches among a queue's messages to an answer.
+type payloadScan struct {
+	q      *queue
+	limit  int
+	nowMs  int64
+	finder *textFinder
+	answer *Answer
+
+	batch      []Delivery
+	batchBytes int
+}
+
+// searchBatch empties the batch. If the page fills up first, it makes the search continue after the last match.
+func (s *payloadScan) searchBatch() {
+	a := s.answer
+	_ = (&Result{Deliveries: s.batch}).Load() // A payload that cannot be read keeps its place.
+	for i := range s.batch {
+		d := &s.batch[i]
+		if len(a.Messages) == s.limit {
+			a.More = true
+			a.Search.Last = a.Messages[s.limit-1].ID.Message
+			break
+		}
+		if d.placed != nil {
 			a.Search.Unreadable++
-			return true
+			continue
 		}
 		a.Search.Searched++
-		if finder.isIn(payload) {
-			a.Messages = append(a.Messages, info)
+		if s.finder.isIn(d.Payload) {
+			x, _ := s.q.messages.get(d.ID.Message)
+			a.Messages = append(a.Messages, s.q.describe(d.ID.Message, x, s.nowMs))
 		}
-		return true
-	})
+	}
+	s.batch = s.batch[:0]
+	s.batchBytes = 0
 }
 
 // textFinder finds a text in payloads, which may be binary. ASCII letters match in either case.

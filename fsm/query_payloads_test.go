@@ -61,3 +61,15 @@ func TestASearchIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchCountsThePayloadsThatItCannotRead(t *testing.T) {
+	r := newDiagnosisRig(t, nil)
+	r.ok(send("q", "a needle on a broken disk"))
+	for run := range r.m.Image().Oldest() {
+		r.m.Move(run, brokenDisk{fsm.ErrBadCopy}, 0)
+	}
+	r.ok(send("q", "a needle in memory"))
+	if a := r.searchPayloads("needle", 10, 0); len(a.Messages) != 1 || a.Search != (fsm.PayloadSearch{Searched: 1, Unreadable: 1, Last: 2}) {
+		t.Errorf("the search found %v and got to %+v", a.Messages, a.Search)
+	}
+}

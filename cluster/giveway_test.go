@@ -192,6 +192,7 @@ func TestALeaderResignsWhenItsFollowersLoseTheirOldConnections(t *testing.T) {
 		c.refuseNew("a", "c")
 		time.Sleep(20 * time.Second)
 		c.expect(true, 0, 0, "a cannot connect to b")
+		c.expectReady(nil) // All three serve, and the broken node must not be the only ready one.
 		c.net.Refuse("b", "a")
 		c.net.Refuse("c", "a")
 		time.Sleep(15 * time.Second)

@@ -34,7 +34,7 @@ func (n *Node) healthReport() health.Report {
 			r.Unreached = append(r.Unreached, id)
 			if n.mesh.Lossy(id) {
 				r.Lossy = append(r.Lossy, id)
-			} else if n.mesh.Alive(id) {
+			} else if n.mesh.StillLinked(id) {
 				r.StillLinked = append(r.StillLinked, id)
 			}
 			if text := peer.CertificateProblem(n.self.Node(), id.Node(), n.mesh.WhyUnreached(id)); text != "" {

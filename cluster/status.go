@@ -110,12 +110,13 @@ func (n *Node) Ready() error {
 		return checkStall(time.Duration(n.stalled.Load()))
 	}
 	leader := n.raft.LeaderID()
+	cutOff := n.mesh.Unreached(leader) && !n.mesh.StillLinked(leader)
 	switch {
 	case leader == "" && n.checker.Flagged(n.self):
 		return errRejected
 	case leader == "" || leader == n.self:
 		return errNoLeader
-	case n.mesh.Link(leader) == nil || n.mesh.Unreached(leader):
+	case n.mesh.Link(leader) == nil || cutOff:
 		return errNotReached
 	}
 	v, ok := n.mesh.View(leader)

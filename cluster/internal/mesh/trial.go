@@ -80,6 +80,11 @@ func (m *Mesh) Lossy(id member.ID) bool {
 	return m.Unreached(id) && lostAfterConnecting(m.WhyUnreached(id))
 }
 
+// StillLinked reports whether a member is unreached only by new connections, while an old one still works.
+func (m *Mesh) StillLinked(id member.ID) bool {
+	return m.Unreached(id) && !m.Lossy(id) && m.Alive(id)
+}
+
 // lostAfterConnecting recognizes the timeouts of a ping, and of a TLS handshake, which has large packets too.
 func lostAfterConnecting(err error) bool {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {

@@ -180,7 +180,7 @@ var ServerBugs = []Bug{{
 	Rules: []string{"messages", "keys", "fanout", "requests"},
 	Edits: []Edit{
 		{"cluster/internal/propose/batcher.go", "awaited bool", "OLD; wasExpedited bool"},
-		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasExpedited = b.expedited"},
+		{"cluster/internal/propose/overlap.go", "b.inFlight = append(b.inFlight, p)", "OLD; p.wasExpedited = b.turns.expedited"},
 		{"cluster/internal/propose/batcher.go", "b.end(p, nil, cmp.Or(err, Unknown(", "if BUG && err != nil && p.wasExpedited { err = fsm.ErrNoLeader }; OLD"},
 	},
 }, {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/spoolraft/spoolraft/httpapi"
 )
 
 func TestHoldEndsWhenTheQuorumCanSpareTheNode(t *testing.T) {
@@ -129,6 +131,21 @@ func TestHoldAsksTheNode(t *testing.T) {
 		}))
 		if got := viewOf(node.URL, "n1"); got != tt.want {
 			t.Errorf("%+v: got %+v", tt, got)
+		}
+		node.Close()
+	}
+}
+
+func TestHoldReadsTheMetricsOfARealNode(t *testing.T) {
+	member := startMember(t)
+	for _, nameless := range []bool{false, true} {
+		handler, err := newAPI(httpapi.Config{Broker: member, AnyKey: true, Nameless: nameless}, member.Collectors())
+		if err != nil {
+			t.Fatal(err)
+		}
+		node := httptest.NewServer(handler)
+		if got := viewOf(node.URL, "n1"); got != (podView{members: 1}) {
+			t.Errorf("without names: %v: got %+v", nameless, got)
 		}
 		node.Close()
 	}

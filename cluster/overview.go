@@ -201,6 +201,7 @@ func (n *Node) fullWarning(full *fsm.FullNode) string {
 // crowdedPercent is the share of a full node's memory from which its clients count as a cause.
 const crowdedPercent = 10
 
+// fullWarning describes a full node. The console recognizes both texts by their first words, in advice.js.
 func fullWarning(full *fsm.FullNode, r mesh.Resources) string {
 	crowded := r.Memory > 0 && 100*r.MemoryClients/r.Memory >= crowdedPercent
 	if full.On == fsm.OnMemory && crowded {

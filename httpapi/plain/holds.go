@@ -21,6 +21,8 @@ const (
 
 	// blockedAfter is how long a write takes before the connection counts as one whose client does not read.
 	blockedAfter = 250 * time.Millisecond
+	// slowWrite is how long a write takes before it may be the start of that. Shorter ones are usual on a busy connection.
+	slowWrite = time.Millisecond
 	// busyStreams is the number of requests from which an HTTP/2 connection waits for the clients that were cut off.
 	busyStreams = 32
 )
@@ -142,7 +144,7 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 	}
 	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), holdKey{}, st)))
 	// net/http would send the rest after the hold has ended, and a client could make that take minutes.
-	if mayBlock := w.Header()["Content-Type"] != nil || s.writingSince.Load() != 0; mayBlock {
+	if mayBlock := w.Header()["Content-Type"] != nil || s.hasWrittenFor(slowWrite); mayBlock {
 		_ = http.NewResponseController(w).Flush()
 	}
 }
@@ -160,7 +162,7 @@ type stream struct {
 // Interrupt implements [budget.Client]. It resets only the stream, because the connection may belong to a proxy
 // and carry the requests of other clients. A connection that is blocked cannot carry the reset, and is closed.
 func (st *stream) Interrupt() {
-	if st.socket.isBlocked() {
+	if st.socket.hasWrittenFor(blockedAfter) {
 		st.socket.Interrupt()
 		return
 	}
@@ -174,7 +176,7 @@ func (st *stream) reset() {
 		return
 	}
 	time.AfterFunc(2*blockedAfter, func() {
-		if st.socket.isBlocked() {
+		if st.socket.hasWrittenFor(blockedAfter) {
 			st.socket.Interrupt()
 		}
 	})

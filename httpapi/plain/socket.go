@@ -84,10 +84,10 @@ func (s *socket) Write(p []byte) (int, error) {
 	return s.TCPConn.Write(p)
 }
 
-// isBlocked reports whether the client of an HTTP/2 connection has stopped reading.
-func (s *socket) isBlocked() bool {
+// hasWrittenFor reports whether the current write to an HTTP/2 connection has taken so long.
+func (s *socket) hasWrittenFor(d time.Duration) bool {
 	since := time.Duration(s.writingSince.Load())
-	return since != 0 && time.Since(epoch)-since >= blockedAfter
+	return since != 0 && time.Since(epoch)-since >= d
 }
 
 // Interrupt implements [budget.Client] by closing the connection.

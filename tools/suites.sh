@@ -237,7 +237,7 @@ npm-git) ## The tutorial, with the TypeScript package from a Git URL
   FROM_GIT=1 long_test . ./test/operations -run TestPages/tutorial "$@" ;;
 limits) ## Requests at several limits at once, on small nodes
   long_test . ./test/limits -run Together -seed "$(date +%s)" -seeds 30 -rounds 8 "$@" ;;
-generated) ## Every generated scenario for the rules on failures, beside those of two releases
+generated) ## Every generated scenario for the rules on failures
   long_test . ./fsm ./cmd/spoolraft/internal/push -run TestGenerated "$@" ;;
 overload) ## Overloaded tenants with 200 seeds, and an overloaded cluster with requests of every shape
   long_test . ./fsm -run TestOverload -overload-seeds 200 "$@"

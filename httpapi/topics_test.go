@@ -312,10 +312,10 @@ func TestTopicChangesAreAudited(t *testing.T) {
 
 func TestATopicAppearsWithItsSubscriptions(t *testing.T) {
 	s, _ := newDeliveryServer(t, "")
-	for _, invalid := range []string{`null`, `{"orders":null}`, `["orders"]`, `{"a b":{}}`, `{"orders":{"filter":1}}`, `{"orders":{},"orders":{}}`, `{"orders":{"deadLetterQueue":"orders"}}`} {
+	for _, invalid := range []string{`null`, `{"orders":null}`, `["orders"]`, `{"a b":{}}`, `{"orders":{"filter":1}}`, `{"orders":{"filter":{"a":["b"]}},"orders":{}}`, `{"orders":{"filter":1},"orders":{}}`, `{"orders":{"deadLetterQueue":"orders"}}`} {
 		wantStatus(t, do(s, "PUT", testTopic, `{"subscriptions":`+invalid+`}`), 400)
 	}
-	created := do(s, "PUT", testTopic, `{"subscriptions":{"orders":{},"dead":{"filter":{"type":["paid"]}}}}`)
+	created := do(s, "PUT", testTopic, `{"subscriptions":{"orders":{"unordered":false},"dead":{"filter": {"type": ["paid"]}},"orders":{},"dead":{"filter":{"type":["paid"]}}}}`)
 	if created.Code != 201 || len(decode[topicJSON](t, created).Subscriptions) != 2 {
 		t.Errorf("got %d %s", created.Code, created.Body)
 	}

@@ -50,9 +50,6 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 	if json.Unmarshal([]byte(object), &bodies) != nil || bodies == nil || len(bodies) > fsm.MaxSubscriptions {
 		return nil, input.Errorf("The field subscriptions must be an object with an entry for each of up to %d queues", fsm.MaxSubscriptions)
 	}
-	if memberCount(object) > len(bodies) {
-		return nil, input.Errorf("The field subscriptions names a queue more than once")
-	}
 	var all fsm.Subscribers
 	for _, queue := range slices.Sorted(maps.Keys(bodies)) {
 		s, err := ParseSubscription(string(bodies[queue]))
@@ -68,17 +65,24 @@ func parseSubscribers(object string) (*fsm.Subscribers, error) {
 		}
 		all = append(all, fsm.Subscriber{Queue: queue, Subscription: s})
 	}
+	if queue := contradictedQueue(object, all); queue != "" {
+		return nil, input.Errorf("The field subscriptions has different entries for the queue %s", queue)
+	}
 	return &all, nil
 }
 
-// memberCount returns the number of members of a valid JSON object, including repeated ones.
-func memberCount(object string) (count int) {
-	s := jsonscan.New(object)
-	for s.Open('{'); s.More(); count++ {
-		s.Value() // the name
-		s.Value()
+// contradictedQueue returns a queue that has several entries in the object, of which one differs from the
+// subscription that was made of the last. It returns "" if there is no such queue.
+func contradictedQueue(object string, all fsm.Subscribers) string {
+	members := jsonscan.New(object)
+	for members.Open('{'); members.More(); {
+		queue, _ := jsonscan.Text(members.Value())
+		s, err := ParseSubscription(members.Value())
+		if err != nil || !slices.Contains(all, fsm.Subscriber{Queue: queue, Subscription: s}) {
+			return queue
+		}
 	}
-	return count
+	return ""
 }
 
 // These are the values of a subscription's filterOn.

@@ -58,7 +58,11 @@ func (f *FullNode) Advice() string {
 			"Consuming messages frees no keys. Wait for keys to expire or give that node more memory, and then retry. " +
 			"A shorter deduplication window needs fewer keys, but changing it forgets the current ones."
 	}
-	return "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. Consume messages or give that node more " + f.On + ", and then retry."
+	advice := "The node " + f.Name + " has too little " + f.On + " left, so nothing was stored. Consume messages or give that node more " + f.On + ", and then retry."
+	if f.On == OnMemory {
+		advice += " If the cluster's status says that connections and requests take the memory, use fewer of those instead."
+	}
+	return advice
 }
 
 // Stores reports whether the command needs room on the nodes: it [Command.Adds], or is an ack-and-send.

@@ -120,10 +120,12 @@ func (c *request) runBatch(b *batchPlan, encoding batch.Encoding, succeeded func
 			c.s.metrics.dedupHits.Add(float64(count.items))
 		}
 	}
-	_ = c.respondBatch(encoding, encoding.EncodeResults(b.results))
+	body := encoding.EncodeResults(b.results)
 	if settled {
 		b.recycle()
 	}
+	c.itemMemory.Set(0) // A client that reads slowly must not keep other batches waiting.
+	_ = c.respondBatch(encoding, body)
 	return nil
 }
 

@@ -19,11 +19,8 @@ func sendBatch(c *request) *problem {
 		return problemNoState
 	}
 	encoding := batch.ForContentType(c.r.Header["Content-Type"])
-	items, err := encoding.DecodeSends(c.payload)
-	if err != nil {
-		return problemOfInput(err)
-	}
-	if p := c.holdItems(len(items)); p != nil {
+	items, p := decodeItems(c, encoding.DecodeSends)
+	if p != nil {
 		return p
 	}
 	if p := c.authorizeProvenance(items); p != nil {
@@ -116,11 +113,8 @@ func settleBatch(c *request) *problem {
 		return problemNoState
 	}
 	encoding := batch.ForContentType(c.r.Header["Content-Type"])
-	items, err := encoding.DecodeSettlements(c.payload)
-	if err != nil {
-		return problemOfInput(err)
-	}
-	if p := c.holdItems(len(items)); p != nil {
+	items, p := decodeItems(c, encoding.DecodeSettlements)
+	if p != nil {
 		return p
 	}
 	b := newBatchPlan(len(items))

@@ -100,6 +100,7 @@ var (
 	problemNoState         = unavailable(fsm.ErrNoState)
 	problemShuttingDown    = unavailable(fsm.ErrShuttingDown)
 	problemNoBodyMemory    = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for request bodies"))
+	problemNoItemMemory    = unavailable(fsm.NotAppliedError("other requests are using all the memory that this node reserves for the items of batches"))
 	problemNoRequestMemory = unavailable(fsm.NotAppliedError("this API key has more requests in progress than this node has memory for (send fewer at once)"))
 	problemNoConnection    = unavailable(fsm.NotAppliedError("this node has reached its limit of connections"))
 	problemKeyLookups      = unavailable(fsm.NotAppliedError("this node is checking too many unknown API keys"))

@@ -77,6 +77,29 @@ func TestUnfinishedHeadersGiveWay(t *testing.T) {
 	awaitNothingHeld(t, s)
 }
 
+func TestSurplusBatchesWaitForTheMemoryOfTheirItems(t *testing.T) {
+	const limit = 64 << 20
+	s := newTestServer(t, newLocalBroker(), withFullMemory(limit))
+	newQueue(t, s, "")
+	others := budget.Reservation{Pool: s.items}
+	others.Set(limit / itemsDivisor)
+	more := budget.Reservation{Pool: s.items, Owner: 1}
+	more.Set(limit / itemsDivisor)
+	body := `{"items":[` + strings.Repeat(`{"payload":"x"},`, 999) + `{"payload":"x"}]}`
+	responses := make(chan string, 1)
+	go func() { responses <- do(s, "POST", testQueue+"/send-batch", body).Body.String() }()
+	await.Until(t, "the batch holds its body", func() bool { return s.bodies.Held() > 0 })
+	if len(responses) > 0 {
+		t.Fatal("the batch did not wait")
+	}
+	others.Set(0)
+	more.Set(0)
+	if stored := strings.Count(<-responses, `"status":201`); stored != 1000 {
+		t.Errorf("%d of 1000 items were stored", stored)
+	}
+	awaitNothingHeld(t, s)
+}
+
 func TestEveryPathGivesItsMemoryBack(t *testing.T) {
 	p := newParkable(t, withMemory(1<<30))
 	c := dial(t, p.addr)

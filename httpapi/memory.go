@@ -21,6 +21,8 @@ const (
 	// bodies from all nodes.
 	bodiesDivisor    = 32
 	responsesDivisor = 16
+	// The items of one API key's batches may use the memory limit divided by itemsDivisor.
+	itemsDivisor = 16
 	// The size of one response is limited to the memory limit divided by deliveredDivisor, so that several
 	// responses fit in the memory that responsesDivisor allows for responses.
 	deliveredDivisor = 8 * responsesDivisor
@@ -87,13 +89,22 @@ func (c *request) claim(owner uint64) *problem {
 	return nil
 }
 
-// holdItems counts the memory for the items of a batch, which can be far more than that of its body.
-func (c *request) holdItems(count int) *problem {
-	bytes := int64(count) * batchItemBytes
-	if bytes <= plain.ConnectionBytes/2 {
-		return nil
+// decodeItems decodes a batch, and reserves the memory for its items, which can be far more than that of its body.
+// A request that has to wait for that memory keeps only its body meanwhile, and decodes it again.
+func decodeItems[T any](c *request, decode func(body string) ([]T, error)) ([]T, *problem) {
+	items, err := decode(c.payload)
+	if err != nil {
+		return nil, problemOfInput(err)
 	}
-	return c.holdMore(bytes)
+	bytes := int64(len(items)) * batchItemBytes
+	if bytes <= plain.ConnectionBytes/2 || c.itemMemory.TryGrow(bytes, bytes) {
+		return items, nil
+	}
+	if !c.itemMemory.Grow(bytes, bytes, memoryTimeout) {
+		return nil, problemNoItemMemory
+	}
+	items, _ = decode(c.payload)
+	return items, nil
 }
 
 // holdMore counts memory that a request with a key is about to take.
@@ -114,7 +125,11 @@ func (c *request) beginHold() {
 }
 
 // chargeTo sets the owner of the request's memory.
-func (c *request) chargeTo(owner uint64) { c.bodyMemory.Owner, c.responseMemory.Owner = owner, owner }
+func (c *request) chargeTo(owner uint64) {
+	c.bodyMemory.Owner = owner
+	c.itemMemory.Owner = owner
+	c.responseMemory.Owner = owner
+}
 
 // bodySender and responseReader adapt a request to [budget.Client], so that a memory pool can interrupt a
 // slow client. A bodySender interrupts the upload of the body, and a responseReader interrupts the

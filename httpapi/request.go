@@ -71,9 +71,10 @@ type request struct {
 	bodyRead     bool   // whether the whole body has been read
 
 	bodyMemory, responseMemory budget.Reservation
-	hold                       *budget.Hold // the rest of the request's memory
-	owner                      uint64       // see [request.claim]
-	ownsHold                   bool         // whether the request must release its hold, which package plain otherwise does
+	itemMemory                 budget.Reservation // see [decodeItems]
+	hold                       *budget.Hold       // the rest of the request's memory
+	owner                      uint64             // see [request.claim]
+	ownsHold                   bool               // whether the request must release its hold, which package plain otherwise does
 
 	wrote     bool
 	status    int
@@ -106,6 +107,7 @@ func (s *Server) begin(op *operation, w http.ResponseWriter, r *http.Request) *r
 	c := s.requests.Get().(*request)
 	*c = request{s: s, op: op, w: w, r: r, start: time.Now(), id: s.nextRequestID(), outcome: outcomeOK, values: new([8]string), hold: plain.HoldOf(r)}
 	c.bodyMemory.Pool, c.responseMemory.Pool = s.bodies, s.responses
+	c.itemMemory.Pool = s.items
 	w.Header()[echo.HeaderCacheControl] = noStore
 	s.metrics.inFlight.Inc()
 	return c
@@ -225,6 +227,7 @@ func (c *request) end() {
 	c.s.logAudit(c)
 	c.endSpan()
 	c.bodyMemory.Set(0)
+	c.itemMemory.Set(0)
 	c.responseMemory.Set(0)
 	if c.ownsHold {
 		c.hold.Release()

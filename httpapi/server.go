@@ -98,7 +98,7 @@ type Server struct {
 	profiler                        http.Handler
 	clients                         *plain.Clients
 	proxies                         *Proxies
-	bodies, responses               *budget.Pool
+	bodies, items, responses        *budget.Pool
 	memory                          *budget.Memory
 	assuredBodyBytes                int64 // a longer body is read only if enough memory is free
 	maxBatchBytes                   int64 // limits the body of a batch request
@@ -168,6 +168,7 @@ func New(config Config) (*Server, error) {
 		s.registry = prometheus.NewRegistry()
 	}
 	s.bodies, s.responses = budget.NewPool(config.Memory.Limit()/bodiesDivisor), budget.NewPool(config.Memory.Limit()/responsesDivisor)
+	s.items = budget.NewPool(config.Memory.Limit() / itemsDivisor)
 	s.memory = config.Memory
 	s.assuredBodyBytes, s.maxBatchBytes = batchLimits(s.memory, s.maxPayloadBytes)
 	s.maxDeliveredBytes = config.Memory.Share(deliveredDivisor, maxDeliveredBytes)
@@ -204,7 +205,7 @@ func New(config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.memory.CountClients(func() int64 { return s.clients.Bytes() + s.bodies.Held() + s.responses.Held() })
+	s.memory.CountClients(func() int64 { return s.clients.Bytes() + s.bodies.Held() + s.items.Held() + s.responses.Held() })
 	s.register()
 	return s, nil
 }

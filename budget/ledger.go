@@ -1,7 +1,6 @@
 package budget
 
 import (
-	"container/list"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -9,7 +8,7 @@ import (
 
 const (
 	// assuredPart is the part of the limit that requests with a key may use even on a full node. Clients without
-	// a key have as much again, and never more.
+	// a key have as much again.
 	assuredPart = 8
 	// newcomersPart is the part of the limit that the keys which hold little can use beyond the ledger's limit.
 	newcomersPart = 16
@@ -39,6 +38,7 @@ type side struct {
 	limit   int64
 	held    int64
 	holders map[uint64]*holder
+	spare   *holder // an empty one, because most requests are their owner's only one on the side of the strangers
 }
 
 // holder is an owner that holds memory.
@@ -46,7 +46,7 @@ type holder struct {
 	owner     uint64
 	held      int64
 	holds     int
-	revocable list.List // of *Hold, the oldest first
+	revocable holdList
 }
 
 // Hold is the memory of one request in progress. It belongs to the client's address until [Hold.Claim] gives it to
@@ -57,13 +57,14 @@ type Hold struct {
 	address uint64
 	client  Client
 
-	bytes   int64
-	side    *side // nil once the hold has been released, or its client has been interrupted
-	holder  *holder
-	place   *list.Element // in holder.revocable, or nil
-	waiter  Client
-	revoked bool
-	leaving bool
+	bytes        int64
+	side         *side // nil once the hold has been released, or its client has been interrupted
+	holder       *holder
+	listed       bool  // whether the hold is in holder.revocable
+	older, newer *Hold // its neighbors there
+	waiter       Client
+	revoked      bool
+	leaving      bool
 }
 
 func newLedger(limit int64) *ledger {
@@ -79,12 +80,18 @@ func (m *Memory) Hold(address uint64, bytes int64, client Client) *Hold {
 	if m == nil {
 		return nil
 	}
+	h := new(Hold)
+	m.Begin(h, address, bytes, client)
+	return h
+}
+
+// Begin is like [Memory.Hold] for a caller that has allocated the Hold itself. The Memory must not be nil.
+func (m *Memory) Begin(h *Hold, address uint64, bytes int64, client Client) {
 	l := m.ledger
-	h := &Hold{ledger: l, address: address, client: client, bytes: bytes}
+	*h = Hold{ledger: l, address: address, client: client, bytes: bytes}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.addStranger(h)
-	return h
 }
 
 // Claim gives the hold to a key, and reports whether there is room for it. Otherwise the caller must reject the
@@ -148,7 +155,7 @@ func (h *Hold) BeginWait(waiter Client) {
 	if h.side == &l.keys {
 		h.waiter = waiter
 		l.waiting += h.bytes
-		h.place = h.holder.revocable.PushBack(h)
+		h.holder.revocable.push(h)
 	}
 }
 
@@ -220,6 +227,7 @@ func (l *ledger) resize(free, most int64) loan {
 	l.strained = before.bytes > 0
 	l.keys.limit = max(min(l.keys.held+free, most), l.assured)
 	l.endWaits(0)
+	l.cutStrangers(0)
 	return before
 }
 
@@ -232,7 +240,7 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.endWaits(bytes)
 	fits := l.keys.held+bytes <= l.keys.limit
 	// What cannot be taken back must leave room for the strangers, among whom the refused requests count.
-	leavesRoom := l.keys.held-l.waiting+bytes <= max(l.keys.limit-l.strangers.limit, l.assured)
+	leavesRoom := l.keys.held-l.waiting+bytes <= max(l.keys.limit-l.assured, l.assured)
 	if fits && leavesRoom {
 		return true
 	}
@@ -255,15 +263,22 @@ func (l *ledger) endWaits(bytes int64) {
 
 // addStranger counts a hold for its address, after it has cut off other clients without a key to make room.
 func (l *ledger) addStranger(h *Hold) {
-	for other := l.strangers.surplus(h.bytes); other != nil; other = l.strangers.surplus(h.bytes) {
+	l.cutStrangers(h.bytes)
+	h.enter(&l.strangers, h.address)
+	h.holder.revocable.push(h)
+}
+
+// cutStrangers cuts off clients without a key until the others have room for the bytes. They may use half of what
+// the keys leave free, because a webhook or a signed request is among them until its whole body has arrived.
+func (l *ledger) cutStrangers(bytes int64) {
+	l.strangers.limit = max((l.keys.limit-l.keys.held)/2, l.assured)
+	for other := l.strangers.surplus(bytes); other != nil; other = l.strangers.surplus(bytes) {
 		other.leave()
 		l.strained = true
 		other.leaving = true
 		l.addLeaving(other.bytes)
 		other.client.Interrupt()
 	}
-	h.enter(&l.strangers, h.address)
-	h.place = h.holder.revocable.PushBack(h)
 }
 
 func (l *ledger) addLeaving(bytes int64) {
@@ -286,7 +301,7 @@ func (s *side) surplus(bytes int64) *Hold {
 	}
 	var largest *holder
 	for _, o := range s.holders {
-		if o.revocable.Len() > 0 && (largest == nil || o.held > largest.held) {
+		if o.revocable.oldest != nil && (largest == nil || o.held > largest.held) {
 			largest = o
 		}
 	}
@@ -297,13 +312,13 @@ func (s *side) surplus(bytes int64) *Hold {
 }
 
 func (o *holder) leastNeeded() *Hold {
-	place := o.revocable.Front()
-	found := place.Value.(*Hold)
-	for range min(candidates, o.revocable.Len()) {
-		if h := place.Value.(*Hold); h.bytes > found.bytes {
+	found := o.revocable.oldest
+	h := found
+	for seen := 0; seen < candidates && h != nil; seen++ {
+		if h.bytes > found.bytes {
 			found = h
 		}
-		place = place.Next()
+		h = h.newer
 	}
 	return found
 }
@@ -319,7 +334,7 @@ func (h *Hold) add(bytes int64) {
 		h.bytes += bytes
 		h.holder.held += bytes
 		l.keys.held += bytes
-		if h.place != nil {
+		if h.listed {
 			l.waiting += bytes
 		}
 	}
@@ -328,7 +343,7 @@ func (h *Hold) add(bytes int64) {
 func (h *Hold) enter(s *side, owner uint64) {
 	o := s.holders[owner]
 	if o == nil {
-		o = &holder{owner: owner}
+		o = s.newHolder(owner)
 		s.holders[owner] = o
 	}
 	o.holds++
@@ -336,6 +351,16 @@ func (h *Hold) enter(s *side, owner uint64) {
 	s.held += h.bytes
 	h.side = s
 	h.holder = o
+}
+
+func (s *side) newHolder(owner uint64) *holder {
+	o := s.spare
+	s.spare = nil
+	if o == nil {
+		o = new(holder)
+	}
+	o.owner = owner
+	return o
 }
 
 func (h *Hold) leave() {
@@ -348,6 +373,7 @@ func (h *Hold) leave() {
 	h.holder.holds--
 	if h.holder.holds == 0 {
 		delete(h.side.holders, h.holder.owner)
+		h.side.spare = h.holder
 	}
 	h.side = nil
 	h.holder = nil
@@ -355,11 +381,10 @@ func (h *Hold) leave() {
 
 // protect keeps the hold from being revoked.
 func (h *Hold) protect() {
-	if h.place != nil && h.side == &h.ledger.keys {
+	if h.listed && h.side == &h.ledger.keys {
 		h.ledger.waiting -= h.bytes
 	}
-	if h.place != nil {
-		h.holder.revocable.Remove(h.place)
-		h.place = nil
+	if h.listed {
+		h.holder.revocable.remove(h)
 	}
 }

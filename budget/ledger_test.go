@@ -102,6 +102,23 @@ func TestAKeyThatHoldsLittleIsAdmitted(t *testing.T) {
 	}
 }
 
+func TestStrangersBorrowHalfOfWhatKeysLeaveFree(t *testing.T) {
+	const limit = 800_000
+	data := int64(limit / 10)
+	m := New(limit, func() int64 { return data })
+	for range 1000 {
+		begin(m, 0, 1000)
+	}
+	if got := m.Clients(); got != 240_000 {
+		t.Errorf("strangers hold %d bytes, want half of the 60%% that are free", got)
+	}
+	data = limit * 7 / 10
+	m.Look()
+	if got := m.Clients(); got != limit/assuredPart {
+		t.Errorf("on a full node, strangers hold %d bytes, want their assured part", got)
+	}
+}
+
 func TestGeneratedHoldsKeepTheRules(t *testing.T) {
 	const limit, keys = 800_000, 4
 	for seed := range uint64(50) {

@@ -39,7 +39,7 @@ func HoldOf(r *http.Request) *budget.Hold {
 	case *budget.Hold:
 		return v
 	case *stream:
-		return v.hold
+		return &v.hold
 	}
 	return nil
 }
@@ -126,14 +126,15 @@ func (s *socket) serveEncrypted(next http.Handler, w http.ResponseWriter, r *htt
 
 // serveStream serves an HTTP/2 request.
 func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.Request) {
-	st := &stream{socket: s, w: w}
+	st := &stream{Context: r.Context(), socket: s, w: w}
+	st.request = *r.WithContext(st)
 	defer st.end()
 	bytes := requestBytes + headerBytes(r)
 	st.isUpload = r.ContentLength < 0 || r.ContentLength > MaxBytes
 	if !st.isUpload {
-		bytes += bufferFactor * r.ContentLength
+		bytes += r.ContentLength
 	}
-	st.hold = s.clients.memory.Hold(s.address, bytes, st)
+	s.clients.memory.Begin(&st.hold, s.address, bytes, st)
 	defer st.hold.Release()
 	s.streams.Add(1)
 	defer s.streams.Add(-1)
@@ -142,21 +143,31 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 		s.uploads.begin(st, r.ContentLength)
 		defer s.uploads.end(st)
 	}
-	next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), holdKey{}, st)))
+	next.ServeHTTP(w, &st.request)
 	// net/http would send the rest after the hold has ended, and a client could make that take minutes.
 	if mayBlock := w.Header()["Content-Type"] != nil || s.hasWrittenFor(slowWrite); mayBlock {
 		_ = http.NewResponseController(w).Flush()
 	}
 }
 
-// stream is an HTTP/2 request in progress.
+// stream is an HTTP/2 request in progress. It is also that request's context, so that all of it takes one allocation.
 type stream struct {
+	context.Context
+	request  http.Request
 	socket   *socket
-	hold     *budget.Hold
+	hold     budget.Hold
 	isUpload bool // whether the body is long enough to be counted by [uploads]
 
 	mu sync.Mutex
 	w  http.ResponseWriter // nil once the request has ended
+}
+
+// Value implements [context.Context].
+func (st *stream) Value(key any) any {
+	if key == (holdKey{}) {
+		return st
+	}
+	return st.Context.Value(key)
 }
 
 // Interrupt implements [budget.Client]. It resets only the stream, because the connection may belong to a proxy

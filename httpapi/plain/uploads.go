@@ -2,13 +2,8 @@ package plain
 
 import "sync"
 
-const (
-	// StreamWindow is how much of their bodies the requests of one HTTP/2 connection may send before a handler reads it.
-	StreamWindow = 1 << 20
-	// bufferFactor is how often a buffered byte counts. It cannot be taken back, and is about to be stored, so such
-	// bytes must leave half of the free memory.
-	bufferFactor = 2
-)
+// StreamWindow is how much of their bodies the requests of one HTTP/2 connection may send before a handler reads it.
+const StreamWindow = 1 << 20
 
 // uploads counts what an HTTP/2 connection may buffer for the bodies of its requests: their lengths, but at most
 // StreamWindow for all of them. When a request ends, another one takes over its part.
@@ -36,7 +31,7 @@ func (u *uploads) begin(st *stream, length int64) {
 func (u *uploads) end(st *stream) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	st.hold.Add(-bufferFactor * u.counted[st])
+	st.hold.Add(-u.counted[st])
 	u.total -= u.counted[st]
 	delete(u.counted, st)
 	delete(u.uncounted, st)
@@ -49,7 +44,7 @@ func (u *uploads) count() {
 			return
 		}
 		bytes := min(rest, StreamWindow-u.total)
-		st.hold.Add(bufferFactor * bytes)
+		st.hold.Add(bytes)
 		u.counted[st] += bytes
 		u.total += bytes
 		u.uncounted[st] -= bytes

@@ -15,4 +15,11 @@ git grep --untracked -nIE '^#!.*[/ ](ba)?sh( |$)' | sed -n 's/:1:#!.*//p' |
   grep -vFx "$exempt" | xargs -t "$shellcheck"
 git ls-files -co --exclude-standard '*.js' '*.[cm]js' '*.ts' |
   grep -vFx "$exempt" | xargs -t npx --yes @biomejs/biome@2.6.11 ci --error-on-warnings
+# "make lint" type-checks the console modules that ask for it, which every module newer than 0.9.0 must do.
+untyped=$(git grep --untracked -L '^// @ts-check$' -- 'console/files/*.js' |
+  grep -vFx "$(git ls-tree -r --name-only b0071746 console/files)" || true)
+[ -z "$untyped" ] || {
+  printf 'These modules need type annotations and the line "// @ts-check":\n%s\n' "$untyped" >&2
+  exit 1
+}
 go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck "$shellcheck"

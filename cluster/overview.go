@@ -201,15 +201,15 @@ func (n *Node) fullWarning(full *fsm.FullNode) string {
 // crowdedPercent is the share of a full node's memory from which its clients count as a cause.
 const crowdedPercent = 10
 
-// fullWarning describes a full node. The console recognizes both texts by their first words, in advice.js.
+// fullWarning describes a full node.
 func fullWarning(full *fsm.FullNode, r mesh.Resources) string {
 	crowded := r.Memory > 0 && 100*r.MemoryClients/r.Memory >= crowdedPercent
 	if full.On == fsm.OnMemory && crowded {
-		return fmt.Sprintf("connections and requests take about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
+		return fmt.Sprintf(statustext.Crowded+" about %d%% of the memory of %s, which has too little left, so sends are rejected: "+
 			"use fewer connections and concurrent requests, or give it more memory. If it is still full then, ack or delete messages",
 			100*r.MemoryClients/r.Memory, full.Name)
 	}
-	return full.Name + " has too little " + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
+	return full.Name + statustext.NodeFull + full.On + " left, so sends are rejected: ack or delete messages, or give it more " + full.On
 }
 
 // clockWarnings names the members whose clocks are far off.

@@ -6,6 +6,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/httpapi/internal/input"
 	"github.com/spoolraft/spoolraft/internal/jsonscan"
+	"github.com/spoolraft/spoolraft/internal/statustext"
 )
 
 var (
@@ -35,7 +36,7 @@ func coalescingWarnings(q *fsm.QueueStats, sqs *sqsQueueJSON) (warnings []string
 		return nil
 	}
 	if starving := q.Stats.Starving; starving.PostponedMs > 0 {
-		warnings = append(warnings, fmt.Sprintf("The debounced group %q does not get to run: new sends have postponed it by at least %d seconds. "+
+		warnings = append(warnings, fmt.Sprintf(statustext.DebouncedGroup+" %q does not get to run: new sends have postponed it by at least %d seconds. "+
 			"It runs only once it has paused for its delay and a consumer is free. Shorten the delay, add consumers, or use a queue that throttles.",
 			starving.Group, starving.PostponedMs/1000))
 	}

@@ -12,6 +12,7 @@ import { topicLinks } from './topics.js';
 import { lastReceive } from './queues.js';
 import { causeList } from './causes.js';
 import { describeSearch, findText } from './search.js';
+import { saysDebounced } from './warnings.js';
 
 const states = Object.keys(stateNames);
 const pick = ['', 'pick'];
@@ -192,4 +193,4 @@ function factRow([term]) {
 }
 
 /** The warnings about a queue's coalescing. One about a debounced group would repeat its cause. */
-const warningsOf = ({ warnings = [] }) => warnings.filter(text => !text.startsWith('The debounced group')).map(text => notice('warn', 'Warning:', text));
+const warningsOf = ({ warnings = [] }) => warnings.filter(text => !saysDebounced(text)).map(text => notice('warn', 'Warning:', text));

@@ -146,6 +146,8 @@ async function allPages(list) {
 /** Reads all queues of a spool that match, with their statistics, in the order of their names. */
 export const allQueues = (match, signal) => allPages(async page => (await look(inSpool('/stats'), { query: { match, ...page }, headers: { Prefer: 'page-totals' }, signal })).queues);
 
+export const firstQueueNames = async (limit, signal) => (await look(inSpool('/queues'), { query: { limit }, signal })).items.map(({ name }) => name);
+
 export const history = (query, signal) => read(inSpool('/history'), { query, signal });
 const namesOf = kind => async match => (await look(inSpool(`/${kind}`), { query: { match, limit: 20 } })).items.map(({ name }) => name);
 export const queueNames = namesOf('queues'), topicNames = namesOf('topics');

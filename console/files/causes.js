@@ -1,7 +1,7 @@
 // @ts-check
 // The part of a queue's page that says why its messages wait.
 
-import { causeNotice } from './trouble.js';
+import { causeNotice, kindOf } from './trouble.js';
 import { h, rows, set } from './ui.js';
 
 /** @import { Cause, Message } from './trouble.js' */
@@ -31,9 +31,16 @@ export function causeList(act, failedTab) {
       },
     };
   };
-  /** @param {Cause} cause */
-  const keyOf = ({ cause, severity }) => `${cause} ${severity}`;
-  /** @param {Cause[]} causes */
-  const show = causes => rows(element, causes, keyOf, row);
+  let shownTroubles = '';
+  /**
+   * The normal causes of a busy queue come and go. The list does not shrink for them, so the page below stays in place.
+   * @param {Cause[]} causes
+   */
+  const show = causes => {
+    const troubles = causes.filter(({ severity }) => severity !== 'normal').map(kindOf).join();
+    element.style.minHeight = troubles === shownTroubles ? `${element.getBoundingClientRect().height}px` : '';
+    shownTroubles = troubles;
+    rows(element, causes, kindOf, row);
+  };
   return { element, show };
 }

@@ -1,12 +1,14 @@
-import { allQueues, dedupHits, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
+import { allQueues, dedupHits, firstQueueNames, linkTo, mayInSpools, pageOf, spool, stats } from './api.js';
 import { ago, bytes, button, count, h, heading, plural, poll, problems, rate, rows, say, secondsSince, set, setNumber, span, table, tableRow } from './ui.js';
 import { Line, Rate, chartsToggle, levels, periodChoice, recalling, trafficCharts } from './charts.js';
 import { askForQueue } from './settings.js';
-import { colourOf, readTroubles, troubledNames, troubleNotices } from './trouble.js';
+import { colourOf, kindOf, namesWithTrouble, readTroubles, troubledNames, troubleNotices } from './trouble.js';
 import { undeliveredNotices, undeliveredScanner } from './undelivered.js';
 
 const pageSize = 25;
 const rescan = 30_000; // ms between looks at all queues, where that is what it takes
+
+const maxTroubleAge = 5000; // ms for which a large spool's troubles are shown before they are read again
 
 // With the member of the stats by which they can be put in order, those with the most of it first.
 const columns = [['Queue', 'name two', 'name'], ['Messages', 'n', 'total'], ['Visible', 'n rare', 'visible'], ['Delayed', 'n rare', 'delayed'], ['In flight', 'n rare', 'pending'],
@@ -75,9 +77,21 @@ async function namesBy(most, match, signal) {
   return found.filter(queue => amount(queue) > 0).sort((a, b) => amount(b) - amount(a)).map(({ name }) => name);
 }
 
+/** Returns a function that repeats a read only if its arguments have changed or its result is older than maxAge() ms. */
+function reusing(maxAge, read) {
+  let last;
+  return async (...args) => {
+    const key = JSON.stringify(args);
+    const isFresh = last?.key === key && performance.now() - last.at < maxAge();
+    if (!isFresh) last = { key, result: await read(...args), at: performance.now() };
+    return last.result;
+  };
+}
+
 export function queuesPage({ signal, query, refused, trouble }) {
   const match = query.get('match') ?? '', most = query.get('most') ?? '', page = Number(query.get('page') ?? 1), period = query.get('period') ?? '';
-  const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, ...of }).filter(([, value]) => value))}`;
+  const kind = query.get('trouble') ?? '';
+  const address = of => `${linkTo('/queues')}?${new URLSearchParams(Object.entries({ period, trouble: kind, ...of }).filter(([, value]) => value))}`;
   const wrong = problems({ signal, refused, trouble });
   const summary = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' });
   const scanUndelivered = undeliveredScanner(signal);
@@ -101,27 +115,35 @@ export function queuesPage({ signal, query, refused, trouble }) {
     now.queues.items = here.flatMap(name => now.queues.items.find(queue => queue.name === name) ?? []);
     return now;
   };
+  let queueCount = 0;
+  const maxAge = () => Math.min(queueCount, maxTroubleAge); // The node examines every queue, so each adds a millisecond.
+  const troublesOfSpool = reusing(maxAge, () => readTroubles(spool.get(), signal));
+  const troublesOf = reusing(maxAge, names => readTroubles(spool.get(), signal, names));
+  const firstNames = reusing(maxAge, () => firstQueueNames(pageSize, signal));
   const list = async troubled => {
     const first = most ? [] : troubled;
-    if (!match && !most && page === 1) {
-      if (first.length >= pageSize) return statsOf(first.slice(0, pageSize));
-      const now = await stats({ limit: pageSize }, signal);
-      return first.length ? statsOf([...new Set([...first, ...now.queues.items.map(({ name }) => name)])].slice(0, pageSize)) : now;
+    if (!match && !most && !kind && page === 1) {
+      if (!first.length) return stats({ limit: pageSize }, signal);
+      const others = first.length < pageSize ? await firstNames() : [];
+      return statsOf([...new Set([...first, ...others])].slice(0, pageSize));
     }
     if (performance.now() - lookedAt > rescan) {
-      names = await namesBy(most, match && `(?i)${match}`, signal);
+      const sorted = await namesBy(most, match && `(?i)${match}`, signal);
+      names = kind ? await namesWithTrouble(spool.get(), kind, sorted, signal) : sorted;
       lookedAt = performance.now();
     }
     const matching = new Set(names);
     return statsOf([...new Set([...first.filter(name => matching.has(name)), ...names])].slice((page - 1) * pageSize, page * pageSize));
   };
   const refresh = wrong.shown(async () => {
-    const [troubles, scans] = await Promise.all([readTroubles(spool.get(), signal), scanUndelivered([spool.get()])]);
-    say(warnings, ...undeliveredNotices(scans), ...troubleNotices(troubles, false));
+    const [troubles, scans] = await Promise.all([troublesOfSpool(), scanUndelivered([spool.get()])]);
+    const named = kind ? troubles.filter(one => kindOf(one) === kind) : troubles;
+    say(warnings, ...undeliveredNotices(scans), ...troubleNotices(named, false));
     const now = await list(troubledNames(troubles));
+    queueCount = now.queueCount;
     charts.push(now.stats);
     const namesEveryQueue = troubles.every(({ queues, queueCount = 0 }) => queues.length === queueCount);
-    const ofRows = namesEveryQueue ? troubles : await readTroubles(spool.get(), signal, now.queues.items.flatMap(({ name, settings }) => [name, settings.deadLetterQueue]));
+    const ofRows = namesEveryQueue ? troubles : await troublesOf(now.queues.items.flatMap(({ name, settings }) => [name, settings.deadLetterQueue]));
     const items = now.queues.items.map(queue => ({ ...queue, troubles: ofRows, stale: now.heldTo }));
     const listed = names?.length ?? now.queueCount, first = (page - 1) * pageSize;
     set(summary, `${plural(now.queueCount, 'queue')} in spool ${spool.get()}${listed === now.queueCount ? '' : `, ${listed ? count(listed) : 'none'} of them listed`}.`);
@@ -139,10 +161,11 @@ export function queuesPage({ signal, query, refused, trouble }) {
   return [
     heading('Queues', chartsToggle('Charts'), mayInSpools('admin') && button('New queue…', askForQueue)),
     h('div', { class: 'about' }, summary, h('span', { class: 'foldable' }, periodChoice(period, period => address({ match, most, page, period })))), wrong.element, warnings,
-    h('div', { class: 'foldable' }, charts.element),
+    kind && h('p', { class: 'soft' }, 'Only the queues with one trouble are listed. ', h('a', { href: address({ trouble: '' }) }, 'List every queue')),
+    !kind && h('div', { class: 'foldable' }, charts.element),
     h('form', { class: 'row', role: 'search', onsubmit: search },
       h('label', { class: 'grow' }, 'Filter by name (case-insensitive regular expression)', filter), h('label', {}, 'Sort by', order), h('button', { name: 'go' }, 'Filter')),
     queues.element,
     h('p', { class: 'row pages' }, previous, next, at),
-  ];
+  ].filter(Boolean);
 }

@@ -34,10 +34,40 @@ export async function readTroubles(spool, signal, names) {
 /** The names of the queues in trouble, the most severe first. @param {Trouble[]} all */
 export const troubledNames = all => [...new Set(all.flatMap(({ queues }) => queues.map(({ name }) => name)))];
 
+/** Queues with the same kind of trouble share a line. @param {Explanation} explanation */
+export const kindOf = ({ cause, severity }) => `${cause}.${severity}`;
+
+const namesPerRequest = 50; // A response names up to 100 queues for each trouble, and a proxy limits the length of a URL.
+
+/**
+ * Returns those of the named queues that have one kind of trouble, however many they are.
+ * @param {string} spool
+ * @param {string} kind
+ * @param {string[]} names
+ * @param {AbortSignal} signal
+ */
+export async function namesWithTrouble(spool, kind, names, signal) {
+  const found = new Set();
+  for (let from = 0; from < names.length; from += namesPerRequest) {
+    const some = await readTroubles(spool, signal, names.slice(from, from + namesPerRequest));
+    for (const name of troubledNames(some.filter(trouble => kindOf(trouble) === kind))) found.add(name);
+  }
+  return names.filter(name => found.has(name));
+}
+
 /** These causes count what they name. Any other count needs its sentence on the queue's page. */
 const counted = new Set(['failed', 'dead_letters']);
 
 const queuesShown = 15;
+
+/**
+ * @param {Trouble} trouble
+ * @param {boolean} nameSpool
+ */
+function linkToAll(trouble, nameSpool) {
+  const [{ spool }] = trouble.queues;
+  return h('a', { href: linkTo(`/queues?trouble=${kindOf(trouble)}`, spool) }, 'Show all', nameSpool && ` of spool ${spool}`);
+}
 
 /**
  * A line that links to the queues with one trouble, which may be in several spools.
@@ -53,9 +83,11 @@ function troubleLine(same, nameSpools) {
     seconds >= 60 ? h('small', {}, ` for ${span(seconds - seconds % 60)}`) : '', // Whole minutes keep the line still.
   ];
   const total = same.reduce((sum, { queueCount = 0 }) => sum + queueCount, 0);
+  const links = linkList(same.flatMap(({ queues }) => queues), link, queuesShown, total);
+  if (total > queuesShown) links.append(...same.map(trouble => h('li', {}, linkToAll(trouble, nameSpools))));
   return h('li', {},
     h('strong', { class: `state ${colourOf(same[0])}` }, label[0].toUpperCase() + label.slice(1)), ' ',
-    linkList(same.flatMap(({ queues }) => queues), link, queuesShown, total), ' ',
+    links, ' ',
     h('span', { class: 'soft advice' }, advice));
 }
 
@@ -69,7 +101,7 @@ export function troubleNotices(all, nameSpools) {
   const order = Object.keys(colours);
   const sorted = all.toSorted((a, b) => order.indexOf(a.severity) - order.indexOf(b.severity));
   const ofSpools = Map.groupBy(sorted.filter(({ queues }) => !queues.length), ({ title, detail }) => `${title} ${detail}`);
-  const ofQueues = Map.groupBy(sorted.filter(({ queues }) => queues.length), ({ cause, severity }) => `${cause} ${severity}`);
+  const ofQueues = Map.groupBy(sorted.filter(({ queues }) => queues.length), kindOf);
   const notices = [...ofSpools.values()].map(([first]) => causeNotice(first));
   const lines = [...ofQueues.values()].map(same => troubleLine(same, nameSpools));
   return lines.length ? [...notices, h('ul', { class: 'panel troubles', 'aria-label': 'Queues in trouble' }, lines)] : notices;

@@ -231,6 +231,17 @@ func TestManyQueuesWithOneTrouble(t *testing.T) {
 	b.open("#/queues?page=7", "151 to 155 of 155")
 	b.shows("tbody tr:last-child", `^stuck-129\s+paused`)
 	b.open("#/queues?most=name", "customer-0000")
+
+	b.open("#/cluster", "Show all of spool")
+	b.press("Show all of spool")
+	b.see("1 to 25 of 130")
+	for page := 1; page <= 5; page++ {
+		b.press("Next page")
+		b.see(fmt.Sprint(25*page+1, " to "))
+	}
+	b.shows("tbody tr:last-child", `^stuck-129\s+paused`)
+	b.press("List every queue")
+	b.see("1 to 25 of 155")
 }
 
 func TestASearchContinuesAndOffersNoBulkAction(t *testing.T) {
@@ -280,4 +291,18 @@ func TestAQueueThatFinishesNothing(t *testing.T) {
 	b.see("the service is busy")
 	b.press("← Queues")
 	b.shows("tbody tr", `^jobs\s+finishes nothing`)
+}
+
+func TestAWorkingQueueDoesNotMoveItsPage(t *testing.T) {
+	node, c, _ := startNode(t)
+	fill(t, c, "jobs", 0)
+	lease := stalledQueue{t, c, "jobs"}.send(1, client.Message{}).lease()
+	b := openBrowser(t, node.URL+"/console/")
+	b.open("#/queues/jobs", "Sign in to spoolraft")
+	b.write("", "dev"+kb.Enter)
+	b.see("1 message is in flight.")
+	const place = `document.querySelector('.overview').offsetTop`
+	b.await("the place of the figures", `(window.before = `+place+`) > 0`)
+	must(t, c.Ack(t.Context(), lease))
+	b.await("the figures in their place", `!document.querySelector('.causes .notice') && window.before === `+place)
 }

@@ -244,6 +244,9 @@ func foreign(a *response, change bool) *Error {
 	if a.status > 299 {
 		e.Message = fmt.Sprintf("The server responded with %d %s.", a.status, http.StatusText(a.status))
 	}
+	if a.status >= http.StatusBadGateway && a.status <= http.StatusGatewayTimeout {
+		e.Message += " That error comes from a proxy, so the node behind it may be down."
+	}
 	if text := strings.Join(strings.Fields(string(a.body[:min(len(a.body), maxForeignBytes)])), " "); text != "" {
 		e.Message += " Response body: " + strconv.Quote(text) + "."
 	}

@@ -45,7 +45,7 @@ func TestExitCodes(t *testing.T) {
 		{"full", "send q x", []reply{refusal(507, "spool_full")}, exit.Refused, 1, "spool_full"},
 		{"no leader, no key", "send q x", []reply{refusal(503, "")}, exit.Refused, 1, "The server says so"},
 		{"unconfirmed, no key", "send q x", []reply{refusal(500, "operation_unconfirmed")}, exit.Unknown, 1, "may store it twice"},
-		{"bad gateway", "send q x", []reply{{status: 502, body: "<html>oops</html>"}}, exit.Unknown, 1, "502"},
+		{"bad gateway", "send q x", []reply{{status: 502, body: "<html>oops</html>"}}, exit.Unknown, 1, "502 Bad Gateway. That error comes from a proxy"},
 		{"lost, no key", "send q x", []reply{{drop: true}}, exit.Unknown, 1, "The message may be stored"},
 		{"foreign success", "send q x", []reply{{status: 200, body: "hello"}}, exit.Unknown, 1, "did not come from spoolraft"},
 		{"redirect", "send q x", []reply{{status: 307, header: map[string]string{"Location": "/"}}}, exit.Unknown, 1, "307"},

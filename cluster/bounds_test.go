@@ -141,6 +141,13 @@ func TestOnlyTheLargestHolderOfKeysIsRefused(t *testing.T) {
 		if keys := fill("queue q", func(key string) fsm.Command { return keyed("q", key, "") }); keys < 10_000 {
 			t.Errorf("the queue was refused after %d keys", keys)
 		}
+		mustDo(t, n, keyed("other", "first", ""))
+		for queue, want := range map[string]bool{"": true, "q": true, "other": false} {
+			a, err := n.Read(t.Context(), fsm.Query{Kind: fsm.QueryDiagnosis, Spool: fsm.DefaultSpool, Queue: queue})
+			if err != nil || a.Diagnosis.LacksKeyMemory != want || want && a.Diagnosis.MostKeys != "q" {
+				t.Errorf("the diagnosis of %q is %+v, %v", queue, a.Diagnosis, err)
+			}
+		}
 		unkeyed := fsm.Command{Op: fsm.OpSend, Spool: fsm.DefaultSpool, Queue: "q"}
 		for _, command := range []fsm.Command{unkeyed, keyed("other", "new", ""), claim(key(0))} {
 			if r := mustDo(t, n, command); r.Code != fsm.CodeOK {

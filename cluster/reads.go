@@ -186,8 +186,18 @@ func (n *Node) readState(q fsm.Query) fsm.Answer {
 	if q.Kind == fsm.QueryStats {
 		a.Sum.WaitingConsumers = uint64(n.waits.CountSpool(q.Spool))
 	}
-	if full := n.capacity.Full(); full != nil && a.Diagnosis != nil {
-		a.Diagnosis.Lacking = full.On
+	if a.Diagnosis != nil {
+		n.addShortages(q.Spool, a.Diagnosis)
 	}
 	return a
+}
+
+// addShortages completes a diagnosis with what the members lack, which is not replicated.
+func (n *Node) addShortages(spool string, d *fsm.Diagnosis) {
+	if full := n.capacity.Full(); full != nil {
+		d.Lacking = full.On
+	}
+	if d.MostKeys != "" {
+		d.LacksKeyMemory = n.capacity.LackingForKeys(&fsm.Command{Op: fsm.OpSend, Spool: spool, Queue: d.MostKeys}) != nil
+	}
 }

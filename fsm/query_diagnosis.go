@@ -71,6 +71,10 @@ type Diagnosis struct {
 	Troubles []Trouble // the most severe first
 	// Lacking is [OnMemory] or [OnDisk] if the cluster rejects sends. It is not replicated, so the node fills it in.
 	Lacking string `json:",omitempty"`
+	// MostKeys is the examined queue with the most deduplication keys, which is the first to run out of memory for them.
+	MostKeys string `json:",omitempty"`
+	// LacksKeyMemory says that the cluster rejects new keys of that queue. The node fills it in.
+	LacksKeyMemory bool `json:",omitempty"`
 }
 
 // diagnose serves QueryDiagnosis. Its work grows with the number of queues, and not with their backlogs.
@@ -80,10 +84,15 @@ func (m *Machine) diagnose(nowMs int64, query *Query, a *Answer) {
 	if m.SpoolState(query.Spool) != CodeOK {
 		return
 	}
+	var mostKeys int64
 	examine := func(name string) bool {
 		q, exists := m.peek(query.Spool, name, nowMs)
 		if !exists {
 			return false
+		}
+		if keys := int64(q.keyCount()); keys > mostKeys {
+			mostKeys = keys
+			a.Diagnosis.MostKeys = name
 		}
 		target, _ := m.peek(query.Spool, q.settings.DeadLetterQueue, nowMs)
 		for _, f := range q.examine(target, nowMs) {

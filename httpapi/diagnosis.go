@@ -54,7 +54,7 @@ func listTroubles(c *request) *problem {
 }
 
 func (c *request) explainSpool(a *fsm.Answer) []explain.Explanation {
-	return explain.Spool(&a.Spools[0], a.Diagnosis.Lacking, c.seesHiddenSettings())
+	return explain.Spool(&a.Spools[0], a.Diagnosis, c.seesHiddenSettings())
 }
 
 // causesOf explains why the messages of a queue wait, and then what is wrong with its spool. It returns nil if

@@ -65,6 +65,11 @@ func TestAFullClusterIsATrouble(t *testing.T) {
 	wantText(t, do(newTestServer(t, &fakeBroker{answer: answer}), "GET", testTroubles, "").Body.String(), "too little disk space")
 }
 
+func TestFullMemoryForKeysIsATrouble(t *testing.T) {
+	answer := fsm.Answer{Spools: []fsm.SpoolInfo{{Name: "default"}}, Diagnosis: &fsm.Diagnosis{MostKeys: "orders", LacksKeyMemory: true}}
+	wantText(t, do(newTestServer(t, &fakeBroker{answer: answer}), "GET", testTroubles, "").Body.String(), "rejected for the queue orders of spool default")
+}
+
 func TestSearchMessages(t *testing.T) {
 	s := newTestServer(t, currentBroker{newLocalBroker()})
 	newQueue(t, s, "")

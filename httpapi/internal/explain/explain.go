@@ -4,6 +4,7 @@ package explain
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/spoolraft/spoolraft/fsm"
@@ -136,10 +137,19 @@ func fateOfFailed(f *fsm.Finding, nowMs int64) string {
 }
 
 func describeRate(limit fsm.RateLimit, waitMs int64) string {
-	if limit.IntervalMicros < 1e6 {
-		return "The queue delivers at most " + number(1e6/limit.IntervalMicros) + " a second."
+	micros := limit.IntervalMicros
+	switch {
+	case micros == 0: // The settings come from another read than the finding.
+		return "The limit has just changed."
+	case micros < 1e6:
+		perSecond := math.Round(1e8/float64(micros)) / 100
+		return "The queue delivers " + strconv.FormatFloat(perSecond, 'f', -1, 64) + " a second."
 	}
-	return fmt.Sprintf("The queue delivers one every %s, and the next in %s.", span(int64(limit.IntervalMicros/1000)), span(waitMs))
+	interval := span(int64(micros / 1000))
+	if micros < 60e6 {
+		interval = strconv.FormatFloat(float64(micros/1000)/1000, 'f', -1, 64) + "s"
+	}
+	return fmt.Sprintf("The queue delivers one every %s, and the next in %s.", interval, span(waitMs))
 }
 
 func describeConsumers(s *fsm.Stats, nowMs int64) string {

@@ -7,9 +7,9 @@ import (
 	"github.com/spoolraft/spoolraft/fsm"
 )
 
-// Spool explains what keeps a whole spool from accepting or delivering messages. The argument lacking is
-// [fsm.Diagnosis.Lacking]. Only if showQuotas is set do the sentences give the spool's quotas and usage.
-func Spool(s *fsm.SpoolInfo, lacking string, showQuotas bool) (all []Explanation) {
+// Spool explains what keeps a whole spool from accepting or delivering messages.
+// Only if showQuotas is set do the sentences give the spool's quotas and usage.
+func Spool(s *fsm.SpoolInfo, d *fsm.Diagnosis, showQuotas bool) (all []Explanation) {
 	if s.Suspended {
 		return []Explanation{{
 			Cause: "suspended", Severity: severityNames[fsm.SeverityWarning], Label: "suspended",
@@ -18,12 +18,20 @@ func Spool(s *fsm.SpoolInfo, lacking string, showQuotas bool) (all []Explanation
 			Advice: "An administrator of the cluster can resume it.",
 		}}
 	}
-	if lacking != "" {
+	if d.Lacking != "" {
 		all = append(all, Explanation{
 			Cause: "cluster_full", Severity: severityNames[fsm.SeverityError], Label: "cluster full",
 			Title:  "The cluster is full.",
-			Detail: "A node has too little " + resourceNames[lacking] + ", so sends are rejected.",
+			Detail: "A node has too little " + resourceNames[d.Lacking] + ", so sends are rejected.",
 			Advice: "The cluster's status tells an administrator the cause.",
+		})
+	}
+	if d.LacksKeyMemory {
+		all = append(all, Explanation{
+			Cause: "dedup_memory", Severity: severityNames[fsm.SeverityError], Label: "no memory for keys",
+			Title:  "The memory for deduplication keys is full.",
+			Detail: "Sends with a new key are rejected for the queue " + d.MostKeys + " of spool " + s.Name + ", and for any other that holds about as many keys.",
+			Advice: "Wait for keys to expire, or have the nodes given more memory. Consuming messages frees no keys.",
 		})
 	}
 	if e, isTight := explainQuotas(s, showQuotas); isTight {

@@ -43,10 +43,14 @@ func (s *payloadSearch) list(ctx context.Context, list client.MessageList) (clie
 }
 
 func (s *payloadSearch) noteProgress(stderr io.Writer) {
+	searched := count(s.searched) + " messages"
+	if s.searched == 1 {
+		searched = "1 message"
+	}
 	if s.next == "" {
-		term.Notef(stderr, "searched %d messages, up to the end of the queue", s.searched)
+		term.Notef(stderr, "searched %s, up to the end of the queue", searched)
 	} else {
-		term.Notef(stderr, "searched %d messages; to continue, add --after %s", s.searched, s.next)
+		term.Notef(stderr, "searched %s; to continue, add --after %s", searched, s.next)
 	}
 	if s.unreadable > 0 {
 		term.Notef(stderr, "warning: left out %d messages whose payloads the node could not read; search again later", s.unreadable)

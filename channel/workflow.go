@@ -199,8 +199,10 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 
 // readBody returns the whole body of a response, or an error and no body.
 func (l *load) readBody(r *http.Response) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(r.Body, MaxBodyBytes+1))
+	body, err := io.ReadAll(l.delivery.reserving(io.LimitReader(r.Body, MaxBodyBytes+1)))
 	switch {
+	case err == errNoMemory:
+		return nil, temporaryf("the server responded with status %d, but the node has no memory for the body of its response", r.StatusCode)
 	case err != nil: // err is omitted because it can contain the server's address, which the channel's clients must not see
 		return nil, l.noResponse(fmt.Errorf("the server responded with status %d, but the body of its response was cut off", r.StatusCode))
 	case len(body) > MaxBodyBytes:

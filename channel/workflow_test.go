@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -167,6 +168,27 @@ func TestASuccessWithABrokenBodyIsSettledUnlessAStepNeedsTheBody(t *testing.T) {
 				t.Errorf("the server was called %d times", requests.Load())
 			}
 		})
+	}
+}
+
+func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
+	const size = 160 << 10
+	for free, want := range map[int]int{3 * size: size, size: 0} {
+		r := newRig(t, httpStep)
+		step, _ := r.realServer("HTTP/1.1 200 OK\r\nContent-Length: " + strconv.Itoa(size) + "\r\n\r\n" + strings.Repeat("x", size))
+		r.add("in", dedup, `"steps": [`+step+`]`)
+		d := keyed("k")
+		reserved := 0
+		d.Reserve = func(bytes int) bool {
+			reserved += bytes
+			return reserved <= free
+		}
+		body := r.ok(d)
+		omitted := d.Answer.Header.Get("Spoolraft-Body-Omitted") == "true"
+		if len(body) != want || omitted != (want == 0) {
+			t.Errorf("with %d bytes free, the response has %d bytes and the headers %v", free, len(body), d.Answer.Header)
+		}
+		r.refused(keyed("k"), 409, "duplicate")
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
 	"sync"
@@ -70,6 +71,22 @@ func TestEveryProtocolKeepsTheBudget(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestEveryStepKeepsTheBudget lets a channel's service give long responses, which the channel's clients do not read.
+func TestEveryStepKeepsTheBudget(t *testing.T) {
+	n := startShared(t)
+	response := make([]byte, 8*mib)
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(response) // The node may stop reading.
+	}))
+	defer service.Close()
+	n.must(t, n.request("PUT", "/v1/channels/long", `{"steps":[{"http":{"url":"`+service.URL+`"}}]}`))
+	deliver := n.request("POST", "/v1/channels/long/deliver", "x")
+	if _, body := n.must(t, deliver); len(body) != len(response) {
+		t.Fatalf("a single delivery got %d of %d bytes", len(body), len(response))
+	}
+	n.withstands(t, "unread responses", func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, deliver) })
 }
 
 // sendAndStall opens a connection, with TLS if a protocol is given. It sends some bytes, and reads nothing. It ignores

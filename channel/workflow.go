@@ -141,7 +141,7 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 		return fmt.Errorf("the server responded with status %d", status)
 	}
 	var body []byte
-	body, l.unread = l.readBody(response)
+	body, l.unread = l.readBody(ctx, response)
 	l.replaceBody(body, response.Header)
 	*l.answer = s.Answer.of(response)
 	if l.unread != nil {
@@ -198,8 +198,8 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 }
 
 // readBody returns the whole body of a response, or an error and no body.
-func (l *load) readBody(r *http.Response) ([]byte, error) {
-	body, err := io.ReadAll(l.delivery.reserving(io.LimitReader(r.Body, MaxBodyBytes+1)))
+func (l *load) readBody(ctx context.Context, r *http.Response) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(l.delivery.reserving(ctx, r.Body), MaxBodyBytes+1))
 	switch {
 	case err == errNoMemory:
 		return nil, temporaryf("the server responded with status %d, but the node has no memory for the body of its response", r.StatusCode)

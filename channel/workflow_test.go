@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
 	"github.com/spoolraft/spoolraft/fsm"
@@ -173,15 +174,15 @@ func TestASuccessWithABrokenBodyIsSettledUnlessAStepNeedsTheBody(t *testing.T) {
 
 func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
 	const size = 160 << 10
-	for free, want := range map[int]int{3 * size: size, size: 0} {
+	for free, want := range map[int]int{size: size, size / 2: 0} {
 		r := newRig(t, httpStep)
 		step, _ := r.realServer("HTTP/1.1 200 OK\r\nContent-Length: " + strconv.Itoa(size) + "\r\n\r\n" + strings.Repeat("x", size))
 		r.add("in", dedup, `"steps": [`+step+`]`)
 		d := keyed("k")
 		reserved := 0
-		d.Reserve = func(bytes int) bool {
+		d.Reserve = func(bytes int, timeout time.Duration) bool {
 			reserved += bytes
-			return reserved <= free
+			return reserved <= free && timeout > 0
 		}
 		body := r.ok(d)
 		omitted := d.Answer.Header.Get("Spoolraft-Body-Omitted") == "true"

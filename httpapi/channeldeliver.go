@@ -42,7 +42,7 @@ func deliver(c *request) *problem {
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error { return orNil(c.claim(channelOwner(c.document))) }
-	d.Reserve = func(bytes int) bool { return c.holdMore(int64(bytes)) == nil }
+	d.Reserve = func(bytes int, timeout time.Duration) bool { return c.responseMemory.Exceed(int64(bytes), timeout) }
 	var unread *problem // why the last call of d.Read failed
 	d.Read = func(maxBytes int) error {
 		if partlyRead := unread != nil && c.bytesIn > 0; partlyRead {

@@ -73,7 +73,7 @@ func TestEveryProtocolKeepsTheBudget(t *testing.T) {
 	}
 }
 
-// TestEveryStepKeepsTheBudget lets a channel's service give long responses, which the channel's clients do not read.
+// TestEveryStepKeepsTheBudget lets a channel's service give long responses, to clients that read them and to some that do not.
 func TestEveryStepKeepsTheBudget(t *testing.T) {
 	n := startShared(t)
 	response := make([]byte, 8*mib)
@@ -83,9 +83,20 @@ func TestEveryStepKeepsTheBudget(t *testing.T) {
 	defer service.Close()
 	n.must(t, n.request("PUT", "/v1/channels/long", `{"steps":[{"http":{"url":"`+service.URL+`"}}]}`))
 	deliver := n.request("POST", "/v1/channels/long/deliver", "x")
-	if _, body := n.must(t, deliver); len(body) != len(response) {
-		t.Fatalf("a single delivery got %d of %d bytes", len(body), len(response))
-	}
+	n.withstands(t, "responses that are read stay whole", func(ctx context.Context, t *testing.T) {
+		var clients sync.WaitGroup
+		for range 30 {
+			clients.Go(func() {
+				client := n.newClient(0)
+				defer client.CloseIdleConnections()
+				_, body, err := deliver.fetch(ctx, client)
+				if err != nil || len(body) != len(response) {
+					t.Errorf("a delivery got %d of %d bytes: %v", len(body), len(response), err)
+				}
+			})
+		}
+		clients.Wait()
+	})
 	n.withstands(t, "unread responses", func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, deliver) })
 }
 

@@ -184,6 +184,32 @@ func TestTheLeaderStaysWhileItsOldConnectionsServe(t *testing.T) {
 	}
 }
 
+// Each node notices such a loss at its own next trial, so the followers seem able to do without the leader for up to five seconds.
+func TestTheLeaderStaysIfAllLinksLoseLargePackets(t *testing.T) {
+	for offset := range 5 {
+		t.Run(fmt.Sprint("after ", offset, " seconds"), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				c := newAilingCluster(t)
+				lose := func(a, b string) {
+					c.net.LoseLarge(a, b)
+					c.net.LoseLarge(b, a)
+				}
+				defer c.net.Heal()
+				time.Sleep(time.Duration(offset) * time.Second)
+				lose("a", "b")
+				lose("a", "c")
+				time.Sleep(time.Second)
+				lose("b", "c")
+				time.Sleep(time.Minute)
+				err := c.send("b", 1, time.Second)
+				if term := c.nodes["a"].raft.Term(); err != nil || term != c.term {
+					t.Errorf("a small send gives %v, and the term went from %d to %d", err, c.term, term)
+				}
+			})
+		})
+	}
+}
+
 func TestALeaderResignsWhenItsFollowersLoseTheirOldConnections(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newAilingCluster(t)

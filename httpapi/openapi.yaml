@@ -605,7 +605,10 @@ paths:
         - { name: tenant, in: query, schema: { $ref: "#/components/schemas/TenantName" } }
         - { name: group, in: query, schema: { $ref: "#/components/schemas/Group" } }
         - $ref: "#/components/parameters/limit"
-        - { name: after, in: query, description: The `next` value of the previous page., schema: { $ref: "#/components/schemas/MessageId" } }
+        - name: after
+          in: query
+          description: The `next` value of the previous page. An id of another queue gets 400.
+          schema: { type: string, pattern: "^([1-9][0-9]*-[1-9][0-9]*)?$" }
         - $ref: "#/components/parameters/handle"
         - $ref: "#/components/parameters/consistency"
       requestBody:

@@ -14,7 +14,7 @@ def filter_case(_context: HookContext, case: Case) -> bool:
 @schemathesis.hook
 def map_case(_context: HookContext, case: Case) -> Case:
     """Replace an arbitrary object by a valid filter, because no schema describes filters."""
-    case.body = with_valid_filters(case.body)
+    case.body = with_useful_scopes(with_valid_filters(case.body))
     return case
 
 
@@ -31,3 +31,11 @@ def valid_subscription(queue: str, body: object) -> object:
     if isinstance(body, dict) and body.get("deadLetterQueue") == queue:
         body = {**body, "deadLetterQueue": "another"}
     return with_valid_filters(body)
+
+
+def with_useful_scopes(body: object) -> object:
+    """No schema says that the scope peek needs another beside it."""
+    if not isinstance(body, dict) or not isinstance(body.get("scopes"), list):
+        return body
+    has_only_peek = body["scopes"] and all(scope == "peek" for scope in body["scopes"])
+    return {**body, "scopes": [*body["scopes"], "read"]} if has_only_peek else body

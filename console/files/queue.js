@@ -26,7 +26,7 @@ export function queuePage({ signal, query, refused, trouble }, name) {
   const wrong = problems({ signal, refused, trouble });
   const settings = h('p', { class: 'soft' }), warnings = h('div', { role: 'status' }), overview = h('dl', { class: 'overview' });
   const causes = causeList(may('receive') && ((verb, message) => actOn(verb, [message], name).then(refresh)), address({ state: 'failed', group: '', tenant: '', reason: '', text: '' }));
-  const searchForm = filterForm('payload', text, text => address({ text, reason: '' }), { maxlength: 256 });
+  const searchForm = filterForm('payload', text, text => address({ text, reason: '' }), { name: 'contains', maxlength: 256 });
   searchForm.classList.remove('foldable');
   const searched = h('p', { class: 'soft', role: 'status' }, 'Searching…');
   const charts = trafficCharts();

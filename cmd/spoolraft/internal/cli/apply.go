@@ -109,6 +109,9 @@ func (a *applier) readFiles(directory string, stderr io.Writer) ([]queuefile.Fil
 		return nil, exit.Usagef("cannot read the directory: %v", err)
 	}
 	for _, path := range found.Skipped {
+		if nested, _ := queuefile.ReadDirectory(path); a.prune && len(nested.Files) > 0 {
+			return nil, exit.Usagef("nothing was changed: subdirectories are not read, so --prune would delete what %s declares; move those files up or away", path)
+		}
 		noteWarning(stderr, "skipped "+path+", because its name does not end in .yaml or .yml")
 	}
 	if isEmpty := len(found.Files)+len(found.Invalid) == 0; isEmpty && a.prune {

@@ -174,8 +174,9 @@ func (n *Node) votersOf(members []Member) (voters health.Voters) {
 
 func (n *Node) voterOf(m Member) health.Voter {
 	s := n.statusOf(m.id())
+	seen := health.Incoming{Pings: n.mesh.IsPingedBy(m.id()), NewConnections: n.acceptor.AcceptedWithin(health.TrialInterval)}
 	return health.Voter{
-		Report: s.Health, ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
+		Report: s.Health.Completed(n.self, seen), ID: m.id(), Leads: m.Role == RoleLeader, Reachable: m.Reachable, Well: m.well(), Last: s.Last, Obstacle: s.Obstacle.Detail,
 		Committed: s.Commit, Applied: s.Applied,
 		Unfit: m.Behind == mesh.ReasonApplying || m.DiskFull || m.Outdated || m.Diverged,
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spoolraft/spoolraft/test/await"
+	"github.com/spoolraft/spoolraft/test/parts"
 )
 
 // promisedTime is the time within which a quorum of good nodes must accept sends again.
@@ -82,6 +83,50 @@ func TestTwoGoodNodesKeepServing(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAnUpgradedLeaderJudgesItsLinksWithReleasedFollowers(t *testing.T) {
+	binary := program(t)
+	parts.NeedRelease(t)
+	released, err := parts.BuildRelease(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	resigning := map[string]string{"large packets to it are lost": "meta length gt 1400", "its port is closed": fmt.Sprint("tcp dport ", peerPort)}
+	for name, match := range resigning {
+		t.Run("it resigns if "+name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t, released)
+			s.drop(s.upgradeLeader(binary), match)
+			if _, served := s.timeUntilServed(promisedTime); !served {
+				t.Errorf("two nodes accept no sends within %v", promisedTime)
+			}
+		})
+	}
+	t.Run("it stays if only new connections fail", func(t *testing.T) {
+		t.Parallel()
+		s := newSite(t, released)
+		leader := s.upgradeLeader(binary)
+		s.drop(leader, fmt.Sprint("tcp dport ", peerPort, " tcp flags == syn"))
+		for begun := time.Now(); time.Since(begun) < promisedTime; time.Sleep(time.Second / 2) {
+			s.must(leader, "POST", queues+"q/send", noise(2000))
+			if s.leader() != leader {
+				t.Fatalf("%s has lost its leadership after %v", leader.name, time.Since(begun))
+			}
+		}
+	})
+}
+
+// upgradeLeader restarts one node with another program, and makes it the leader.
+func (s *site) upgradeLeader(binary string) *host {
+	h := s.hosts[2]
+	h.process.Stop(s.t, os.Interrupt)
+	h.binary = binary
+	s.start(h)
+	s.awaitReady()
+	s.must(h, "POST", "/v1/cluster/transfer?to="+h.name, "")
+	await.Until(s.t, h.name+" leads", func() bool { return s.leader() == h })
+	return h
 }
 
 func TestNodesFollowTheirMachinesToNewAddresses(t *testing.T) {

@@ -36,7 +36,6 @@ const (
 // site is three hosts on a bridge. The bridge has a namespace of its own, from which the test calls the nodes.
 type site struct {
 	t      *testing.T
-	binary string
 	hub    string // the bridge's namespace
 	hosts  []*host
 	flags  []string
@@ -46,6 +45,7 @@ type site struct {
 // host is a namespace with one node.
 type host struct {
 	name, namespace, ip, data string
+	binary                    string
 	process                   *parts.Process
 }
 
@@ -66,13 +66,13 @@ func program(t *testing.T) string {
 
 // newSite starts a cluster with the queue q.
 func newSite(t *testing.T, binary string, flags ...string) *site {
-	s := &site{t: t, binary: binary, flags: flags, hub: fmt.Sprintf("spoolraft-%d-%d", os.Getpid(), sites.Add(1))}
+	s := &site{t: t, flags: flags, hub: fmt.Sprintf("spoolraft-%d-%d", os.Getpid(), sites.Add(1))}
 	s.client = &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: s.dial, DisableKeepAlives: true}}
 	s.addNamespace(s.hub)
 	s.run(s.hub, "ip link add hub type bridge && ip addr add "+addressOf(254)+"/24 dev hub && ip link set hub up")
 	for number := 1; number <= 3; number++ {
 		name := fmt.Sprint("n", number)
-		h := &host{name: name, namespace: s.hub + "-" + name, ip: addressOf(number), data: filepath.Join(t.TempDir(), name)}
+		h := &host{name: name, namespace: s.hub + "-" + name, ip: addressOf(number), data: filepath.Join(t.TempDir(), name), binary: binary}
 		s.addNamespace(h.namespace)
 		s.run(s.hub, fmt.Sprintf("ip link add %s type veth peer name eth0 netns %s && ip link set %[1]s master hub up", name, h.namespace))
 		s.run(h.namespace, "ip addr add "+h.ip+"/24 dev eth0 && ip link set eth0 up")
@@ -127,7 +127,7 @@ func (s *site) start(h *host) {
 	for _, other := range s.hosts {
 		join = append(join, fmt.Sprint(other.ip, ":", gossipPort))
 	}
-	cmd := s.command(h.namespace, s.binary, "serve", "--node-id", h.name, "--data", h.data, "--insecure-any-key", "--log-level", "warn",
+	cmd := s.command(h.namespace, h.binary, "serve", "--node-id", h.name, "--data", h.data, "--insecure-any-key", "--log-level", "warn",
 		"--http", fmt.Sprint(":", apiPort), "--peer", fmt.Sprint(":", peerPort), "--gossip", fmt.Sprint(":", gossipPort),
 		"--expect", "3", "--join", strings.Join(join, ","))
 	cmd.Args = append(cmd.Args, s.flags...)

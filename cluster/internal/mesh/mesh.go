@@ -82,6 +82,7 @@ type Contact struct {
 
 	ManualUpgrade bool // the member's last [Status.ManualUpgrade]
 
+	pinged     time.Time // when the member's last ping arrived
 	calledBack time.Time // when [Mesh.CallBack] last dialed the member
 	roundTrips roundTrips
 	trials     trials
@@ -130,6 +131,11 @@ func (m *Mesh) Alive(id member.ID) bool {
 func (m *Mesh) Responds(id member.ID) bool {
 	l := m.Link(id)
 	return l != nil && l.Silence() < 2*m.cfg.PingInterval
+}
+
+// IsPingedBy reports whether a member's own link to this node works.
+func (m *Mesh) IsPingedBy(id member.ID) bool {
+	return time.Since(m.Contact(id).pinged) < m.cfg.PeerTimeout
 }
 
 // Missing returns the members that have been unreachable for a while.
@@ -311,6 +317,7 @@ func (m *Mesh) OnPing(id member.ID, v *Status) {
 	defer m.mu.Unlock()
 	c := m.contacts[id]
 	c.Heard, c.Knows = time.Now(), VersionOf(v.Knows)
+	c.pinged = c.Heard
 	if c.View != nil {
 		now := *c.View
 		now.Resources = v.Resources

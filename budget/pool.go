@@ -38,9 +38,10 @@ type Pool struct {
 
 // account tracks the memory that one owner holds or waits for.
 type account struct {
-	owner   uint64
-	held    int64
-	waiting []*request // first the requests that already hold memory, then new requests in order of arrival
+	owner    uint64
+	held     int64
+	servedAt time.Time  // when the pool last granted one of its waiting requests
+	waiting  []*request // first the requests that already hold memory, then new requests in order of arrival
 }
 
 // request asks for one step of a reservation.
@@ -49,6 +50,7 @@ type request struct {
 	held      int64         // what the reservation already holds
 	need      int64         // the bytes that must be available before the pool grants this request, including the held bytes
 	oversized *Reservation  // the reservation, if this step makes it oversized
+	patient   bool          // see [Reservation.GrowInTurn]
 	transfer  *transfer     // nil unless the request is reading from or writing to its client; see [Reservation.BeginTransfer]
 	granted   chan struct{} // closed when a waiting request gets its bytes
 }
@@ -92,12 +94,22 @@ func (r *Reservation) Bytes() int64 { return r.bytes }
 // largest size that the reservation will ever reach. Grow adds nothing and returns false if the timeout
 // ends first, or if the pool has interrupted the reservation's transfer (see [Reservation.BeginTransfer]).
 func (r *Reservation) Grow(bytes, total int64, timeout time.Duration) bool {
-	return r.grow(bytes, total, false, timeout)
+	return r.grow(r.step(bytes, total), timeout)
+}
+
+// GrowInTurn is like Grow for a request that takes all its memory at once. It waits for as long as the requests
+// before it get theirs, and gives up only if its owner has got none for the timeout.
+func (r *Reservation) GrowInTurn(bytes int64, timeout time.Duration) bool {
+	step := r.step(bytes, bytes)
+	step.patient = true
+	return r.grow(step, timeout)
 }
 
 // TryGrow is like Grow, but neither waits nor overtakes a request that does. A total beyond the real one makes
 // it succeed only while that much is free, up to half a share.
-func (r *Reservation) TryGrow(bytes, total int64) bool { return r.grow(bytes, total, false, dontQueue) }
+func (r *Reservation) TryGrow(bytes, total int64) bool {
+	return r.grow(r.step(bytes, total), dontQueue)
+}
 
 // dontQueue is a timeout with which a request never joins the waiting ones.
 const dontQueue = time.Duration(math.MinInt64)
@@ -106,24 +118,35 @@ const dontQueue = time.Duration(math.MinInt64)
 // set such bytes aside, so requests that wait for them could deadlock. To prevent that, even a full pool
 // grants them, but to only one request at a time.
 func (r *Reservation) Exceed(bytes int64, timeout time.Duration) bool {
-	return r.Grow(bytes, r.bytes+bytes, 0) || r.grow(bytes, 0, true, timeout)
+	if r.Grow(bytes, r.bytes+bytes, 0) {
+		return true
+	}
+	step := r.step(bytes, 0)
+	step.oversized = r
+	return r.grow(step, timeout)
 }
 
-func (r *Reservation) grow(bytes, total int64, oversized bool, timeout time.Duration) bool {
-	if p := r.Pool; p != nil {
-		step := request{bytes: bytes, held: r.bytes, need: min(total, p.size/2)}
-		if oversized || r.bytes+bytes > p.size/2 {
-			step.oversized = r
-		}
-		if r.transferring {
-			step.transfer = &r.transfer
-		}
-		if !p.take(r.Owner, step, timeout) {
-			return false
-		}
+func (r *Reservation) step(bytes, total int64) request {
+	step := request{bytes: bytes, held: r.bytes}
+	if r.Pool == nil {
+		return step
 	}
-	r.bytes += bytes
-	return true
+	step.need = min(total, r.Pool.size/2)
+	if r.bytes+bytes > r.Pool.size/2 {
+		step.oversized = r
+	}
+	if r.transferring {
+		step.transfer = &r.transfer
+	}
+	return step
+}
+
+func (r *Reservation) grow(step request, timeout time.Duration) bool {
+	granted := r.Pool == nil || r.Pool.take(r.Owner, step, timeout)
+	if granted {
+		r.bytes += step.bytes
+	}
+	return granted
 }
 
 // Set changes the size of the reservation without waiting, even if the pool is full. It also ends any read
@@ -196,14 +219,31 @@ func (p *Pool) take(owner uint64, r request, timeout time.Duration) bool {
 	p.serve()
 	p.scheduleReclaim()
 	p.mu.Unlock()
+	return p.await(a, waiter, timeout)
+}
 
-	late := time.NewTimer(timeout)
-	defer late.Stop()
-	select {
-	case <-waiter.granted:
-		return true
-	case <-late.C:
+func (p *Pool) await(a *account, waiter *request, timeout time.Duration) bool {
+	for left := timeout; ; {
+		select {
+		case <-waiter.granted:
+			return true
+		case <-time.After(left):
+		}
+		left = timeout - p.sinceServed(a)
+		if !waiter.patient || left <= 0 {
+			return p.giveUp(a, waiter)
+		}
 	}
+}
+
+func (p *Pool) sinceServed(a *account) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(a.servedAt)
+}
+
+// giveUp ends a wait, and reports whether the request has been granted after all.
+func (p *Pool) giveUp(a *account, waiter *request) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	at := slices.Index(a.waiting, waiter)
@@ -302,6 +342,7 @@ func (p *Pool) serve() {
 		a := p.turns[turn]
 		p.turns = append(slices.Delete(p.turns, turn, turn+1), a)
 		p.grant(a, a.waiting[at])
+		a.servedAt = time.Now()
 		close(a.waiting[at].granted)
 		p.dequeue(a, at)
 	}

@@ -3,6 +3,7 @@ package budget
 import (
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,4 +158,29 @@ func heldIn(p *Pool) (bytes int64) {
 		bytes += a.held
 	}
 	return bytes
+}
+
+func TestARequestWaitsItsTurnWhileEarlierOnesGetTheirs(t *testing.T) {
+	const requests, timeout = 10, 5 * time.Second
+	for holdTime, want := range map[time.Duration]int64{timeout - time.Second: requests, timeout + time.Second: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			p := NewPool(100)
+			var served atomic.Int64
+			var running sync.WaitGroup
+			for range requests {
+				running.Go(func() {
+					r := Reservation{Pool: p}
+					if r.GrowInTurn(50, timeout) {
+						served.Add(1)
+						time.Sleep(holdTime)
+						r.Set(0)
+					}
+				})
+			}
+			running.Wait()
+			if served.Load() != want {
+				t.Errorf("if each takes %v, %d requests are served, want %d", holdTime, served.Load(), want)
+			}
+		})
+	}
 }

@@ -100,7 +100,7 @@ func decodeItems[T any](c *request, decode func(body string) ([]T, error)) ([]T,
 	if bytes <= plain.ConnectionBytes/2 || c.itemMemory.TryGrow(bytes, bytes) {
 		return items, nil
 	}
-	if !c.itemMemory.Grow(bytes, bytes, memoryTimeout) {
+	if !c.itemMemory.GrowInTurn(bytes, memoryTimeout) {
 		return nil, problemNoItemMemory
 	}
 	items, _ = decode(c.payload)

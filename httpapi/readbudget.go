@@ -99,7 +99,7 @@ func (c *request) reserveResponse(bytes int64) *problem {
 		c.hold.Add(readStackBytes)
 	}
 	c.responseMemory.Set(0) // Requests that wait while they hold memory could deadlock.
-	if !c.responseMemory.Grow(bytes, bytes, memoryTimeout) {
+	if !c.responseMemory.GrowInTurn(bytes, memoryTimeout) {
 		return unreadable(errNoMemory)
 	}
 	return nil

@@ -14,6 +14,10 @@ type uploads struct {
 	total     int64             // the sum of counted
 }
 
+// uploadMemory returns the memory for buffered bytes. It adds half as much again for what follows them without
+// being counted: the copies of the bodies, and their garbage.
+func uploadMemory(buffered int64) int64 { return buffered + buffered/2 }
+
 func (u *uploads) begin(st *stream, length int64) {
 	if length < 0 {
 		length = StreamWindow
@@ -31,7 +35,7 @@ func (u *uploads) begin(st *stream, length int64) {
 func (u *uploads) end(st *stream) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	st.hold.Add(-u.counted[st])
+	st.hold.Add(-uploadMemory(u.counted[st]))
 	u.total -= u.counted[st]
 	delete(u.counted, st)
 	delete(u.uncounted, st)
@@ -44,7 +48,7 @@ func (u *uploads) count() {
 			return
 		}
 		bytes := min(rest, StreamWindow-u.total)
-		st.hold.Add(bytes)
+		st.hold.Add(uploadMemory(u.counted[st]+bytes) - uploadMemory(u.counted[st]))
 		u.counted[st] += bytes
 		u.total += bytes
 		u.uncounted[st] -= bytes

@@ -45,7 +45,9 @@ type side struct {
 type holder struct {
 	owner     uint64
 	held      int64
+	waiting   int64 // the part of held for a key's requests that only wait
 	holds     int
+	working   int // see [Hold.BeginWork]
 	revocable holdList
 }
 
@@ -63,6 +65,7 @@ type Hold struct {
 	listed       bool  // whether the hold is in holder.revocable
 	older, newer *Hold // its neighbors there
 	waiter       Client
+	working      bool
 	revoked      bool
 	leaving      bool
 }
@@ -154,7 +157,8 @@ func (h *Hold) BeginWait(waiter Client) {
 	defer l.mu.Unlock()
 	if h.side == &l.keys {
 		h.waiter = waiter
-		l.waiting += h.bytes
+		h.endWork()
+		h.addWaiting(h.bytes)
 		h.holder.revocable.push(h)
 	}
 }
@@ -239,8 +243,7 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.strained = l.strained || l.keys.held+bytes > l.assured
 	l.endWaits(bytes)
 	fits := l.keys.held+bytes <= l.keys.limit
-	// What cannot be taken back must leave room for the strangers, among whom the refused requests count.
-	leavesRoom := l.keys.held-l.waiting+bytes <= max(l.keys.limit-l.assured, l.assured)
+	leavesRoom := l.keys.held-l.waiting+bytes <= l.activeLimit()
 	if fits && leavesRoom {
 		return true
 	}
@@ -249,6 +252,10 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 	}
 	return bytes <= l.newcomers/int64(len(l.keys.holders)+1)
 }
+
+// activeLimit limits the keys' requests that do not merely wait. They cannot be taken back, so they must leave room
+// for the strangers, among whom the refused requests count.
+func (l *ledger) activeLimit() int64 { return max(l.keys.limit-l.assured, l.assured) }
 
 // endWaits ends waiting requests until the keys have room for the bytes. Such a request counts as a stranger's
 // until it has responded, so that a client which does not read the response is cut off.
@@ -335,9 +342,14 @@ func (h *Hold) add(bytes int64) {
 		h.holder.held += bytes
 		l.keys.held += bytes
 		if h.listed {
-			l.waiting += bytes
+			h.addWaiting(bytes)
 		}
 	}
+}
+
+func (h *Hold) addWaiting(bytes int64) {
+	h.ledger.waiting += bytes
+	h.holder.waiting += bytes
 }
 
 func (h *Hold) enter(s *side, owner uint64) {
@@ -368,6 +380,7 @@ func (h *Hold) leave() {
 		return
 	}
 	h.protect()
+	h.endWork()
 	h.side.held -= h.bytes
 	h.holder.held -= h.bytes
 	h.holder.holds--
@@ -382,7 +395,7 @@ func (h *Hold) leave() {
 // protect keeps the hold from being revoked.
 func (h *Hold) protect() {
 	if h.listed && h.side == &h.ledger.keys {
-		h.ledger.waiting -= h.bytes
+		h.addWaiting(-h.bytes)
 	}
 	if h.listed {
 		h.holder.revocable.remove(h)

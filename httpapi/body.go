@@ -58,6 +58,7 @@ func (c *request) readBody() *problem {
 			// An HTTP/2 request can declare a length and still end after its headers.
 			return problemShortBody
 		}
+		c.hold.BeginWork()
 		return nil
 	}
 	limit, what := c.bodyLimit()
@@ -90,6 +91,7 @@ func (c *request) readBody() *problem {
 	}
 	c.bodyRead = true
 	c.payload = input.AsString(buf)
+	c.hold.BeginWork()
 	return nil
 }
 

@@ -75,6 +75,7 @@ func (c *request) respondBody(status int, contentType, body string) error {
 
 // write writes a response's body, or a part of it.
 func (c *request) write(body string) error {
+	c.hold.EndWork()
 	for ; ; c.extendWriteDeadline() {
 		n, err := c.w.Write(input.AsBytes(body[:min(len(body), responsePieceBytes)])) // Use Write, because WriteString would need a system call for every 4 KiB.
 		c.bytesOut += int64(n)

@@ -25,6 +25,8 @@ const (
 	slowWrite = time.Millisecond
 	// busyStreams is the number of requests from which an HTTP/2 connection waits for the clients that were cut off.
 	busyStreams = 32
+	// burstBytes is the length of a read above which an HTTP/2 connection is paced. A request can take as few as ten bytes.
+	burstBytes = 512
 )
 
 type holdKey struct{}

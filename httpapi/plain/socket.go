@@ -70,6 +70,9 @@ func (s *socket) Read(p []byte) (int, error) {
 	if err != nil {
 		s.head.forget()
 	}
+	if mayHoldManyRequests := n > burstBytes && s.head.multiplexed.Load(); mayHoldManyRequests {
+		s.clients.memory.Pace(s.owner.Load())
+	}
 	return n, err
 }
 

@@ -193,6 +193,36 @@ func (n *sharedNode) poll(ctx context.Context, r request, count int) *pollStatus
 	return statuses
 }
 
+// TestABurstOfSendsWaitsInTheNetwork makes more sends at once than the node has memory for.
+func TestABurstOfSendsWaitsInTheNetwork(t *testing.T) {
+	const clients = 12
+	n := startShared(t)
+	send := n.request("POST", crowdSpool+"/queues/empty/send", strings.Repeat("x", 100))
+	start := make(chan struct{})
+	var sends sync.WaitGroup
+	var failed atomic.Int64
+	for range clients {
+		client := n.newClient(0)
+		defer client.CloseIdleConnections()
+		if _, _, err := send.fetch(t.Context(), client); err != nil { // Otherwise each send would open a connection.
+			t.Fatal(err)
+		}
+		for range streams {
+			sends.Go(func() {
+				<-start
+				if _, _, err := send.fetch(t.Context(), client); err != nil {
+					failed.Add(1)
+				}
+			})
+		}
+	}
+	close(start)
+	sends.Wait()
+	if failed.Load() > 0 {
+		t.Errorf("%d of %d sends failed", failed.Load(), clients*streams)
+	}
+}
+
 // TestLongPollsMayUseFreeMemory checks that a node keeps more long polls than it could keep if it were full.
 func TestLongPollsMayUseFreeMemory(t *testing.T) {
 	const polls = 5 * streams

@@ -211,6 +211,19 @@ func TestApplyWarnsOfWhatItCannotKnow(t *testing.T) {
 	s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune --force", outer)
 }
 
+func TestApplyRefusesAnyPruneBesideFilesInADirectSubdirectory(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	dir := queueFiles{"jobs": ""}.write(t)
+	if err := os.Rename(queueFiles{"retired": ""}.write(t), filepath.Join(dir, "archive")); err != nil {
+		t.Fatal(err)
+	}
+	s.ok("apply", dir)
+	for _, flag := range []string{"--force", "--dry-run", "--check"} { // None of these plans would delete anything.
+		s.exits(exit.Usage, "subdirectories are not read", "", "apply --prune "+flag, dir)
+	}
+}
+
 func TestApplyPrunesBesideNestedFilesOfWhatItDoesNotDelete(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)

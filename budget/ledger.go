@@ -14,6 +14,8 @@ const (
 	newcomersPart = 16
 	// leavingPart is the part of the assured memory above which [Memory.AwaitLeavers] waits.
 	leavingPart = 8
+	// borrowedPart is the part of [ledger.activeLimit] up to which [Hold.Borrow] succeeds.
+	borrowedPart = 3
 	// candidates is the number of an owner's oldest holds among which the largest is revoked.
 	candidates = 8
 )
@@ -134,6 +136,23 @@ func (h *Hold) Grow(bytes int64) bool {
 	}
 	h.add(bytes)
 	return h.side != nil
+}
+
+// Borrow is like [Hold.Grow] for a request that has another way to get the bytes. It succeeds only while so much is free
+// that no other request is refused or paced for them.
+func (h *Hold) Borrow(bytes int64) bool {
+	if h == nil {
+		return true
+	}
+	l := h.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	plenty := l.keys.held+bytes <= l.activeLimit()/borrowedPart
+	if h.side != &l.keys || !plenty {
+		return false
+	}
+	h.add(bytes)
+	return true
 }
 
 // Add counts bytes that cannot be refused, or gives some back if the number is negative.

@@ -42,7 +42,7 @@ func deliver(c *request) *problem {
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error { return orNil(c.claim(channelOwner(c.document))) }
-	d.Reserve = func(bytes int, timeout time.Duration) bool { return c.responseMemory.Exceed(int64(bytes), timeout) }
+	d.Reserve = c.reserveStepResponse
 	var unread *problem // why the last call of d.Read failed
 	d.Read = func(maxBytes int) error {
 		if partlyRead := unread != nil && c.bytesIn > 0; partlyRead {
@@ -92,6 +92,17 @@ func deliver(c *request) *problem {
 	}
 	c.respondDelivery(&d.Answer, string(body))
 	return nil
+}
+
+// stepResponseCopies allows for the pieces in which a step's response is read, and for the whole.
+const stepResponseCopies = 2
+
+// reserveStepResponse borrows free memory for a part of a step's response, and otherwise waits for the key's share for
+// responses. That share alone is too small, because later steps can keep the response for a long time.
+func (c *request) reserveStepResponse(bytes int, timeout time.Duration) bool {
+	c.beginHold()
+	borrowed := c.hold.Claim(c.owner) && c.hold.Borrow(stepResponseCopies*int64(bytes))
+	return borrowed || c.responseMemory.Exceed(int64(bytes), timeout)
 }
 
 // problemUnauthorizedDelivery also offers Basic authentication, because some providers send their credentials only

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -98,6 +99,44 @@ func TestEveryStepKeepsTheBudget(t *testing.T) {
 		clients.Wait()
 	})
 	n.withstands(t, "unread responses", func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, deliver) })
+}
+
+// TestStepsThatFitRunTogether lets a second step respond only when all deliveries have reached it. Together, they
+// hold more than a key's share for responses.
+func TestStepsThatFitRunTogether(t *testing.T) {
+	const deliveries = 24
+	n := startShared(t)
+	response := make([]byte, mib)
+	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(response) // The node may stop reading.
+	}))
+	defer first.Close()
+	var arrived atomic.Int64
+	allArrived := make(chan struct{})
+	second := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body) // An error fails the delivery.
+		if arrived.Add(1) == deliveries {
+			close(allArrived)
+		}
+		select {
+		case <-allArrived:
+		case <-r.Context().Done():
+		}
+	}))
+	defer second.Close()
+	n.must(t, n.request("PUT", "/v1/channels/two", `{"steps":[{"http":{"url":"`+first.URL+`"}},{"http":{"url":"`+second.URL+`"}}]}`))
+	deliver := n.request("POST", "/v1/channels/two/deliver", "x")
+	n.withstands(t, "all succeed", func(ctx context.Context, t *testing.T) {
+		var clients sync.WaitGroup
+		for range deliveries {
+			clients.Go(func() {
+				if _, _, err := deliver.fetch(ctx, n.client); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		clients.Wait()
+	})
 }
 
 // sendAndStall opens a connection, with TLS if a protocol is given. It sends some bytes, and reads nothing. It ignores

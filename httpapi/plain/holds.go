@@ -16,6 +16,8 @@ const (
 	// requestBytes is the memory of a request without its headers and body: a stack, and the state of net/http or
 	// the buffer of the fast path.
 	requestBytes = 27 << 10
+	// afterBodyBytes is the part of requestBytes that a request takes only after it has read its body: a larger stack, and its command.
+	afterBodyBytes = 10 << 10
 	// fieldBytes is the memory of a header field, apart from its text. Half of it is for the garbage of a growing map.
 	fieldBytes = 200
 
@@ -51,9 +53,15 @@ func EndBody(r *http.Request) {
 	if r.ProtoMajor != 2 {
 		return
 	}
-	if st, ok := r.Context().Value(holdKey{}).(*stream); ok && st.isUpload {
+	st, ok := r.Context().Value(holdKey{}).(*stream)
+	if !ok {
+		return
+	}
+	if st.isUpload {
 		st.socket.uploads.end(st)
 	}
+	st.hold.Add(st.laterBytes)
+	st.laterBytes = 0
 }
 
 // NewHold begins to count the memory of a request without a hold, which has turned out to need more. The
@@ -131,7 +139,10 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 	st := &stream{Context: r.Context(), socket: s, w: w}
 	st.request = *r.WithContext(st)
 	defer st.end()
-	bytes := requestBytes + headerBytes(r)
+	if r.ContentLength != 0 { // Some clients send the headers of thousands of requests before any body.
+		st.laterBytes = afterBodyBytes
+	}
+	bytes := requestBytes - st.laterBytes + headerBytes(r)
 	st.isUpload = r.ContentLength < 0 || r.ContentLength > MaxBytes
 	if !st.isUpload {
 		bytes += r.ContentLength
@@ -155,10 +166,11 @@ func (s *socket) serveStream(next http.Handler, w http.ResponseWriter, r *http.R
 // stream is an HTTP/2 request in progress. It is also that request's context, so that all of it takes one allocation.
 type stream struct {
 	context.Context
-	request  http.Request
-	socket   *socket
-	hold     budget.Hold
-	isUpload bool // whether the body is long enough to be counted by [uploads]
+	request    http.Request
+	socket     *socket
+	hold       budget.Hold
+	isUpload   bool  // whether the body is long enough to be counted by [uploads]
+	laterBytes int64 // what [EndBody] adds to the hold
 
 	mu sync.Mutex
 	w  http.ResponseWriter // nil once the request has ended

@@ -14,8 +14,8 @@ const (
 	newcomersPart = 16
 	// leavingPart is the part of the assured memory above which [Memory.AwaitLeavers] waits.
 	leavingPart = 8
-	// borrowedPart is the part of [ledger.activeLimit] up to which [Hold.Borrow] succeeds.
-	borrowedPart = 3
+	// borrowedPercent is the percentage of [ledger.activeLimit] up to which [Hold.Borrow] succeeds.
+	borrowedPercent = 75
 	// candidates is the number of an owner's oldest holds among which the largest is revoked.
 	candidates = 8
 )
@@ -139,7 +139,7 @@ func (h *Hold) Grow(bytes int64) bool {
 }
 
 // Borrow is like [Hold.Grow] for a request that has another way to get the bytes. It succeeds only while so much is free
-// that no other request is refused or paced for them.
+// that no other request is refused for them.
 func (h *Hold) Borrow(bytes int64) bool {
 	if h == nil {
 		return true
@@ -147,7 +147,7 @@ func (h *Hold) Borrow(bytes int64) bool {
 	l := h.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	plenty := l.keys.held+bytes <= l.activeLimit()/borrowedPart
+	plenty := l.keys.held+bytes <= l.activeLimit()/100*borrowedPercent
 	if h.side != &l.keys || !plenty {
 		return false
 	}

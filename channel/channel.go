@@ -73,8 +73,8 @@ type Delivery struct {
 	// Admit makes further checks of a signed delivery, once its signature has been verified. For such a
 	// delivery, it is called in place of Authenticate.
 	Admit func() error
-	// Reserve, unless it is nil, waits until a step's response may take that much more memory, and reports false after the timeout.
-	Reserve func(bytes int, timeout time.Duration) bool
+	// Memory, unless it is nil, counts the responses of the steps.
+	Memory Memory
 }
 
 // passedOn returns the body that the first step of the channel's workflow receives.

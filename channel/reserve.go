@@ -10,29 +10,38 @@ import (
 // reservedStep is how much of a step's response one reservation covers. The first such part needs none.
 const reservedStep = 32 << 10
 
+// Memory counts the long responses of a delivery's steps.
+type Memory interface {
+	// Reserve waits for the memory for a part of a response, and reports false if the timeout ends first.
+	Reserve(bytes int, timeout time.Duration) bool
+	// EndResponse declares that the parts have been joined, or dropped.
+	EndResponse()
+}
+
 var errNoMemory = errors.New("the node has no memory")
 
 // reservingReader reserves the memory for each part of a step's response before it reads that part. The server has
 // acted by then, so the reader waits for memory for as long as the delivery may last.
 type reservingReader struct {
 	body     io.Reader
-	reserve  func(bytes int, timeout time.Duration) bool
+	memory   Memory
 	deadline time.Time
 	left     int // what may be read before the next reservation
 }
 
-// reserving returns a reader of a step's response, which fails with errNoMemory if its wait for memory times out.
-func (d *Delivery) reserving(ctx context.Context, body io.Reader) io.Reader {
-	if d.Reserve == nil {
-		return body
+// readAll reads a step's response. It fails with errNoMemory if its wait for memory times out.
+func (d *Delivery) readAll(ctx context.Context, body io.Reader) ([]byte, error) {
+	if d.Memory == nil {
+		return io.ReadAll(body)
 	}
+	defer d.Memory.EndResponse()
 	deadline, _ := ctx.Deadline() // Every delivery has a timeout.
-	return &reservingReader{body: body, reserve: d.Reserve, deadline: deadline, left: reservedStep}
+	return io.ReadAll(&reservingReader{body: body, memory: d.Memory, deadline: deadline, left: reservedStep})
 }
 
 func (r *reservingReader) Read(p []byte) (int, error) {
 	if r.left == 0 {
-		granted := r.reserve(reservedStep, time.Until(r.deadline))
+		granted := r.memory.Reserve(reservedStep, time.Until(r.deadline))
 		if !granted {
 			return 0, errNoMemory
 		}

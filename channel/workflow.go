@@ -199,7 +199,7 @@ func setHeaders(ctx context.Context, r *http.Request, s *HTTPStep, l *load) erro
 
 // readBody returns the whole body of a response, or an error and no body.
 func (l *load) readBody(ctx context.Context, r *http.Response) ([]byte, error) {
-	body, err := io.ReadAll(io.LimitReader(l.delivery.reserving(ctx, r.Body), MaxBodyBytes+1))
+	body, err := l.delivery.readAll(ctx, io.LimitReader(r.Body, MaxBodyBytes+1))
 	switch {
 	case err == errNoMemory:
 		return nil, temporaryf("the server responded with status %d, but the node has no memory for the body of its response", r.StatusCode)

@@ -180,10 +180,10 @@ func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
 		r.add("in", dedup, `"steps": [`+step+`]`)
 		d := keyed("k")
 		reserved := 0
-		d.Reserve = func(bytes int, timeout time.Duration) bool {
+		d.Memory = reserveFunc(func(bytes int, timeout time.Duration) bool {
 			reserved += bytes
 			return reserved <= free && timeout > 0
-		}
+		})
 		body := r.ok(d)
 		omitted := d.Answer.Header.Get("Spoolraft-Body-Omitted") == "true"
 		if len(body) != want || omitted != (want == 0) {
@@ -355,3 +355,8 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 		})
 	}
 }
+
+type reserveFunc func(bytes int, timeout time.Duration) bool
+
+func (f reserveFunc) Reserve(bytes int, timeout time.Duration) bool { return f(bytes, timeout) }
+func (reserveFunc) EndResponse()                                    {}

@@ -42,7 +42,7 @@ func deliver(c *request) *problem {
 		return orNil(c.rejectOwnChannel())
 	}
 	d.Admit = func() error { return orNil(c.claim(channelOwner(c.document))) }
-	d.Reserve = c.reserveStepResponse
+	d.Memory = &stepMemory{c: c}
 	var unread *problem // why the last call of d.Read failed
 	d.Read = func(maxBytes int) error {
 		if partlyRead := unread != nil && c.bytesIn > 0; partlyRead {
@@ -67,6 +67,7 @@ func deliver(c *request) *problem {
 		if unread = p; p != nil {
 			return p
 		}
+		c.hold.EndWork() // The steps may take long, and a pause of the key's connections would not end them sooner.
 		d.Body = []byte(c.payload)
 		return nil
 	}
@@ -92,17 +93,6 @@ func deliver(c *request) *problem {
 	}
 	c.respondDelivery(&d.Answer, string(body))
 	return nil
-}
-
-// stepResponseCopies allows for the pieces in which a step's response is read, and for the whole.
-const stepResponseCopies = 2
-
-// reserveStepResponse borrows free memory for a part of a step's response, and otherwise waits for the key's share for
-// responses. That share alone is too small, because later steps can keep the response for a long time.
-func (c *request) reserveStepResponse(bytes int, timeout time.Duration) bool {
-	c.beginHold()
-	borrowed := c.hold.Claim(c.owner) && c.hold.Borrow(stepResponseCopies*int64(bytes))
-	return borrowed || c.responseMemory.Exceed(int64(bytes), timeout)
 }
 
 // problemUnauthorizedDelivery also offers Basic authentication, because some providers send their credentials only

@@ -104,7 +104,7 @@ func TestEveryStepKeepsTheBudget(t *testing.T) {
 // TestStepsThatFitRunTogether lets a second step respond only when all deliveries have reached it. Together, they
 // hold more than a key's share for responses.
 func TestStepsThatFitRunTogether(t *testing.T) {
-	const deliveries = 24
+	const deliveries = 64
 	n := startShared(t)
 	response := make([]byte, mib)
 	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

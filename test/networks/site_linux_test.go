@@ -102,14 +102,14 @@ func (s *site) addNamespace(name string) {
 
 func (s *site) command(namespace string, args ...string) *exec.Cmd {
 	cmd := exec.Command(testtool.Need(s.t, testtool.IP), append([]string{"netns", "exec", namespace}, args...)...)
-	cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":/usr/sbin")
+	cmd.Env = testtool.Env(s.t, testtool.IP, testtool.NFT)
 	return cmd
 }
 
 // run runs a shell script in a namespace, and returns its output.
 func (s *site) run(namespace, script string) string {
 	s.t.Helper()
-	out, err := s.command(namespace, "sh", "-c", script).CombinedOutput()
+	out, err := s.command(namespace, "sh", "-c", "PATH=$PATH:/usr/sbin; "+script).CombinedOutput()
 	if err != nil {
 		s.t.Fatalf("%s: %v: %s", script, err, out)
 	}

@@ -138,6 +138,26 @@ func (h *Hold) Grow(bytes int64) bool {
 	return h.side != nil
 }
 
+// Proceed is like [Hold.Grow] for bytes that every admitted request will take. They may use the room that admission
+// leaves free. If even that is taken, the request counts as a stranger's, and the caller must reject it.
+func (h *Hold) Proceed(bytes int64) bool {
+	l := h.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	refused := false
+	if h.side == &l.keys {
+		l.endWaits(bytes)
+		fits := l.keys.held+bytes <= l.keys.limit
+		refused = !fits && !l.holdsLittle(h.holder.owner, bytes)
+	}
+	if refused {
+		h.leave()
+		l.addStranger(h)
+	}
+	h.add(bytes)
+	return !refused
+}
+
 // Borrow is like [Hold.Grow] for a request that has another way to get the bytes. It succeeds only while so much is free
 // that no other request is refused for them.
 func (h *Hold) Borrow(bytes int64) bool {
@@ -147,8 +167,9 @@ func (h *Hold) Borrow(bytes int64) bool {
 	l := h.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	plenty := l.keys.held+bytes <= l.activeLimit()/100*borrowedPercent
-	if h.side != &l.keys || !plenty {
+	fits := l.keys.held+bytes <= l.keys.limit
+	leavesRoom := l.keys.held-l.waiting+bytes <= l.activeLimit()/100*borrowedPercent
+	if h.side != &l.keys || !fits || !leavesRoom {
 		return false
 	}
 	h.add(bytes)
@@ -263,9 +284,10 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.endWaits(bytes)
 	fits := l.keys.held+bytes <= l.keys.limit
 	leavesRoom := l.keys.held-l.waiting+bytes <= l.activeLimit()
-	if fits && leavesRoom {
-		return true
-	}
+	return fits && leavesRoom || l.holdsLittle(key, bytes)
+}
+
+func (l *ledger) holdsLittle(key uint64, bytes int64) bool {
 	if own := l.keys.holders[key]; own != nil {
 		return own.held+bytes <= l.newcomers/int64(len(l.keys.holders))
 	}

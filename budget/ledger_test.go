@@ -173,3 +173,34 @@ func step(dice *rand.Rand, r *holdingRequest, keys uint64) {
 		r.bytes += 500
 	}
 }
+
+func TestAdmittedRequestsProceedOnlyWithinTheLimit(t *testing.T) {
+	m := New(800_000, func() int64 { return 0 })
+	var admitted []*holdingRequest
+	for r := begin(m, 0, 1000); r.hold.Claim(1); r = begin(m, 0, 1000) {
+		admitted = append(admitted, r)
+	}
+	proceeded := 0
+	for _, r := range admitted {
+		if r.hold.Proceed(1000) {
+			proceeded++
+		}
+	}
+	if keys := m.ledger.keys; keys.held > keys.limit || int64(proceeded) != keys.limit/2000 {
+		t.Errorf("%d of %d requests proceeded, and hold %d of %d bytes", proceeded, len(admitted), keys.held, keys.limit)
+	}
+	other := begin(m, 1, 1000)
+	if !other.hold.Claim(2) || !other.hold.Proceed(1000) {
+		t.Error("another key's request was refused")
+	}
+}
+
+func TestLongPollsLeaveRoomToBorrow(t *testing.T) {
+	m := New(800_000, func() int64 { return 0 })
+	polls := beginPolls(t, m, 1, 400)
+	r := begin(m, 0, 1000)
+	r.hold.Claim(2)
+	if fitting, beyond := r.hold.Borrow(100_000), r.hold.Borrow(100_000); !fitting || beyond || stillWaiting(polls) != len(polls) {
+		t.Errorf("free memory is lent: %v; more is lent: %v; %d polls still wait", fitting, beyond, stillWaiting(polls))
+	}
+}

@@ -12,6 +12,8 @@ const reservedStep = 32 << 10
 
 // Memory counts the long responses of a delivery's steps.
 type Memory interface {
+	// BeginCall declares that a step is about to call a server.
+	BeginCall()
 	// Reserve waits for the memory for a part of a response, and reports false if the timeout ends first.
 	Reserve(bytes int, timeout time.Duration) bool
 	// EndResponse declares that the parts have been joined, or dropped.
@@ -27,6 +29,12 @@ type reservingReader struct {
 	memory   Memory
 	deadline time.Time
 	left     int // what may be read before the next reservation
+}
+
+func (d *Delivery) beginCall() {
+	if d.Memory != nil {
+		d.Memory.BeginCall()
+	}
 }
 
 // readAll reads a step's response. It fails with errNoMemory if its wait for memory times out.

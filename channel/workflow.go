@@ -116,6 +116,7 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if err = setHeaders(ctx, r, s, l); err != nil {
 		return temporaryError{err}
 	}
+	l.delivery.beginCall()
 	response, connected, err := ch.send(r)
 	switch {
 	case err != nil && connected:

@@ -359,4 +359,5 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 type reserveFunc func(bytes int, timeout time.Duration) bool
 
 func (f reserveFunc) Reserve(bytes int, timeout time.Duration) bool { return f(bytes, timeout) }
+func (reserveFunc) BeginCall()                                      {}
 func (reserveFunc) EndResponse()                                    {}

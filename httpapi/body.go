@@ -73,7 +73,7 @@ func (c *request) readBody() *problem {
 		maxBytes = limit + 1
 	}
 	buf, err := c.readUpTo(maxBytes)
-	plain.EndBody(c.r)
+	mayProceed := plain.EndBody(c.r)
 	if err != nil || c.bytesIn > limit {
 		c.bodyMemory.Set(0) // Release the memory now, because a slow client can make discarding the rest of the body take arbitrarily long.
 	}
@@ -90,6 +90,9 @@ func (c *request) readBody() *problem {
 		return problemShortBody
 	}
 	c.bodyRead = true
+	if !mayProceed {
+		return problemNoRequestMemory
+	}
 	c.payload = input.AsString(buf)
 	c.hold.BeginWork()
 	return nil

@@ -67,7 +67,6 @@ func deliver(c *request) *problem {
 		if unread = p; p != nil {
 			return p
 		}
-		c.hold.EndWork() // The steps may take long, and a pause of the key's connections would not end them sooner.
 		d.Body = []byte(c.payload)
 		return nil
 	}

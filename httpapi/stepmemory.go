@@ -2,6 +2,9 @@ package httpapi
 
 import "time"
 
+// borrowInterval is how often a step that waits for memory tries to borrow it again.
+const borrowInterval = 100 * time.Millisecond
+
 // stepMemory counts the responses of a delivery's steps. It borrows free memory, and otherwise waits for the key's
 // share for responses. That share alone is too small, because later steps can keep a response for a long time.
 type stepMemory struct {
@@ -9,17 +12,30 @@ type stepMemory struct {
 	pieces int64 // what is borrowed for the pieces in which the current response is read
 }
 
+// BeginCall implements [channel.Memory]. The server may take long, so the key's connections must not pause for it.
+func (m *stepMemory) BeginCall() { m.c.hold.EndWork() }
+
 // Reserve implements [channel.Memory].
 func (m *stepMemory) Reserve(bytes int, timeout time.Duration) bool {
+	deadline := time.Now().Add(timeout)
+	for {
+		left := time.Until(deadline)
+		granted := m.borrow(int64(bytes)) || m.c.responseMemory.Exceed(int64(bytes), min(left, borrowInterval))
+		if granted || left <= borrowInterval {
+			return granted
+		}
+	}
+}
+
+func (m *stepMemory) borrow(bytes int64) bool {
 	c := m.c
 	c.beginHold()
-	pieceAndWhole := 2 * int64(bytes)
+	pieceAndWhole := 2 * bytes
 	borrowed := c.hold.Claim(c.owner) && c.hold.Borrow(pieceAndWhole)
-	if !borrowed {
-		return c.responseMemory.Exceed(int64(bytes), timeout)
+	if borrowed {
+		m.pieces += bytes
 	}
-	m.pieces += int64(bytes)
-	return true
+	return borrowed
 }
 
 // EndResponse implements [channel.Memory].

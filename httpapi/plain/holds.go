@@ -49,19 +49,21 @@ func HoldOf(r *http.Request) *budget.Hold {
 }
 
 // EndBody declares that no more of a request's body waits in a buffer, because the handler has read it or discards it.
-func EndBody(r *http.Request) {
+// It reports whether there is memory to carry out the request.
+func EndBody(r *http.Request) bool {
 	if r.ProtoMajor != 2 {
-		return
+		return true
 	}
 	st, ok := r.Context().Value(holdKey{}).(*stream)
 	if !ok {
-		return
+		return true
 	}
 	if st.isUpload {
 		st.socket.uploads.end(st)
 	}
-	st.hold.Add(st.laterBytes)
+	bytes := st.laterBytes
 	st.laterBytes = 0
+	return bytes == 0 || st.hold.Proceed(bytes)
 }
 
 // NewHold begins to count the memory of a request without a hold, which has turned out to need more. The

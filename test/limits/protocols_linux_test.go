@@ -262,6 +262,51 @@ func TestABurstOfSendsWaitsInTheNetwork(t *testing.T) {
 	}
 }
 
+// TestABurstOfDeliveriesKeepsTheBudget sends all headers before any body, as Node's client does, and reads no response.
+func TestABurstOfDeliveriesKeepsTheBudget(t *testing.T) {
+	const clients = 8
+	n := startShared(t)
+	n.must(t, n.request("PUT", "/v1/channels/c", `{"steps":[{"enqueue":{"queue":"empty"}}]}`))
+	deliver := n.request("POST", "/v1/channels/c/deliver", "")
+	n.withstands(t, "enqueue", func(ctx context.Context, t *testing.T) {
+		var heads, deliveries sync.WaitGroup
+		heads.Add(clients * streams)
+		for range clients {
+			client := n.newClient(1)
+			t.Cleanup(client.CloseIdleConnections)
+			_, _, _ = n.request("GET", "/healthz", "").fetch(ctx, client) // Otherwise each delivery would open a connection.
+			for range streams {
+				deliveries.Go(func() { deliver.doAfterHeads(ctx, client, &heads) })
+			}
+		}
+		deliveries.Wait()
+	})
+}
+
+// doAfterHeads sends a request's headers, and a short body once all others have been sent too. It ignores the outcome.
+func (r request) doAfterHeads(ctx context.Context, client *http.Client, heads *sync.WaitGroup) {
+	const length = 1000
+	sent := sync.OnceFunc(heads.Done)
+	defer sent()
+	body, writer := io.Pipe()
+	defer body.Close()
+	go func() {
+		heads.Wait()
+		_, err := writer.Write(make([]byte, length))
+		writer.CloseWithError(err)
+	}()
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: sent})
+	made, err := http.NewRequestWithContext(traced, r.method, r.url, body)
+	if err != nil {
+		panic(err)
+	}
+	made.Header = r.header.Clone()
+	made.ContentLength = length
+	if response, err := client.Do(made); err == nil {
+		context.AfterFunc(ctx, func() { response.Body.Close() })
+	}
+}
+
 // TestLongPollsMayUseFreeMemory checks that a node keeps more long polls than it could keep if it were full.
 func TestLongPollsMayUseFreeMemory(t *testing.T) {
 	const polls = 5 * streams

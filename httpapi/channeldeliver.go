@@ -10,7 +10,6 @@ import (
 	"github.com/labstack/echo/v4"
 
 	"github.com/spoolraft/spoolraft/channel"
-	"github.com/spoolraft/spoolraft/httpapi/plain"
 )
 
 // keyRulesLink is the Link header of errors about an idempotency key. The IETF draft on
@@ -119,11 +118,6 @@ func (c *request) respondDelivery(a *channel.Answer, body string) {
 	if a.Empty {
 		_ = c.respondBody(http.StatusOK, echo.MIMETextPlain, "")
 		return
-	}
-	if len(body) > plain.MaxBytes { // The steps have had their effects, so the response counts even if there is no room.
-		c.beginHold()
-		c.hold.Claim(c.owner)
-		c.hold.Add(int64(len(body)))
 	}
 	for name, values := range a.Header {
 		c.w.Header()[name] = values

@@ -170,6 +170,7 @@ func (c *request) holdWhileWriting(length int) {
 	if c.op.public || length <= plain.MaxBytes {
 		c.responseMemory.Set(0)
 	} else {
+		c.holdUnreserved(int64(length) - c.responseMemory.Bytes())
 		c.responseMemory.Set(max(c.responseMemory.Bytes(), int64(length)))
 		c.responseMemory.BeginTransfer((*responseReader)(c))
 	}
@@ -177,6 +178,16 @@ func (c *request) holdWhileWriting(length int) {
 	// lock off the fast path.
 	if c.bodyMemory.Bytes() > pieceBytes {
 		c.bodyMemory.BeginTransfer((*responseReader)(c))
+	}
+}
+
+// holdUnreserved counts the part of a response that the request has not waited for, such as the results of a batch.
+// The request has had its effects, so this cannot fail, but the key's next requests may be refused.
+func (c *request) holdUnreserved(bytes int64) {
+	if bytes > 0 {
+		c.beginHold()
+		c.hold.Claim(c.owner)
+		c.hold.Add(bytes)
 	}
 }
 

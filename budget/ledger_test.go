@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // holdingRequest is a request that records how it was interrupted.
@@ -89,6 +91,23 @@ func TestACrowdMakesTheProcessFullOnlyIfItsMemoryLasts(t *testing.T) {
 	if !m.Full() {
 		t.Error("the process is not full, although the requests cannot give their memory back")
 	}
+}
+
+func TestFrequentCollectionsBesideACrowdDoNotMakeTheProcessFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 800_000
+		live := int64(limit / 10)
+		m := New(limit, func() int64 { return live })
+		m.CountClients(func() int64 { return limit / 4 })
+		live = limit * 8 / 10
+		begun := time.Now()
+		for ; !m.Full() && time.Since(begun) < time.Minute; m.Look() {
+			time.Sleep(50 * time.Millisecond)
+		}
+		if took := time.Since(begun).Truncate(time.Second); took != 12*time.Second {
+			t.Errorf("the usage took %v to rise by 60%% of the limit", took)
+		}
+	})
 }
 
 func TestAKeyThatHoldsLittleIsAdmitted(t *testing.T) {

@@ -17,6 +17,7 @@ const (
 	resumePercent   = 65 // a full process stops being full below this level
 	headroomPercent = 62 // below resumePercent, so that a process without headroom recovers from a brief peak
 	criticalPercent = 85
+	risePercent     = 5 // per second, beside a crowd of requests and apart from what Add reports
 	stepPercent     = 5 // Add forces a garbage collection only once retained data has grown by at least this share of the limit
 )
 
@@ -41,9 +42,10 @@ type Memory struct {
 
 	ledger *ledger
 
-	heap      atomic.Int64 // the last result of the live function
-	used      atomic.Int64 // heap plus reserved, less lent, as of the last call of Look
-	lent      atomic.Int64 // what requests have borrowed, and give back when stored data needs it
+	heap      atomic.Int64              // the last result of the live function
+	used      atomic.Int64              // heap plus reserved, less lent, as of the last call of Look
+	lent      atomic.Int64              // what requests have borrowed, and give back when stored data needs it
+	looked    atomic.Pointer[time.Time] // the last call of Look
 	reserved  atomic.Int64
 	full      atomic.Bool
 	watched   atomic.Bool  // some work depends on Headroom
@@ -75,6 +77,7 @@ func Start(l Limit) *Memory {
 // again in each call of [Memory.Look].
 func New(limit int64, live func() int64) *Memory {
 	m := &Memory{limit: limit, live: live, ledger: newLedger(limit), due: make(chan struct{}, 1), collected: make(chan struct{}, 1), changed: make(chan struct{})}
+	m.looked.Store(new(time.Now()))
 	m.Look()
 	return m
 }
@@ -218,8 +221,13 @@ func (m *Memory) Look() {
 	loan := m.ledger.resize(at*fullPercent-taken, at*resumePercent)
 	// Requests that do not merely wait can take minutes to end, so they may fill only the gap up to the critical level.
 	used := max(taken-min(loan.bytes, loan.waiting+at*(criticalPercent-fullPercent)), 0)
-	if loan.strained { // A collection also marks what a crowd of requests has allocated and dropped while it ran.
-		used = min(used, m.used.Load()+added+at*stepPercent)
+	now := time.Now()
+	elapsed := now.Sub(*m.looked.Swap(&now))
+	crowded := loan.strained || m.Clients() > m.ledger.assured
+	if crowded { // A collection also marks what a crowd of requests has allocated and dropped while it ran.
+		dataAndLog := 2 * added
+		unreported := int64(float64(at*risePercent) * elapsed.Seconds())
+		used = min(used, m.used.Load()+dataAndLog+unreported)
 	}
 	m.lent.Store(taken - used)
 	m.used.Store(used)

@@ -153,7 +153,9 @@ func (n *Node) survey() (Overview, []health.Fault) {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Instance, b.Instance))
 	})
 	o.Warnings = n.warnings()
-	faults := n.judge(&o, leader == n.self && n.raft.Serving() || n.mesh.LeaderLink() != nil)
+	leads := leader == n.self && n.raft.Serving()
+	follows := leader != "" && n.mesh.LeaderLink() != nil // An election may have ended since the overview named no leader.
+	faults := n.judge(&o, leads || follows)
 	return o, faults
 }
 

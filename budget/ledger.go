@@ -14,8 +14,8 @@ const (
 	newcomersPart = 16
 	// leavingPart is the part of the assured memory above which [Memory.AwaitLeavers] waits.
 	leavingPart = 8
-	// borrowedPercent is the percentage of [ledger.activeLimit] up to which [Hold.Borrow] succeeds.
-	borrowedPercent = 75
+	// borrowedPercent is the percentage of the keys' limit up to which [Hold.Borrow] succeeds.
+	borrowedPercent = 90
 	// candidates is the number of an owner's oldest holds among which the largest is revoked.
 	candidates = 8
 )
@@ -29,6 +29,7 @@ type ledger struct {
 	assured         int64
 	newcomers       int64
 	waiting         int64 // what the keys hold for requests that only wait
+	heldAtResize    int64 // what the keys held after the last call of resize
 	strained        bool  // whether memory was borrowed or short since the last call of resize
 
 	leaving int64                         // the holds whose clients were interrupted, but which are not released yet
@@ -138,8 +139,8 @@ func (h *Hold) Grow(bytes int64) bool {
 	return h.side != nil
 }
 
-// Proceed is like [Hold.Grow] for bytes that every admitted request will take. They may use the room that admission
-// leaves free. If even that is taken, the request counts as a stranger's, and the caller must reject it.
+// Proceed is like [Hold.Grow] for bytes that every admitted request will take. They may exceed the keys' limit by
+// the newcomers' part. If even that is taken, the request counts as a stranger's, and the caller must reject it.
 func (h *Hold) Proceed(bytes int64) bool {
 	l := h.ledger
 	l.mu.Lock()
@@ -147,7 +148,7 @@ func (h *Hold) Proceed(bytes int64) bool {
 	refused := false
 	if h.side == &l.keys {
 		l.endWaits(bytes)
-		fits := l.keys.held+bytes <= l.keys.limit
+		fits := l.keys.held+bytes <= l.keys.limit+l.newcomers
 		refused = !fits && !l.holdsLittle(h.holder.owner, bytes)
 	}
 	if refused {
@@ -168,7 +169,7 @@ func (h *Hold) Borrow(bytes int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fits := l.keys.held+bytes <= l.keys.limit
-	leavesRoom := l.keys.held-l.waiting+bytes <= l.activeLimit()/100*borrowedPercent
+	leavesRoom := l.keys.held-l.waiting+bytes <= l.keys.limit/100*borrowedPercent
 	if h.side != &l.keys || !fits || !leavesRoom {
 		return false
 	}
@@ -262,16 +263,21 @@ type loan struct {
 	strained bool  // whether memory was borrowed or short at any time since the last loan was described
 }
 
-// resize lets the keys hold so many bytes more or fewer than now, but at most the given total. It returns their loan
-// before that.
+// resize lets the keys hold so many bytes more or fewer than they held during a measurement, but at most the given
+// total. It returns their loan at that time. The measurement was made at some time since the last call, so the limit
+// moves only if it is wrong for both the holds of that call and those of this one.
 func (l *ledger) resize(free, most int64) loan {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := loan{bytes: max(l.keys.held-l.assured, 0), waiting: l.waiting, strained: l.strained}
-	l.strained = before.bytes > 0
-	l.keys.limit = max(min(l.keys.held+free, most), l.assured)
+	low := min(l.heldAtResize, l.keys.held)
+	high := max(l.heldAtResize, l.keys.held)
+	before := loan{bytes: max(high-l.assured, 0), waiting: l.waiting, strained: l.strained}
+	l.strained = l.keys.held > l.assured
+	fitting := min(max(l.keys.limit, low+free), high+free)
+	l.keys.limit = max(min(fitting, most), l.assured)
 	l.endWaits(0)
 	l.cutStrangers(0)
+	l.heldAtResize = l.keys.held
 	return before
 }
 
@@ -283,8 +289,7 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.strained = l.strained || l.keys.held+bytes > l.assured
 	l.endWaits(bytes)
 	fits := l.keys.held+bytes <= l.keys.limit
-	leavesRoom := l.keys.held-l.waiting+bytes <= l.activeLimit()
-	return fits && leavesRoom || l.holdsLittle(key, bytes)
+	return fits || l.holdsLittle(key, bytes)
 }
 
 func (l *ledger) holdsLittle(key uint64, bytes int64) bool {
@@ -293,10 +298,6 @@ func (l *ledger) holdsLittle(key uint64, bytes int64) bool {
 	}
 	return bytes <= l.newcomers/int64(len(l.keys.holders)+1)
 }
-
-// activeLimit limits the keys' requests that do not merely wait. They cannot be taken back, so they must leave room
-// for the strangers, among whom the refused requests count.
-func (l *ledger) activeLimit() int64 { return max(l.keys.limit-l.assured, l.assured) }
 
 // endWaits ends waiting requests until the keys have room for the bytes. Such a request counts as a stranger's
 // until it has responded, so that a client which does not read the response is cut off.

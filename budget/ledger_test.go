@@ -205,12 +205,37 @@ func TestAdmittedRequestsProceedOnlyWithinTheLimit(t *testing.T) {
 			proceeded++
 		}
 	}
-	if keys := m.ledger.keys; keys.held > keys.limit || int64(proceeded) != keys.limit/2000 {
-		t.Errorf("%d of %d requests proceeded, and hold %d of %d bytes", proceeded, len(admitted), keys.held, keys.limit)
+	keys := m.ledger.keys
+	most := keys.limit + m.ledger.newcomers
+	if int64(len(admitted)) != keys.limit/1000 || keys.held > most || int64(proceeded) != most/2000 {
+		t.Errorf("%d of %d requests proceeded, and hold %d of %d bytes", proceeded, len(admitted), keys.held, most)
 	}
 	other := begin(m, 1, 1000)
 	if !other.hold.Claim(2) || !other.hold.Proceed(1000) {
 		t.Error("another key's request was refused")
+	}
+}
+
+// TestAMeasurementMayBeOlderThanTheHolds lets each measurement see any holds between those of two calls of Look.
+func TestAMeasurementMayBeOlderThanTheHolds(t *testing.T) {
+	const limit, data = 800_000, 80_000
+	const room = limit/100*fullPercent - data
+	for seed := range uint64(20) {
+		dice := rand.New(rand.NewPCG(seed, 0))
+		var held, seen int64
+		m := New(limit, func() int64 { return data + seen })
+		r := begin(m, 0, 0)
+		r.hold.Claim(1)
+		for range 100 {
+			next := dice.Int64N(room)
+			seen = min(held, next) + dice.Int64N(max(held, next)-min(held, next)+1)
+			r.hold.Add(next - held)
+			held = next
+			m.Look()
+			if got := m.ledger.keys.limit; got != room {
+				t.Fatalf("seed %d: the keys may hold %d bytes, want the %d that the data leaves", seed, got, room)
+			}
+		}
 	}
 }
 

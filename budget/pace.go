@@ -62,7 +62,7 @@ func (m *Memory) Pace(key uint64) {
 	}
 }
 
-// load reports whether the requests that do not merely wait hold half of what they may, and a key has at least an equal
+// load reports whether the requests that do not merely wait hold half of the keys' limit, and a key has at least an equal
 // share of that. It also reports whether one of the key's requests is at work.
 func (l *ledger) load(key uint64) (tooMany, working bool) {
 	l.mu.Lock()
@@ -71,7 +71,7 @@ func (l *ledger) load(key uint64) (tooMany, working bool) {
 	if own == nil {
 		return false, false
 	}
-	half := l.activeLimit() / 2
+	half := l.keys.limit / 2
 	crowded := l.keys.held-l.waiting > half
 	hasShare := own.held-own.waiting >= half/int64(len(l.keys.holders))
 	return crowded && hasShare, own.working > 0

@@ -173,6 +173,13 @@ func overloaded() *Refusal {
 	}
 }
 
+func outOfMemory(at *StepError) *Refusal {
+	return &Refusal{
+		Status: 503, Kind: KindOverloaded, RetryAfter: defaultRetryAfter, Cause: at,
+		Message: "This node has no memory for another call to the channel's server. Nothing was processed. Retry after the time in Retry-After, and send fewer at once.",
+	}
+}
+
 func rateLimited(wait time.Duration) *Refusal {
 	return &Refusal{
 		Status: 429, Kind: KindRateLimited, RetryAfter: wait,

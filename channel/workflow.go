@@ -61,6 +61,9 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return timedOut(at)
 		}
+		if errors.Is(err, errNoConnection) && l.effects == 0 {
+			return outOfMemory(at)
+		}
 		return failed(at)
 	}
 	return nil
@@ -88,7 +91,6 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 				return temporaryError{err}
 			}
 		}
-		l.effects++
 		return ch.request(ctx, s.HTTP, l)
 	default:
 		if key := ch.keyForCall(step, l); key != l.key {
@@ -116,8 +118,11 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if err = setHeaders(ctx, r, s, l); err != nil {
 		return temporaryError{err}
 	}
-	l.delivery.beginCall()
-	response, connected, err := ch.send(r)
+	if !l.delivery.beginCall(r.URL) {
+		return errNoConnection
+	}
+	l.effects++
+	response, connected, err := ch.send(r, l.delivery)
 	switch {
 	case err != nil && connected:
 		return l.noResponse(withURL(err, s.URL))
@@ -154,11 +159,14 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 }
 
 // send makes a request, and reports whether its last attempt had a connection to a server.
-func (ch *Channel) send(r *http.Request) (response *http.Response, connected bool, err error) {
+func (ch *Channel) send(r *http.Request, d *Delivery) (response *http.Response, connected bool, err error) {
 	var has atomic.Bool
 	response, err = ch.env.HTTP.Do(r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
 		GetConn: func(string) { has.Store(false) },
-		GotConn: func(httptrace.GotConnInfo) { has.Store(true) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			has.Store(true)
+			d.useConnection(info.Conn)
+		},
 	})))
 	return response, has.Load(), err
 }

@@ -193,6 +193,32 @@ func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
 	}
 }
 
+func TestAStepCallsOnlyWithMemoryForItsConnection(t *testing.T) {
+	for _, http2 := range []bool{false, true} {
+		var calls atomic.Int64
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+		server.EnableHTTP2 = http2
+		server.StartTLS()
+		defer server.Close()
+		r := newRig(t, httpStep)
+		r.env.HTTP = server.Client()
+		step := `{"http": {"url": "` + server.URL + `"}}`
+		r.add("in", dedup, `"steps": [`+step+`,`+step+`]`)
+		within := func(memory *connectionMemory) *channel.Delivery {
+			d := keyed("k")
+			d.Memory = memory
+			return d
+		}
+		r.refused(within(&connectionMemory{calls: 0}), 503, "overloaded")
+		r.refused(within(&connectionMemory{calls: 1}), 502, "step_failed")
+		enough := &connectionMemory{calls: 2}
+		r.ok(within(enough))
+		if calls.Load() != 3 || (enough.shared == 2) != http2 {
+			t.Errorf("HTTP/2 is %v: the server got %d calls, want 3, and %d shared a connection", http2, calls.Load(), enough.shared)
+		}
+	}
+}
+
 func TestCallsDoNotShareAKey(t *testing.T) {
 	const (
 		send  = `{"http": {"url": "http://server/", "key_header": "K"}}`
@@ -359,5 +385,19 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 type reserveFunc func(bytes int, timeout time.Duration) bool
 
 func (f reserveFunc) Reserve(bytes int, timeout time.Duration) bool { return f(bytes, timeout) }
-func (reserveFunc) BeginCall()                                      {}
+func (reserveFunc) BeginCall(int) bool                              { return true }
+func (reserveFunc) ShareConnection()                                {}
 func (reserveFunc) EndResponse()                                    {}
+
+// connectionMemory has memory for a number of calls, and counts those that share a connection.
+type connectionMemory struct {
+	reserveFunc
+	calls, shared int
+}
+
+func (m *connectionMemory) ShareConnection() { m.shared++ }
+
+func (m *connectionMemory) BeginCall(int) bool {
+	m.calls--
+	return m.calls >= 0
+}

@@ -5,15 +5,34 @@ import "time"
 // borrowInterval is how often a step that waits for memory tries to borrow it again.
 const borrowInterval = 100 * time.Millisecond
 
-// stepMemory counts the responses of a delivery's steps. It borrows free memory, and otherwise waits for the key's
-// share for responses. That share alone is too small, because later steps can keep a response for a long time.
+// stepMemory counts the connections and responses of a delivery's steps. A response borrows free memory, and
+// otherwise waits for the key's share for responses. That share alone is too small, because later steps can keep a
+// response for a long time.
 type stepMemory struct {
-	c      *request
-	pieces int64 // what is borrowed for the pieces in which the current response is read
+	c          *request
+	connection int64 // what is counted for a connection; later steps reuse it, so that they are not refused
+	pieces     int64 // what is borrowed for the pieces in which the current response is read
 }
 
 // BeginCall implements [channel.Memory]. The server may take long, so the key's connections must not pause for it.
-func (m *stepMemory) BeginCall() { m.c.hold.EndWork() }
+func (m *stepMemory) BeginCall(connectionBytes int) bool {
+	m.c.hold.EndWork()
+	missing := int64(connectionBytes) - m.connection
+	if missing <= 0 {
+		return true
+	}
+	if p := m.c.holdMore(missing); p != nil {
+		return false
+	}
+	m.connection += missing
+	return true
+}
+
+// ShareConnection implements [channel.Memory].
+func (m *stepMemory) ShareConnection() {
+	m.c.hold.Add(-m.connection)
+	m.connection = 0
+}
 
 // Reserve implements [channel.Memory].
 func (m *stepMemory) Reserve(bytes int, timeout time.Duration) bool {

@@ -36,6 +36,7 @@ type sharedNode struct {
 	sqsURL    string
 	tls       *tls.Config
 	client    *http.Client
+	certs     string // the directory of the node's certificate
 }
 
 func startShared(t *testing.T) *sharedNode {
@@ -52,14 +53,15 @@ func startShared(t *testing.T) *sharedNode {
 	sqs := parts.FreeAddress(t)
 	n := &sharedNode{
 		Node: parts.NewNodes(t, binary, t.TempDir(), 1)[0], secureURL: "https://" + secure, sqsURL: "https://" + sqs,
-		tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"},
+		tls: &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}, certs: filepath.Join(certs, "n1"),
 	}
 	authority, err := os.ReadFile(filepath.Join(certs, "ca.crt"))
 	if err != nil || !n.tls.RootCAs.AppendCertsFromPEM(authority) {
 		t.Fatal("the authority is unreadable: ", err)
 	}
 	n.client = n.newClient(0)
-	n.Flags = []string{"--insecure-any-key", "--log-level", "error", "--memory", fmt.Sprint(sharedMiB, "MiB"), "--tls", filepath.Join(certs, "n1"), "--https", secure, "--sqs", sqs}
+	n.Flags = []string{"--insecure-any-key", "--log-level", "error", "--memory", fmt.Sprint(sharedMiB, "MiB"), "--tls", n.certs, "--https", secure, "--sqs", sqs}
+	n.Env = []string{"SSL_CERT_FILE=" + filepath.Join(certs, "ca.crt")} // Its steps trust a service that has its own certificate.
 	n.Start(t)
 	n.AwaitReady(t)
 	n.must(t, n.request("PUT", "/v1/spools/other", ""))

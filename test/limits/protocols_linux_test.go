@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
 	"sync"
@@ -72,71 +71,6 @@ func TestEveryProtocolKeepsTheBudget(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestEveryStepKeepsTheBudget lets a channel's service give long responses, to clients that read them and to some that do not.
-func TestEveryStepKeepsTheBudget(t *testing.T) {
-	n := startShared(t)
-	response := make([]byte, 8*mib)
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write(response) // The node may stop reading.
-	}))
-	defer service.Close()
-	n.must(t, n.request("PUT", "/v1/channels/long", `{"steps":[{"http":{"url":"`+service.URL+`"}}]}`))
-	deliver := n.request("POST", "/v1/channels/long/deliver", "x")
-	n.withstands(t, "responses that are read stay whole", func(ctx context.Context, t *testing.T) {
-		var clients sync.WaitGroup
-		for range 30 {
-			clients.Go(func() {
-				client := n.newClient(0)
-				defer client.CloseIdleConnections()
-				_, body, err := deliver.fetch(ctx, client)
-				if err != nil || len(body) != len(response) {
-					t.Errorf("a delivery got %d of %d bytes: %v", len(body), len(response), err)
-				}
-			})
-		}
-		clients.Wait()
-	})
-	n.withstands(t, "unread responses", func(ctx context.Context, t *testing.T) { n.crowd(ctx, t, deliver) })
-}
-
-// TestStepsThatFitRunTogether lets a second step respond only when all deliveries have reached it. Together, they
-// hold more than a key's share for responses.
-func TestStepsThatFitRunTogether(t *testing.T) {
-	const deliveries = 64
-	n := startShared(t)
-	response := make([]byte, mib)
-	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = w.Write(response) // The node may stop reading.
-	}))
-	defer first.Close()
-	var arrived atomic.Int64
-	allArrived := make(chan struct{})
-	second := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body) // An error fails the delivery.
-		if arrived.Add(1) == deliveries {
-			close(allArrived)
-		}
-		select {
-		case <-allArrived:
-		case <-r.Context().Done():
-		}
-	}))
-	defer second.Close()
-	n.must(t, n.request("PUT", "/v1/channels/two", `{"steps":[{"http":{"url":"`+first.URL+`"}},{"http":{"url":"`+second.URL+`"}}]}`))
-	deliver := n.request("POST", "/v1/channels/two/deliver", "x")
-	n.withstands(t, "all succeed", func(ctx context.Context, t *testing.T) {
-		var clients sync.WaitGroup
-		for range deliveries {
-			clients.Go(func() {
-				if _, _, err := deliver.fetch(ctx, n.client); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		clients.Wait()
-	})
 }
 
 // sendAndStall opens a connection, with TLS if a protocol is given. It sends some bytes, and reads nothing. It ignores
@@ -262,6 +196,28 @@ func TestABurstOfSendsWaitsInTheNetwork(t *testing.T) {
 	}
 }
 
+// TestRepeatedUploadsThatFitAreServed checks that the memory of one burst does not count against the next.
+func TestRepeatedUploadsThatFitAreServed(t *testing.T) {
+	const rounds, clients = 3, 100
+	n := startShared(t)
+	send := n.request("POST", crowdSpool+"/queues/empty/send", strings.Repeat("x", 1_000_000))
+	n.withstands(t, "all succeed", func(ctx context.Context, t *testing.T) {
+		for range rounds {
+			var sends sync.WaitGroup
+			for range clients {
+				sends.Go(func() {
+					client := n.newClient(0)
+					defer client.CloseIdleConnections()
+					if _, _, err := send.fetch(ctx, client); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			sends.Wait()
+		}
+	})
+}
+
 // TestABurstOfDeliveriesKeepsTheBudget sends all headers before any body, as Node's client does, and reads no response.
 func TestABurstOfDeliveriesKeepsTheBudget(t *testing.T) {
 	const clients = 8
@@ -283,8 +239,9 @@ func TestABurstOfDeliveriesKeepsTheBudget(t *testing.T) {
 	})
 }
 
-// doAfterHeads sends a request's headers, and a short body once all others have been sent too. It ignores the outcome.
-func (r request) doAfterHeads(ctx context.Context, client *http.Client, heads *sync.WaitGroup) {
+// doAfterHeads sends a request's headers, and a short body once all others have been sent too. It returns the
+// status, or 0 if there is no response, and leaves the response unread.
+func (r request) doAfterHeads(ctx context.Context, client *http.Client, heads *sync.WaitGroup) int {
 	const length = 1000
 	sent := sync.OnceFunc(heads.Done)
 	defer sent()
@@ -302,9 +259,12 @@ func (r request) doAfterHeads(ctx context.Context, client *http.Client, heads *s
 	}
 	made.Header = r.header.Clone()
 	made.ContentLength = length
-	if response, err := client.Do(made); err == nil {
-		context.AfterFunc(ctx, func() { response.Body.Close() })
+	response, err := client.Do(made)
+	if err != nil {
+		return 0
 	}
+	context.AfterFunc(ctx, func() { response.Body.Close() })
+	return response.StatusCode
 }
 
 // TestLongPollsMayUseFreeMemory checks that a node keeps more long polls than it could keep if it were full.

@@ -188,7 +188,7 @@ func (h *Hold) Add(bytes int64) {
 }
 
 // BeginWait declares that the request only waits, and loses nothing if it ends now. Until [Hold.EndWait], the
-// waiter may be interrupted to make room for another request. That call must not block.
+// waiter may be interrupted to make room for another request, or at once if there is none. That call must not block.
 func (h *Hold) BeginWait(waiter Client) {
 	if h == nil {
 		return
@@ -196,12 +196,17 @@ func (h *Hold) BeginWait(waiter Client) {
 	l := h.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if h.side == &l.keys {
-		h.waiter = waiter
-		h.endWork()
-		h.addWaiting(h.bytes)
-		h.holder.revocable.push(h)
+	if h.side != &l.keys {
+		return
 	}
+	h.waiter = waiter
+	if !l.keepsWait(h.holder) {
+		l.revoke(h)
+		return
+	}
+	h.endWork()
+	h.addWaiting(h.bytes)
+	h.holder.revocable.push(h)
 }
 
 // EndWait reports whether the hold was revoked, in which case the caller must end the request.
@@ -283,8 +288,8 @@ func (l *ledger) resize(free, most int64) loan {
 
 // The caller of each method below must hold the ledger's lock.
 
-// admits makes room for a key's bytes if it can. A key that holds little is admitted even without that, because
-// the requests of the others may take a while to end.
+// admits makes room for a key's bytes if it can. A key whose active requests hold little is admitted even without
+// that, because the requests of the others may take a while to end.
 func (l *ledger) admits(key uint64, bytes int64) bool {
 	l.strained = l.strained || l.keys.held+bytes > l.assured
 	l.endWaits(bytes)
@@ -294,20 +299,33 @@ func (l *ledger) admits(key uint64, bytes int64) bool {
 
 func (l *ledger) holdsLittle(key uint64, bytes int64) bool {
 	if own := l.keys.holders[key]; own != nil {
-		return own.held+bytes <= l.newcomers/int64(len(l.keys.holders))
+		return own.held-own.waiting+bytes <= l.little()
 	}
 	return bytes <= l.newcomers/int64(len(l.keys.holders)+1)
 }
 
-// endWaits ends waiting requests until the keys have room for the bytes. Such a request counts as a stranger's
-// until it has responded, so that a client which does not read the response is cut off.
+// little is one key's equal share of the newcomers' part.
+func (l *ledger) little() int64 { return l.newcomers / int64(len(l.keys.holders)) }
+
+// keepsWait reports whether one more of a key's requests may wait. It limits the waits that admission does not count.
+func (l *ledger) keepsWait(own *holder) bool {
+	return l.keys.held <= l.keys.limit+l.newcomers || own.held <= l.little()
+}
+
+// endWaits ends waiting requests until the keys have room for the bytes.
 func (l *ledger) endWaits(bytes int64) {
 	for h := l.keys.surplus(bytes); h != nil; h = l.keys.surplus(bytes) {
-		h.leave()
-		h.revoked = true
-		h.waiter.Interrupt()
-		l.addStranger(h)
+		l.revoke(h)
 	}
+}
+
+// revoke ends a waiting request. It counts as a stranger's until it has responded, so that a client which does not
+// read the response is cut off.
+func (l *ledger) revoke(h *Hold) {
+	h.leave()
+	h.revoked = true
+	h.waiter.Interrupt()
+	l.addStranger(h)
 }
 
 // addStranger counts a hold for its address, after it has cut off other clients without a key to make room.

@@ -121,6 +121,22 @@ func TestAKeyThatHoldsLittleIsAdmitted(t *testing.T) {
 	}
 }
 
+func TestAKeyWithLongPollsIsServedBesideACrowd(t *testing.T) {
+	m := New(800_000, func() int64 { return 0 })
+	polls := beginPolls(t, m, 1, 100)
+	for begin(m, 0, 1000).hold.Claim(2) {
+	}
+	send := begin(m, 1, 1000)
+	if !send.hold.Claim(1) || !send.hold.Proceed(1000) || stillWaiting(polls) != len(polls) {
+		t.Errorf("the send was refused, or it ended a poll: %d still wait", stillWaiting(polls))
+	}
+	send.hold.Release()
+	more := beginPolls(t, m, 1, 1000)
+	if got := stillWaiting(more); got != 50 {
+		t.Errorf("%d further polls wait, want the 50 that fit in the newcomers' part", got)
+	}
+}
+
 func TestStrangersBorrowHalfOfWhatKeysLeaveFree(t *testing.T) {
 	const limit = 800_000
 	data := int64(limit / 10)

@@ -61,9 +61,6 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return timedOut(at)
 		}
-		if errors.Is(err, errNoConnection) && l.effects == 0 {
-			return outOfMemory(at)
-		}
 		return failed(at)
 	}
 	return nil
@@ -91,6 +88,7 @@ func (ch *Channel) run(ctx context.Context, step int, l *load, depth int) error 
 				return temporaryError{err}
 			}
 		}
+		l.effects++
 		return ch.request(ctx, s.HTTP, l)
 	default:
 		if key := ch.keyForCall(step, l); key != l.key {
@@ -118,11 +116,8 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if err = setHeaders(ctx, r, s, l); err != nil {
 		return temporaryError{err}
 	}
-	if !l.delivery.beginCall(r.URL) {
-		return errNoConnection
-	}
-	l.effects++
-	response, connected, err := ch.send(r, l.delivery)
+	l.delivery.beginCall()
+	response, connected, err := ch.send(r)
 	switch {
 	case err != nil && connected:
 		return l.noResponse(withURL(err, s.URL))
@@ -159,14 +154,11 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 }
 
 // send makes a request, and reports whether its last attempt had a connection to a server.
-func (ch *Channel) send(r *http.Request, d *Delivery) (response *http.Response, connected bool, err error) {
+func (ch *Channel) send(r *http.Request) (response *http.Response, connected bool, err error) {
 	var has atomic.Bool
 	response, err = ch.env.HTTP.Do(r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
 		GetConn: func(string) { has.Store(false) },
-		GotConn: func(info httptrace.GotConnInfo) {
-			has.Store(true)
-			d.useConnection(info.Conn)
-		},
+		GotConn: func(httptrace.GotConnInfo) { has.Store(true) },
 	})))
 	return response, has.Load(), err
 }

@@ -79,7 +79,7 @@ func TestStepsThatFitRunTogether(t *testing.T) {
 }
 
 // TestWaitingStepsKeepTheBudget lets an HTTPS service respond only when every delivery has reached it or has ended.
-// Each one needs its own connection to that service.
+// Each one needs its own connection to that service. The other team has many long polls meanwhile.
 func TestWaitingStepsKeepTheBudget(t *testing.T) {
 	const clients, leastServed = 5, 500
 	n := startShared(t)
@@ -100,6 +100,9 @@ func TestWaitingStepsKeepTheBudget(t *testing.T) {
 	})
 	n.must(t, n.request("PUT", "/v1/channels/slow", `{"steps":[{"http":{"url":"`+service+`"}}]}`))
 	deliver := n.request("POST", "/v1/channels/slow/deliver", "")
+	othersPoll := n.request("POST", emptyPoll, "")
+	othersPoll.header.Set("Authorization", "Bearer other")
+	n.poll(t.Context(), othersPoll, streams/2)
 	n.withstands(t, "the surplus is refused", func(ctx context.Context, t *testing.T) {
 		var heads, deliveries sync.WaitGroup
 		heads.Add(clients * streams)

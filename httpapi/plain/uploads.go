@@ -14,9 +14,9 @@ type uploads struct {
 	total     int64             // the sum of counted
 }
 
-// uploadMemory returns the memory for buffered bytes. It adds half as much again for what follows them without
+// uploadMemory returns the memory for buffered bytes. It adds a quarter for what follows them without
 // being counted: the copies of the bodies, and their garbage.
-func uploadMemory(buffered int64) int64 { return buffered + buffered/2 }
+func uploadMemory(buffered int64) int64 { return buffered + buffered/4 }
 
 func (u *uploads) begin(st *stream, length int64) {
 	if length < 0 {

@@ -73,7 +73,7 @@ type Delivery struct {
 	// Admit makes further checks of a signed delivery, once its signature has been verified. For such a
 	// delivery, it is called in place of Authenticate.
 	Admit func() error
-	// Memory, unless it is nil, counts the responses of the steps.
+	// Memory, unless it is nil, counts the connections and responses of the steps.
 	Memory Memory
 }
 

@@ -173,9 +173,9 @@ func overloaded() *Refusal {
 	}
 }
 
-func outOfMemory(at *StepError) *Refusal {
+func outOfMemory() *Refusal {
 	return &Refusal{
-		Status: 503, Kind: KindOverloaded, RetryAfter: defaultRetryAfter, Cause: at,
+		Status: 503, Kind: KindOverloaded, RetryAfter: defaultRetryAfter,
 		Message: "This node has no memory for another call to the channel's server. Nothing was processed. Retry after the time in Retry-After, and send fewer at once.",
 	}
 }

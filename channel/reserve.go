@@ -6,12 +6,14 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/url"
+	"strings"
 	"time"
 )
 
 const (
-	// reservedStep is how much of a step's response one reservation covers. The first such part needs none.
+	// unreservedBytes is how much of a step's response needs no reservation.
+	unreservedBytes = 4 << 10
+	// reservedStep is the most that one reservation covers. Up to that, each one doubles what may be read.
 	reservedStep = 32 << 10
 	// These are the stacks and buffers of a step's connection to its server, without and with TLS.
 	plainConnectionBytes  = 36 << 10
@@ -20,8 +22,10 @@ const (
 
 // Memory counts the connections and the long responses of a delivery's steps.
 type Memory interface {
-	// BeginCall declares that a step is about to call a server, and reports whether there is memory for its connection.
-	BeginCall(connectionBytes int) bool
+	// ReserveConnection reports whether there is memory for a connection, which the steps use in turn.
+	ReserveConnection(bytes int) bool
+	// BeginCall declares that a step is about to call a server. It counts the connection even if that is not reserved.
+	BeginCall(connectionBytes int)
 	// ShareConnection declares that the call needs no connection of its own.
 	ShareConnection()
 	// Reserve waits for the memory for a part of a response, and reports false if the timeout ends first.
@@ -30,10 +34,7 @@ type Memory interface {
 	EndResponse()
 }
 
-var (
-	errNoMemory     = errors.New("the node has no memory")
-	errNoConnection = temporaryf("the node has no memory for another connection, so it did not call the server")
-)
+var errNoMemory = errors.New("the node has no memory")
 
 // reservingReader reserves the memory for each part of a step's response before it reads that part. The server has
 // acted by then, so the reader waits for memory for as long as the delivery may last.
@@ -41,22 +42,38 @@ type reservingReader struct {
 	body     io.Reader
 	memory   Memory
 	deadline time.Time
+	read     int
 	left     int // what may be read before the next reservation
 }
 
-// beginCall reports whether there is memory for a connection to the URL.
-func (d *Delivery) beginCall(target *url.URL) bool {
-	switch {
-	case d.Memory == nil:
+func (s *HTTPStep) connectionBytes() int {
+	if strings.HasPrefix(s.URL, "http://") {
+		return plainConnectionBytes
+	}
+	return secureConnectionBytes
+}
+
+// reserveConnection reports whether there is memory for the largest connection that one of the steps needs.
+func (d *Delivery) reserveConnection(steps []Step) bool {
+	if d.Memory == nil {
 		return true
-	case target.Scheme == "https":
-		return d.Memory.BeginCall(secureConnectionBytes)
-	default:
-		return d.Memory.BeginCall(plainConnectionBytes)
+	}
+	bytes := 0
+	for _, s := range steps {
+		if s.HTTP != nil {
+			bytes = max(bytes, s.HTTP.connectionBytes())
+		}
+	}
+	return d.Memory.ReserveConnection(bytes)
+}
+
+func (d *Delivery) beginCall(s *HTTPStep) {
+	if d.Memory != nil {
+		d.Memory.BeginCall(s.connectionBytes())
 	}
 }
 
-// useConnection gives back the memory of beginCall if the connection speaks HTTP/2, and so carries many calls.
+// useConnection gives back the memory of a connection that speaks HTTP/2, and so carries many calls.
 func (d *Delivery) useConnection(conn net.Conn) {
 	secure, isTLS := conn.(*tls.Conn)
 	shared := isTLS && secure.ConnectionState().NegotiatedProtocol == "h2"
@@ -72,18 +89,20 @@ func (d *Delivery) readAll(ctx context.Context, body io.Reader) ([]byte, error) 
 	}
 	defer d.Memory.EndResponse()
 	deadline, _ := ctx.Deadline() // Every delivery has a timeout.
-	return io.ReadAll(&reservingReader{body: body, memory: d.Memory, deadline: deadline, left: reservedStep})
+	return io.ReadAll(&reservingReader{body: body, memory: d.Memory, deadline: deadline, left: unreservedBytes})
 }
 
 func (r *reservingReader) Read(p []byte) (int, error) {
 	if r.left == 0 {
-		granted := r.memory.Reserve(reservedStep, time.Until(r.deadline))
+		part := min(r.read, reservedStep)
+		granted := r.memory.Reserve(part, time.Until(r.deadline))
 		if !granted {
 			return 0, errNoMemory
 		}
-		r.left = reservedStep
+		r.left = part
 	}
 	n, err := r.body.Read(p[:min(len(p), r.left)])
+	r.read += n
 	r.left -= n
 	return n, err
 }

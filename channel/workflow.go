@@ -49,6 +49,10 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 		return overloaded()
 	}
 	defer ch.slots.give()
+	mayRefuse := l.effects == 0 // Otherwise a retry would repeat an effect.
+	if mayRefuse && !l.delivery.reserveConnection(ch.config.Steps) {
+		return outOfMemory()
+	}
 	for i := 0; i < len(ch.config.Steps) && !l.final; i++ {
 		err := ch.run(ctx, i, l, depth)
 		if err == nil && !l.final && i+1 < len(ch.config.Steps) {
@@ -116,8 +120,8 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 	if err = setHeaders(ctx, r, s, l); err != nil {
 		return temporaryError{err}
 	}
-	l.delivery.beginCall()
-	response, connected, err := ch.send(r)
+	l.delivery.beginCall(s)
+	response, connected, err := ch.send(r, l.delivery)
 	switch {
 	case err != nil && connected:
 		return l.noResponse(withURL(err, s.URL))
@@ -154,11 +158,14 @@ func (ch *Channel) request(ctx context.Context, s *HTTPStep, l *load) (err error
 }
 
 // send makes a request, and reports whether its last attempt had a connection to a server.
-func (ch *Channel) send(r *http.Request) (response *http.Response, connected bool, err error) {
+func (ch *Channel) send(r *http.Request, d *Delivery) (response *http.Response, connected bool, err error) {
 	var has atomic.Bool
 	response, err = ch.env.HTTP.Do(r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
 		GetConn: func(string) { has.Store(false) },
-		GotConn: func(httptrace.GotConnInfo) { has.Store(true) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			has.Store(true)
+			d.useConnection(info.Conn)
+		},
 	})))
 	return response, has.Load(), err
 }

@@ -189,32 +189,34 @@ func TestAStepReadsOnlyAsMuchAsItHasReserved(t *testing.T) {
 		if len(body) != want || omitted != (want == 0) {
 			t.Errorf("with %d bytes free, the response has %d bytes and the headers %v", free, len(body), d.Answer.Header)
 		}
+		if unreserved := len(body) - reserved; unreserved > 4<<10 {
+			t.Errorf("%d bytes of the response were not reserved", unreserved)
+		}
 		r.refused(keyed("k"), 409, "duplicate")
 	}
 }
 
-func TestAStepCallsOnlyWithMemoryForItsConnection(t *testing.T) {
+func TestADeliveryIsRefusedForMemoryOnlyBeforeItsFirstEffect(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		var calls atomic.Int64
-		server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+		server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		server.EnableHTTP2 = http2
 		server.StartTLS()
 		defer server.Close()
 		r := newRig(t, httpStep)
 		r.env.HTTP = server.Client()
 		step := `{"http": {"url": "` + server.URL + `"}}`
-		r.add("in", dedup, `"steps": [`+step+`,`+step+`]`)
+		r.add("inner", `"steps": [`+step+`]`)
+		r.add("in", dedup, `"steps": [{"enqueue": {"queue": "q"}}, `+step+`, {"channel_call": {"channel": "inner"}}]`)
 		within := func(memory *connectionMemory) *channel.Delivery {
 			d := keyed("k")
 			d.Memory = memory
 			return d
 		}
-		r.refused(within(&connectionMemory{calls: 0}), 503, "overloaded")
-		r.refused(within(&connectionMemory{calls: 1}), 502, "step_failed")
-		enough := &connectionMemory{calls: 2}
-		r.ok(within(enough))
-		if calls.Load() != 3 || (enough.shared == 2) != http2 {
-			t.Errorf("HTTP/2 is %v: the server got %d calls, want 3, and %d shared a connection", http2, calls.Load(), enough.shared)
+		r.refused(within(&connectionMemory{reservations: 0}), 503, "overloaded")
+		memory := &connectionMemory{reservations: 1}
+		r.ok(within(memory))
+		if len(r.queued) != 1 || memory.calls != 2 || (memory.shared == 2) != http2 {
+			t.Errorf("HTTP/2 is %v: %d messages are stored, and the memory saw %+v", http2, len(r.queued), memory)
 		}
 	}
 }
@@ -385,19 +387,21 @@ func TestABodyKeepsWhatIsNeededToDecodeIt(t *testing.T) {
 type reserveFunc func(bytes int, timeout time.Duration) bool
 
 func (f reserveFunc) Reserve(bytes int, timeout time.Duration) bool { return f(bytes, timeout) }
-func (reserveFunc) BeginCall(int) bool                              { return true }
+func (reserveFunc) BeginCall(int)                                   {}
+func (reserveFunc) ReserveConnection(int) bool                      { return true }
 func (reserveFunc) ShareConnection()                                {}
 func (reserveFunc) EndResponse()                                    {}
 
-// connectionMemory has memory for a number of calls, and counts those that share a connection.
+// connectionMemory has memory for a number of reservations, and counts the calls and those that share a connection.
 type connectionMemory struct {
 	reserveFunc
-	calls, shared int
+	reservations, calls, shared int
 }
 
+func (m *connectionMemory) BeginCall(int)    { m.calls++ }
 func (m *connectionMemory) ShareConnection() { m.shared++ }
 
-func (m *connectionMemory) BeginCall(int) bool {
-	m.calls--
-	return m.calls >= 0
+func (m *connectionMemory) ReserveConnection(int) bool {
+	m.reservations--
+	return m.reservations >= 0
 }

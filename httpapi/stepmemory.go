@@ -10,14 +10,13 @@ const borrowInterval = 100 * time.Millisecond
 // response for a long time.
 type stepMemory struct {
 	c          *request
-	connection int64 // what is counted for a connection; later steps reuse it, so that they are not refused
+	connection int64 // what is counted for a connection
 	pieces     int64 // what is borrowed for the pieces in which the current response is read
 }
 
-// BeginCall implements [channel.Memory]. The server may take long, so the key's connections must not pause for it.
-func (m *stepMemory) BeginCall(connectionBytes int) bool {
-	m.c.hold.EndWork()
-	missing := int64(connectionBytes) - m.connection
+// ReserveConnection implements [channel.Memory].
+func (m *stepMemory) ReserveConnection(bytes int) bool {
+	missing := int64(bytes) - m.connection
 	if missing <= 0 {
 		return true
 	}
@@ -26,6 +25,14 @@ func (m *stepMemory) BeginCall(connectionBytes int) bool {
 	}
 	m.connection += missing
 	return true
+}
+
+// BeginCall implements [channel.Memory]. The server may take long, so the key's connections must not pause for it.
+func (m *stepMemory) BeginCall(connectionBytes int) {
+	missing := max(int64(connectionBytes)-m.connection, 0)
+	m.c.holdUnreserved(missing)
+	m.connection += missing
+	m.c.hold.EndWork()
 }
 
 // ShareConnection implements [channel.Memory].

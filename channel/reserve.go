@@ -22,7 +22,8 @@ const (
 
 // Memory counts the connections and the long responses of a delivery's steps.
 type Memory interface {
-	// ReserveConnection reports whether there is memory for a connection, which the steps use in turn.
+	// ReserveConnection waits briefly for the memory of a connection, which the steps use in turn. It reports
+	// whether it got that memory.
 	ReserveConnection(bytes int) bool
 	// BeginCall declares that a step is about to call a server. It counts the connection even if that is not reserved.
 	BeginCall(connectionBytes int)
@@ -53,18 +54,27 @@ func (s *HTTPStep) connectionBytes() int {
 	return secureConnectionBytes
 }
 
-// reserveConnection reports whether there is memory for the largest connection that one of the steps needs.
-func (d *Delivery) reserveConnection(steps []Step) bool {
-	if d.Memory == nil {
-		return true
-	}
+// connectionBytes returns the memory of the largest connection that the channel's steps need, including those of the
+// channels that it calls. It skips the channels in seen, and adds to them.
+func (ch *Channel) connectionBytes(seen map[string]bool) int {
 	bytes := 0
-	for _, s := range steps {
-		if s.HTTP != nil {
+	for _, s := range ch.config.Steps {
+		switch {
+		case s.HTTP != nil:
 			bytes = max(bytes, s.HTTP.connectionBytes())
+		case s.Call != nil && !seen[s.Call.Channel]:
+			seen[s.Call.Channel] = true
+			if called, _ := ch.env.Channel(s.Call.Channel); called != nil {
+				bytes = max(bytes, called.connectionBytes(seen))
+			}
 		}
 	}
-	return d.Memory.ReserveConnection(bytes)
+	return bytes
+}
+
+// reserveConnection reports whether the delivery got the memory for the connections of a channel's steps.
+func (d *Delivery) reserveConnection(ch *Channel) bool {
+	return d.Memory == nil || d.Memory.ReserveConnection(ch.connectionBytes(map[string]bool{}))
 }
 
 func (d *Delivery) beginCall(s *HTTPStep) {

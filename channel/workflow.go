@@ -49,8 +49,8 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 		return overloaded()
 	}
 	defer ch.slots.give()
-	mayRefuse := l.effects == 0 // Otherwise a retry would repeat an effect.
-	if mayRefuse && !l.delivery.reserveConnection(ch.config.Steps) {
+	mayRefuse := depth == 0 // A calling channel may have had an effect, which a retry would repeat.
+	if mayRefuse && !l.delivery.reserveConnection(ch) {
 		return outOfMemory()
 	}
 	for i := 0; i < len(ch.config.Steps) && !l.final; i++ {

@@ -205,8 +205,8 @@ func TestADeliveryIsRefusedForMemoryOnlyBeforeItsFirstEffect(t *testing.T) {
 		r := newRig(t, httpStep)
 		r.env.HTTP = server.Client()
 		step := `{"http": {"url": "` + server.URL + `"}}`
-		r.add("inner", `"steps": [`+step+`]`)
-		r.add("in", dedup, `"steps": [{"enqueue": {"queue": "q"}}, `+step+`, {"channel_call": {"channel": "inner"}}]`)
+		r.add("inner", `"steps": [`+step+`,`+step+`]`)
+		r.add("in", dedup, `"steps": [{"enqueue": {"queue": "q"}}, {"channel_call": {"channel": "inner"}}]`)
 		within := func(memory *connectionMemory) *channel.Delivery {
 			d := keyed("k")
 			d.Memory = memory
@@ -401,7 +401,9 @@ type connectionMemory struct {
 func (m *connectionMemory) BeginCall(int)    { m.calls++ }
 func (m *connectionMemory) ShareConnection() { m.shared++ }
 
-func (m *connectionMemory) ReserveConnection(int) bool {
-	m.reservations--
+func (m *connectionMemory) ReserveConnection(bytes int) bool {
+	if bytes > 0 {
+		m.reservations--
+	}
 	return m.reservations >= 0
 }

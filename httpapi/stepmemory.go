@@ -2,8 +2,13 @@ package httpapi
 
 import "time"
 
-// borrowInterval is how often a step that waits for memory tries to borrow it again.
-const borrowInterval = 100 * time.Millisecond
+const (
+	// borrowInterval is how often a step that waits for memory tries to borrow it again.
+	borrowInterval = 100 * time.Millisecond
+	// connectionTimeout is how long a delivery waits for the memory of a connection. It is short, because the waiting
+	// deliveries may themselves hold that memory.
+	connectionTimeout = time.Second
+)
 
 // stepMemory counts the connections and responses of a delivery's steps. A response borrows free memory, and
 // otherwise waits for the key's share for responses. That share alone is too small, because later steps can keep a
@@ -20,11 +25,16 @@ func (m *stepMemory) ReserveConnection(bytes int) bool {
 	if missing <= 0 {
 		return true
 	}
-	if p := m.c.holdMore(missing); p != nil {
-		return false
+	for waited := time.Duration(0); ; waited += borrowInterval {
+		if p := m.c.holdMore(missing); p == nil {
+			m.connection += missing
+			return true
+		}
+		if waited >= connectionTimeout {
+			return false
+		}
+		time.Sleep(borrowInterval)
 	}
-	m.connection += missing
-	return true
 }
 
 // BeginCall implements [channel.Memory]. The server may take long, so the key's connections must not pause for it.

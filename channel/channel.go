@@ -154,6 +154,10 @@ func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err e
 	if err != nil {
 		return nil, err
 	}
+	// A later refusal could follow a step that a retry would repeat, and a later wait would use up the steps' timeout.
+	if !d.reserveConnection(ch) {
+		return nil, outOfMemory()
+	}
 	l := ch.newLoad(d, key)
 	if d.Record == nil {
 		ctx = ch.newPass(l, d).in(ctx)

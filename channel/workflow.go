@@ -49,10 +49,6 @@ func (ch *Channel) process(ctx context.Context, l *load, depth int) error {
 		return overloaded()
 	}
 	defer ch.slots.give()
-	mayRefuse := depth == 0 // A calling channel may have had an effect, which a retry would repeat.
-	if mayRefuse && !l.delivery.reserveConnection(ch) {
-		return outOfMemory()
-	}
 	for i := 0; i < len(ch.config.Steps) && !l.final; i++ {
 		err := ch.run(ctx, i, l, depth)
 		if err == nil && !l.final && i+1 < len(ch.config.Steps) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spoolraft/spoolraft/channel"
@@ -219,6 +220,22 @@ func TestADeliveryIsRefusedForMemoryOnlyBeforeItsFirstEffect(t *testing.T) {
 			t.Errorf("HTTP/2 is %v: %d messages are stored, and the memory saw %+v", http2, len(r.queued), memory)
 		}
 	}
+}
+
+// slowMemory grants a connection after a minute.
+type slowMemory struct{ reserveFunc }
+
+func (slowMemory) ReserveConnection(int) bool {
+	time.Sleep(time.Minute)
+	return true
+}
+
+func TestAWaitForMemoryLeavesTheStepsTheirTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, `"timeout_ms": 1000, "steps": [{"enqueue": {"queue": "q"}}]`)
+		r.env.Append = func(ctx context.Context, _ channel.Message) error { return ctx.Err() }
+		r.ok(&channel.Delivery{Memory: slowMemory{}})
+	})
 }
 
 func TestCallsDoNotShareAKey(t *testing.T) {

@@ -103,9 +103,9 @@ func New(name string, c *Config, store Store, env *Env) *Channel {
 	return &Channel{name: name, config: c, store: store, env: env, limiter: newLimiter(c.RateLimit), slots: newSlots(c.MaxConcurrency)}
 }
 
-// Deliver checks a delivery in this order: rate limit, authentication, origin, validation, deduplication,
-// concurrency. It then runs the channel's steps, and returns the body as it is after the last step. The
-// error is a [*Refusal], or the error of one of d's check functions.
+// Deliver checks a delivery in this order: rate limit, authentication, origin, validation, memory,
+// deduplication, concurrency. It then runs the channel's steps, and returns the body as it is after the last step.
+// The error is a [*Refusal], or the error of one of d's check functions.
 func (ch *Channel) Deliver(ctx context.Context, d *Delivery) (body []byte, err error) {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		ctx = w3c.Extract(ctx, propagation.HeaderCarrier(d.Header))

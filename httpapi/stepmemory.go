@@ -33,6 +33,7 @@ func (m *stepMemory) ReserveConnection(bytes int) bool {
 		if waited >= connectionTimeout {
 			return false
 		}
+		m.c.hold.EndWork() // The key's connections must not pause for a request that only waits.
 		time.Sleep(borrowInterval)
 	}
 }

@@ -164,7 +164,13 @@ func (s *site) leaveBehind(bytes, count int) *host {
 	fill("old") // A leader keeps as much log as it has backlog, so there must be more log than that.
 	s.must(leader, "DELETE", queues+"old?mode=force", "")
 	fill("q")
-	time.Sleep(5 * time.Second) // No signal tells that the leader has cut its log.
+	// A follower reports missing payloads only after it has applied the log, so most of q must be in the snapshot.
+	// An idle node takes a snapshot when its log has grown by an eighth of the last one. A sixth of q is more than that.
+	await.UntilState(s.t, "the leader's snapshot holds most of q", func() (bool, int) {
+		current := s.leader()
+		entries := s.appliedIndex(current) - current.snapshotIndex(s.t)
+		return entries <= count/6, entries
+	})
 	s.run(s.hub, "tc qdisc add dev "+behind.name+" root tbf rate 12mbit burst 32k latency 50ms")
 	s.start(behind)
 	return behind

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -210,4 +211,38 @@ func (s *site) leader() (leader *host) {
 		return leader != nil
 	})
 	return leader
+}
+
+// appliedIndex returns the index of the last log entry that a node has applied.
+func (s *site) appliedIndex(h *host) int {
+	var status struct {
+		Nodes []struct {
+			Name         string
+			AppliedIndex int
+		}
+	}
+	if err := json.Unmarshal([]byte(s.must(h, "GET", "/v1/cluster", "")), &status); err != nil {
+		s.t.Fatal(err)
+	}
+	for _, node := range status.Nodes {
+		if node.Name == h.name {
+			return node.AppliedIndex
+		}
+	}
+	s.t.Fatalf("%s does not list itself", h.name)
+	return 0
+}
+
+// snapshotIndex returns the index of the last log entry in a node's snapshots, or 0 if it has none.
+func (h *host) snapshotIndex(t *testing.T) (newest int) {
+	// A snapshot's name is term-index-time, and ends in .tmp until the snapshot is complete.
+	paths, _ := filepath.Glob(filepath.Join(h.data, "snapshots", "*-*-*[0-9]")) // The pattern is valid.
+	for _, path := range paths {
+		index, err := strconv.Atoi(strings.Split(filepath.Base(path), "-")[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		newest = max(newest, index)
+	}
+	return newest
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spoolraft/spoolraft/client"
 	"github.com/spoolraft/spoolraft/test/await"
@@ -43,6 +44,8 @@ func TestAFullVolume(t *testing.T) {
 		c.eachVolume((*volume).takeBytes)
 		await.Until(t, "a send is refused", func() bool { return c.send(64<<10) != nil })
 		if overwritesInPlace := !strings.Contains(t.Name(), "btrfs"); overwritesInPlace {
+			// A crash during a transfer of leadership can leave an entry to truncate, which stops a node with a full disk.
+			c.awaitLastTransfer()
 			c.kill()
 			c.start()
 		}
@@ -51,6 +54,23 @@ func TestAFullVolume(t *testing.T) {
 		c.start()
 		c.store(10, 100)
 		c.rebootAndAudit()
+	})
+}
+
+// awaitLastTransfer waits until one leader has seen every disk full for longer than a transfer of leadership may take.
+func (c *cluster) awaitLastTransfer() {
+	const longerThanATransfer = 3 * time.Second
+	var term uint64
+	since := time.Now()
+	await.UntilState(c.t, "the leader stays, and all disks are full", func() (bool, string) {
+		status, err := c.api.Cluster(c.t.Context())
+		sameLeader := err == nil && status.SeenBy == status.Leader && status.Term == term
+		hasSpace := slices.ContainsFunc(status.Nodes, func(n client.Node) bool { return !n.DiskFull })
+		if !sameLeader || hasSpace {
+			term = status.Term
+			since = time.Now()
+		}
+		return time.Since(since) > longerThanATransfer, fmt.Sprintf("%+v %v", status, err)
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/spoolraft/spoolraft/cluster/storage"
 	"github.com/spoolraft/spoolraft/fsm"
 	"github.com/spoolraft/spoolraft/internal/filler"
+	"github.com/spoolraft/spoolraft/test/await"
 )
 
 // ailingDisk is a log whose writes can be slow or exceed a quota.
@@ -22,6 +23,11 @@ type ailingDisk struct {
 	storage.LogStore
 	delay     atomic.Int64
 	overQuota atomic.Bool
+}
+
+func (d *ailingDisk) wrap(s storage.LogStore) storage.LogStore {
+	d.LogStore = s
+	return d
 }
 
 func (d *ailingDisk) fsync(*os.File) error {
@@ -48,10 +54,7 @@ func newAilingCluster(t *testing.T, changes ...func(string, *Config)) *ailingClu
 	c.testCluster = newCluster(t, 3, func(name string, cfg *Config) {
 		d := new(ailingDisk)
 		c.disks[name], cfg.tuning.ProbeDisk = d, d.fsync
-		cfg.tuning.WrapLog = func(s storage.LogStore) storage.LogStore {
-			d.LogStore = s
-			return d
-		}
+		cfg.tuning.WrapLog = d.wrap
 		for _, change := range changes {
 			change(name, cfg)
 		}
@@ -244,4 +247,27 @@ func TestARestartedFollowerWithASlowDiskBecomesReadyUnderLoad(t *testing.T) {
 			}
 		}
 	})
+}
+
+// In a new cluster, a follower may become ready while its last report from the leader still predates the first entry.
+func TestAFollowerOfANewClusterStaysReadyUnderLoad(t *testing.T) {
+	for delay := 10 * time.Millisecond; delay < time.Second/2; delay *= 2 {
+		runVirtual(t, "an fsync takes "+delay.String(), func(t *testing.T) {
+			disk := new(ailingDisk)
+			c := &ailingCluster{testCluster: newCluster(t, 3, func(name string, cfg *Config) {
+				if name == "c" {
+					cfg.tuning.WrapLog = disk.wrap
+				}
+			})}
+			follower := c.nodes["c"]
+			await.Until(t, "the follower is ready", func() bool { return follower.Ready() == nil })
+			disk.delay.Store(int64(delay))
+			makeQueue(t, c.nodes["a"], "q")
+			for begun := time.Now(); time.Since(begun) < 2*time.Second; time.Sleep(7 * time.Millisecond) {
+				if err := errors.Join(c.send("a", 1, time.Second), follower.Ready()); err != nil {
+					t.Fatalf("after %v: %v", time.Since(begun), err)
+				}
+			}
+		})
+	}
 }

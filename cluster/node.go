@@ -92,9 +92,9 @@ type Node struct {
 	repair     *repair.Repairer
 	history    *historian
 
-	catchUpTo atomic.Uint64 // the leader's applied index at the first check of readiness; a slow node may never reach the latest
-	stalled   atomic.Int64  // how long this leader has been overdue with a write, as a time.Duration
-	unusable  atomic.Bool   // whether this leader has found that no quorum can use it
+	catchUpTo atomic.Pointer[uint64] // the leader's applied index at the first check of readiness, which may be 0; a slow node may never reach the latest
+	stalled   atomic.Int64           // how long this leader has been overdue with a write, as a time.Duration
+	unusable  atomic.Bool            // whether this leader has found that no quorum can use it
 	backoff   atomic.Pointer[health.Backoff]
 	meter     health.Meter
 	diverged  throttle.Log

@@ -126,11 +126,9 @@ func (n *Node) Ready() error {
 	if v.Obstacle.Reason == mesh.ReasonLogWriteFailed { // That leader has stepped down.
 		return errNoLeader
 	}
-	own, due := mesh.Status{Applied: n.replica.AppliedIndex(), Commit: n.raft.CommitIndex(), Obstacle: n.ownObstacle()}, n.dueIndex(time.Now())
-	n.catchUpTo.CompareAndSwap(0, v.Applied)
-	if own.Applied < n.catchUpTo.Load() {
-		due = v.Applied
-	}
+	n.catchUpTo.CompareAndSwap(nil, new(v.Applied))
+	due := max(n.dueIndex(time.Now()), *n.catchUpTo.Load())
+	own := mesh.Status{Applied: n.replica.AppliedIndex(), Commit: n.raft.CommitIndex(), Obstacle: n.ownObstacle()}
 	if o := mesh.JudgeProgress(&own, due); o.Reason != "" {
 		return fmt.Errorf("%w: %s", errBehind, o.Detail)
 	}

@@ -271,3 +271,28 @@ func TestAFollowerOfANewClusterStaysReadyUnderLoad(t *testing.T) {
 		})
 	}
 }
+
+// After a restart of all nodes, the leader's first report predates the replay of its log.
+func TestAFollowerThatMissedEntriesIsNotReadyAfterAllNodesRestart(t *testing.T) {
+	for delay := 5 * time.Millisecond; delay < 50*time.Millisecond; delay *= 2 {
+		runVirtual(t, "an fsync takes "+delay.String(), func(t *testing.T) {
+			c := newAilingCluster(t)
+			c.stop("c")
+			for range 500 {
+				if err := c.send("a", 1, time.Second); err != nil {
+					t.Fatal(err)
+				}
+			}
+			missed := c.nodes["a"].replica.AppliedIndex()
+			c.stopAll()
+			c.startAll()
+			c.disks["c"].delay.Store(int64(delay))
+			c.elect()
+			follower := c.nodes["c"]
+			await.Until(t, "the follower is ready", func() bool { return follower.Ready() == nil })
+			if applied := follower.replica.AppliedIndex(); applied < missed {
+				t.Fatalf("the follower is ready at entry %d of %d", applied, missed)
+			}
+		})
+	}
+}

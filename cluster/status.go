@@ -74,6 +74,7 @@ var (
 	errNotReached = errors.New("the leader cannot be reached from this node")
 	errUnusable   = errors.New("this node leads, but no quorum can use it: run spoolraft cluster status for the cause")
 	errBehind     = errors.New("this node is still catching up with the leader")
+	errReplaying  = errors.New("the leader has just started, and has not applied its log yet")
 	errNoVote     = errors.New("this node is not a voter yet: it is promoted once it has kept up with the leader for a moment")
 	errNoSecret   = errors.New("this node has not received the cluster's state yet")
 	errStarting   = errors.New("this node is starting")
@@ -125,6 +126,10 @@ func (n *Node) Ready() error {
 	}
 	if v.Obstacle.Reason == mesh.ReasonLogWriteFailed { // That leader has stepped down.
 		return errNoLeader
+	}
+	restarted := n.store.LastIndexAtOpen() > 0
+	if restarted && v.Applied == 0 { // The cluster has old entries, so this report does not say how far to catch up.
+		return errReplaying
 	}
 	n.catchUpTo.CompareAndSwap(nil, new(v.Applied))
 	due := max(n.dueIndex(time.Now()), *n.catchUpTo.Load())

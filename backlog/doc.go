@@ -21,6 +21,4 @@
 //     that. Before it installs another node's snapshot, the [Intake] preserves every such copy.
 //   - Whenever a payload is read, it is checked against the length and checksum in the replicated state. A
 //     failed read returns an [fsm.UnreadError] and schedules the file for repair.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package backlog

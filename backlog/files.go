@@ -27,7 +27,7 @@ type Files struct {
 // Name implements snapshot.Places. It returns the name by which a snapshot refers to a payload file. It
 // also records that the snapshot being written refers to the file, so that the file is kept.
 func (f *Files) Name(of fsm.Place) string {
-	x := rawPlace(of).(*file)
+	x := of.(*file)
 	name := filepath.Base(x.path)
 	f.use(name, x)
 	return name

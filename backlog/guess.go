@@ -53,7 +53,7 @@ func (s *shapes) addText(text []byte) {
 // [shapes.has] can search it.
 func (s *shapes) addState(state *fsm.Image) {
 	for q := range state.Queues() {
-		for m := range q.Records() {
+		for m := range q.Messages() {
 			if m.Placed == nil {
 				s.addText([]byte(m.Payload))
 			} else {
@@ -76,7 +76,7 @@ func (s shapes) has(p *fsm.Placed) bool {
 func (in *Intake) guessable(visit visitText) error {
 	var from fsm.PlaceReader
 	for q := range in.have.Queues() {
-		for m := range q.Records() {
+		for m := range q.Messages() {
 			text := []byte(m.Payload)
 			if m.Placed != nil {
 				if _, wanted := in.guesses.search(Identity{0, m.Placed.Bytes, m.Placed.Sum}); wanted {

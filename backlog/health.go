@@ -96,7 +96,7 @@ func (s *Store) Replace(m *fsm.Machine, swap func()) {
 	s.surveying.Lock()
 	defer s.surveying.Unlock()
 	image := m.Image()
-	for place, extent := range image.Raw().Extents() {
+	for place, extent := range image.Extents() {
 		if f, ok := place.(*file); ok && f.bytes < extent.End {
 			f.bytes = extent.End // No lock is needed. Only a file that was found on disk at startup can be too short, and no other goroutine uses such a file yet.
 			f.suspect.Store(true)
@@ -119,7 +119,7 @@ func (s *Store) survey(current func() *fsm.Image) (unsound []*file, extents int)
 
 func (s *Store) updateHealth(image *fsm.Image) (unsound []*file, extents int) {
 	live := make(map[*file]int64)
-	for place, extent := range image.Raw().Extents() {
+	for place, extent := range image.Extents() {
 		extents++
 		if f, ok := place.(*file); ok && f.unsound() {
 			if _, seen := live[f]; !seen {

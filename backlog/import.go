@@ -24,7 +24,7 @@ func Forget(m *fsm.Machine) {
 	if m.PayloadSizes().InMemory < fileBytes {
 		return
 	}
-	for run := range m.Image().Raw().Oldest() {
+	for run := range m.Image().Oldest() {
 		m.Move(run, forgotten{}, 0)
 	}
 }
@@ -32,14 +32,11 @@ func Forget(m *fsm.Machine) {
 // PathOf returns the path of the payload file that place represents. An [fsm.Place] is any storage for
 // payloads outside memory, and PathOf returns "" if place is not a payload file.
 func PathOf(place fsm.Place) string {
-	if f, ok := rawPlace(place).(*file); ok {
+	if f, ok := place.(*file); ok {
 		return f.path
 	}
 	return ""
 }
-
-// rawPlace returns the place that holds the bytes of p, which may be one that expands them.
-func rawPlace(p fsm.Place) fsm.Place { return (&fsm.Placed{In: p}).Raw().In }
 
 // Importer writes the payload files of a new data directory.
 type Importer struct{ store *Store }
@@ -54,7 +51,7 @@ func (i *Importer) Relieve(m *fsm.Machine) error {
 		return nil
 	}
 	to := i.store.newPile(m)
-	for run := range m.Image().Raw().Oldest() {
+	for run := range m.Image().Oldest() {
 		if err := to.add(run); err != nil {
 			return err
 		}
@@ -75,7 +72,7 @@ func (i *Importer) Adopt(m *fsm.Machine, progress func(done, total int64) error)
 			return err
 		}
 	}
-	image, present := m.Image().Raw(), make(map[fsm.Place]bool)
+	image, present := m.Image(), make(map[fsm.Place]bool)
 	done, total := int64(0), int64(m.PayloadSizes().Placed)
 	to, from := i.store.newPile(m), new(fsm.PlaceReader)
 	for run := range image.Placed() {

@@ -59,7 +59,7 @@ type Intake struct {
 // NewIntake returns an [Intake], which decides where to store the payloads of a snapshot from another
 // node. Its argument is a copy of this node's current state, which must come from [Store.Image].
 func (s *Store) NewIntake(have *fsm.Image) *Intake {
-	return &Intake{store: s, have: have.Raw(), locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), unsynced: make(unsynced), guesses: carry{mask: guessMask}}
+	return &Intake{store: s, have: have, locator: have.Locator(), kept: s.Kept(), needed: make(neededBlocks), unsynced: make(unsynced), guesses: carry{mask: guessMask}}
 }
 
 // ReadLog scans the payloads in the node's whole Raft log, so that the intake can reuse them for the
@@ -83,16 +83,13 @@ func (in *Intake) ReadLog(log Log) error {
 
 // logged calls visit for each payload in this node's Raft log.
 func (in *Intake) logged(visit visitText) error {
-	return in.log.texts(in.have.Header(), math.MaxInt64, func(bornMs int64, raw []byte, _ string) error { return visit(bornMs, raw) })
+	return in.log.texts(in.have.Header(), math.MaxInt64, visit)
 }
 
 // Place updates m, a message from a snapshot that this node is receiving, so that m says where its payload
 // is on this node. After an error, the snapshot cannot be finished. The caller may still pass the
 // remaining messages to Place, so that [Intake.Reclaim] learns which payloads it must not free.
 func (in *Intake) Place(queue uint64, m *fsm.MessageRecord) error {
-	if err := m.Compress(); err != nil {
-		return err
-	}
 	want, birth := fsm.Stored{ID: fsm.MessageID{Queue: queue, Message: m.Number}}, m.BirthIn(queue)
 	absent := m.Placed != nil
 	if absent {

@@ -51,8 +51,8 @@ type visitText func(bornMs int64, text []byte) error
 // texts calls visit for each payload in the log's entries, up to the log time untilMs. It also passes the
 // time at which the payload's message was created. It computes that time from the entry's timestamp as the
 // state machine does: the time never decreases, and an entry after state.Index gets a time of at least
-// state.NowMs. Each payload comes in the two forms of [fsm.Batch.RawTexts].
-func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit func(bornMs int64, raw []byte, decoded string) error) error {
+// state.NowMs.
+func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit visitText) error {
 	var nowMs int64
 	var b []byte
 	for i := max(l.First, 1); i <= l.Last; i++ {
@@ -69,9 +69,9 @@ func (l Log) texts(state fsm.HeaderRecord, untilMs int64, visit func(bornMs int6
 		if nowMs > untilMs {
 			break
 		}
-		for raw, decoded := range batch.RawTexts() {
-			b = append(b[:0], raw...)
-			if err := visit(nowMs, b, decoded); err != nil {
+		for text := range batch.Texts() {
+			b = append(b[:0], text...)
+			if err := visit(nowMs, b); err != nil {
 				return err
 			}
 		}
@@ -127,14 +127,8 @@ func (l Log) Find(want []Identity) ([][]byte, error) {
 			found[i] = text
 		}
 	}
-	return found, errors.Join(err, l.texts(fsm.HeaderRecord{}, slices.Max(times), func(bornMs int64, raw []byte, decoded string) error {
-		id := identify(bornMs, raw)
-		offer(id, raw)
-		if expanded := len(decoded) != len(raw); expanded {
-			sent := []byte(decoded)
-			offer(identify(bornMs, sent), sent)
-			offer(Identity{bornMs, uint32(len(sent)), id.Sum}, sent) // An [fsm.Placed] has the sent length and the stored checksum.
-		}
+	return found, errors.Join(err, l.texts(fsm.HeaderRecord{}, slices.Max(times), func(bornMs int64, text []byte) error {
+		offer(identify(bornMs, text), text)
 		return nil
 	}))
 }
@@ -165,7 +159,7 @@ func (l Log) NeededPaced(state *fsm.Image, pace func()) bool {
 		return slices.ContainsFunc(found, func(b []byte) bool { return b != nil })
 	}
 	needed, good := false, make(unsynced)
-	for s, bornMs := range state.Raw().StoredBetween(fromMs, toMs+reorderMs) {
+	for s, bornMs := range state.StoredBetween(fromMs, toMs+reorderMs) {
 		pace()
 		if _, err := from.Check(&s.Placed); err == nil {
 			good.relyOn(&s.Placed)

@@ -59,7 +59,7 @@ func (in *Intake) Reclaim(index uint64) {
 // disk is too full to write that newer snapshot.
 func (f *Files) Reclaim(later *fsm.Image) {
 	needed := make(neededBlocks)
-	for s := range later.Raw().Stored() {
+	for s := range later.Stored() {
 		needed.add(&s.Placed)
 	}
 	f.each(needed.freeRest)

@@ -144,7 +144,7 @@ func (r *Repairer) round(ctx context.Context) progress {
 	for i, f := range due {
 		places[i] = f
 	}
-	payloads := r.Image().Raw().StoredInEach(places)
+	payloads := r.Image().StoredInEach(places)
 	var next atomic.Int64
 	var advanced atomic.Bool
 	var workers sync.WaitGroup

@@ -41,7 +41,7 @@ func (s *Scrubber) Run(ctx context.Context) {
 
 func (s *Scrubber) randomStart() (start fsm.MessageID) {
 	seen := 0
-	for _, extent := range s.Image().Raw().Extents() {
+	for _, extent := range s.Image().Extents() {
 		if seen++; rand.IntN(seen) == 0 {
 			start = extent.First
 		}
@@ -73,9 +73,6 @@ func (s *Scrubber) scrub(ctx context.Context, from fsm.MessageID) bool {
 // check reads the given payloads, which are all in one file, and returns the number of intact bytes that
 // it read. It stops at the first bad payload, and the [Repairer] then checks the whole file.
 func (s *Scrubber) check(reader *fsm.PlaceReader, extent []fsm.Stored) (bytes int64) {
-	for i := range extent {
-		extent[i].Placed = extent[i].Raw()
-	}
 	f, ok := extent[0].In.(*file)
 	if !ok || f.unsound() {
 		return 0

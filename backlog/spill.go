@@ -81,7 +81,7 @@ func (s *Store) Relieve(m Machine) error {
 // oldest yields the oldest runs in memory, until they add up to the given bytes.
 func oldest(m Machine, bytes int) iter.Seq[fsm.Run] {
 	return func(yield func(fsm.Run) bool) {
-		for run := range m.Image().Raw().Oldest() {
+		for run := range m.Image().Oldest() {
 			if bytes <= 0 || !yield(run) {
 				return
 			}

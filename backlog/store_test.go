@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/spoolraft/spoolraft/fsm"
-	"github.com/spoolraft/spoolraft/internal/testtier"
 )
 
 const most = 16 << 20
@@ -113,31 +112,4 @@ func TestSpilledPayloadsTakeNoMemory(t *testing.T) {
 		t.Errorf("%d bytes of memory are in use, %d before, with %+v", after, before, m.PayloadSizes())
 	}
 	runtime.KeepAlive(m)
-}
-
-func TestScratch(t *testing.T) {
-	testtier.Need(t, testtier.All, "takes long")
-	dir := t.TempDir()
-	t.Setenv("TMPDIR", dir)
-	files := func() int {
-		found, err := filepath.Glob(filepath.Join(dir, "*", "*"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(found)
-	}
-	var s Scratch
-	defer s.Close()
-	s.Relieve(stocked(t, most, "small"))
-	if files() != 0 {
-		t.Error("little goes to the disk")
-	}
-	m := stocked(t, scratchBytes, strings.Repeat("large", 1<<20))
-	s.Relieve(m)
-	if size := m.PayloadSizes(); size.InMemory > scratchBytes || size.Placed == 0 || files() == 0 {
-		t.Errorf("the sizes are %+v, in %d files", size, files())
-	}
-	if s.Close(); files() != 0 {
-		t.Error("files are left")
-	}
 }

@@ -3,7 +3,6 @@ package backlog
 import (
 	"cmp"
 	"errors"
-	"math"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -46,7 +45,7 @@ func (c *Compactor) Borrowed() int64 { return c.borrowed.Load() }
 func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 	var live map[*file]int64
 	if m.PayloadSizes().Placed > 0 {
-		live = liveBytes(m.Image().Raw())
+		live = liveBytes(m.Image())
 	}
 	w.Unused = c.store.Kept().bytesExcept(live)
 	if c.waiting(live) {
@@ -69,7 +68,7 @@ func (c *Compactor) Survey(m Machine, step Step) (w Waste) {
 // Payloads that cannot be read stay where they are. The step continues with the remaining payloads, and
 // returns the first [*fsm.UnreadError].
 func (c *Compactor) Compact(m Machine, step Step) error {
-	image := m.Image().Raw()
+	image := m.Image()
 	live := liveBytes(image)
 	if c.waiting(live) {
 		return nil
@@ -156,11 +155,4 @@ func (f *Files) bytesExcept(live map[*file]int64) (bytes int64) {
 		}
 	})
 	return bytes
-}
-
-// Tidy compacts every file of which less than half is live, in a single step.
-//
-// Deprecated: A single step can need free space for half of the backlog. Use a [Compactor].
-func (s *Store) Tidy(m Machine) error {
-	return NewCompactor(s).Compact(m, Step{LivePercent: 50, Bytes: math.MaxInt64})
 }

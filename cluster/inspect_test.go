@@ -110,7 +110,7 @@ func TestInspectReadsWhatTheNodeWrote(t *testing.T) {
 	}
 }
 
-func TestInspectExpandsPayloadsUnlessToldNotTo(t *testing.T) {
+func TestInspectLeavesPayloadsCompressed(t *testing.T) {
 	virtual(t, func(t *testing.T) {
 		c := newCluster(t, 1, nil)
 		n, sent := c.leader(), compressibleOf(1, "red")
@@ -123,18 +123,16 @@ func TestInspectExpandsPayloadsUnlessToldNotTo(t *testing.T) {
 		}
 		c.stop(name(n))
 		i := inspect(t, n.cfg.DataDir)
-		for _, i.KeepCompressed = range []bool{false, true} {
-			replayed, received := slices.Collect(i.Replay(0, math.MaxUint64)), false
-			for _, e := range replayed {
-				for _, r := range e.Results {
-					received = received || len(r.Deliveries) == 1 && r.Deliveries[0].Payload == sent
-				}
+		replayed, received := slices.Collect(i.Replay(0, math.MaxUint64)), false
+		for _, e := range replayed {
+			for _, r := range e.Results {
+				received = received || len(r.Deliveries) == 1 && r.Deliveries[0].Payload == sent
 			}
-			read := slices.Collect(i.Entries(0, math.MaxUint64))
-			expanded := []bool{slices.Contains(payloads(read), sent), slices.Contains(payloads(replayed), sent), received}
-			if slices.Contains(expanded, i.KeepCompressed) || len(i.Damages()) > 0 {
-				t.Errorf("KeepCompressed %t: expanded in the entry, its replay and the receive: %v; damages: %v", i.KeepCompressed, expanded, i.Damages())
-			}
+		}
+		read := slices.Collect(i.Entries(0, math.MaxUint64))
+		expanded := []bool{slices.Contains(payloads(read), sent), slices.Contains(payloads(replayed), sent), received}
+		if slices.Contains(expanded, true) || len(i.Damages()) > 0 {
+			t.Errorf("expanded in the entry, its replay and the receive: %v; damages: %v", expanded, i.Damages())
 		}
 	})
 }

@@ -99,9 +99,10 @@ func proposeGoldenCommands(t *testing.T, n *Node) {
 			continue
 		}
 		encoded, hexErr := hex.DecodeString(text)
-		commands, err := fsm.DecodeCommands(encoded)
-		if err == nil && !slices.Contains([]fsm.Op{fsm.OpInit, fsm.OpAdoptRules, fsm.OpResume}, commands[0].Op) {
-			_, err = n.do(within(t), &commands[0], nil)
+		var b fsm.Batch
+		err := b.DecodeCommands(encoded, "")
+		if err == nil && !slices.Contains([]fsm.Op{fsm.OpInit, fsm.OpAdoptRules, fsm.OpResume}, b.Commands[0].Op) {
+			_, err = n.do(within(t), b.Commands[0].Expanded(), nil)
 		}
 		if err := errors.Join(hexErr, err); err != nil {
 			t.Fatalf("%s: %v", name, err)

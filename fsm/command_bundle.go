@@ -21,7 +21,6 @@ type Bundle struct {
 	commands []Command // the commands, if [Bundled] created the bundle
 	data     []byte    // the encoded commands, if the bundle was decoded; they omit the fields in bundledFields
 	text     string    // the same bytes as the data field, for decoded payloads to point into; may be empty
-	raw      bool      // whether [Command.Unbundle] leaves payloads compressed
 }
 
 // bundledFields are the fields that all commands of a [Bundle] share. They are omitted from the
@@ -90,7 +89,7 @@ func (c *Command) Len() int { return max(c.bundle().count, 1) }
 // next iteration. A command that cannot be decoded is yielded with a zero Op, which makes it invalid.
 func (c *Command) Unbundle() iter.Seq[*Command] {
 	return func(yield func(*Command) bool) {
-		for commands := range c.unbundleParts(c.bundle().raw) {
+		for commands := range c.unbundleParts() {
 			for i := range commands {
 				if !yield(&commands[i]) {
 					return
@@ -102,11 +101,11 @@ func (c *Command) Unbundle() iter.Seq[*Command] {
 
 // unbundleParts yields the individual sends or acks that c combines. It decodes them in parts that are
 // small enough to stay in the processor's cache.
-func (c *Command) unbundleParts(raw bool) iter.Seq[[]Command] {
-	return func(yield func([]Command) bool) { c.yieldParts(raw, yield) }
+func (c *Command) unbundleParts() iter.Seq[[]Command] {
+	return func(yield func([]Command) bool) { c.yieldParts(yield) }
 }
 
-func (c *Command) yieldParts(raw bool, yield func([]Command) bool) {
+func (c *Command) yieldParts(yield func([]Command) bool) {
 	b, op := c.bundle(), OpSend
 	if b.commands != nil {
 		for part := range slices.Chunk(b.commands, prefetchCommands) {
@@ -119,7 +118,7 @@ func (c *Command) yieldParts(raw bool, yield func([]Command) bool) {
 	if c.Op == OpAckMany {
 		op = OpAck
 	}
-	d := decoder{Reader: decode.From(b.data), shared: b.text, omitted: bundledFields, raw: raw}
+	d := decoder{Reader: decode.From(b.data), shared: b.text, omitted: bundledFields}
 	part := make([]Command, min(b.count, prefetchCommands))
 	for left := b.count; left > 0; left -= len(part) {
 		part = part[:min(left, len(part))]
@@ -168,7 +167,7 @@ func (r *Result) Unbundle(outcomes []Outcome) error {
 // of all the commands.
 func (m *Machine) applyBundle(sp *spool, bundle *Command) (all Result) {
 	encoded := make([]byte, 0, 8*bundle.Len())
-	for commands := range bundle.unbundleParts(true) {
+	for commands := range bundle.unbundleParts() {
 		m.prefetchKeys(commands)
 		for i := range commands {
 			var r Result
@@ -214,7 +213,7 @@ func (d *decoder) bundle() *Bundle {
 		d.Fail()
 		return nil
 	}
-	b := &Bundle{count: int(count), bytes: int(bytes), data: d.Fixed(int(bytes)), raw: d.raw}
+	b := &Bundle{count: int(count), bytes: int(bytes), data: d.Fixed(int(bytes))}
 	if d.shared == "" {
 		b.data = slices.Clone(b.data)
 	} else {

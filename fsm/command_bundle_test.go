@@ -41,7 +41,7 @@ func throughTheLog(b fsm.Batch, shared bool) (decoded fsm.Batch) {
 	if shared {
 		text = string(data)
 	}
-	if err := decoded.DecodeShared(data, text); err != nil {
+	if err := decoded.Decode(data, text); err != nil {
 		panic(err)
 	}
 	return decoded

@@ -26,9 +26,6 @@
 //
 // DESIGN.md explains the reasons and the rejected alternatives.
 //
-// Applications should use package client. A program that embeds a node needs only [Command], [Result],
-// [Query] and [Answer]. The rest is the server's storage, which stays compatible but is not meant for new programs.
-//
 // # Map of the files
 //
 // A file's name starts with its subject. Tests named *_model_test.go compare the machine with package model.
@@ -49,8 +46,7 @@
 //	query     reads, which change nothing: statistics, listings and searches
 //	memory    what the state costs, and what a node that is full still accepts
 //	snapshot  saving and restoring the state
-//	version   log versions, and what only earlier ones (version_earlier_rules*.go) or programs written
-//	          against earlier releases (version_earlier_api*.go) need
+//	version   log versions, and what only earlier ones need (version_earlier_rules*.go)
 //
 // The containers are the packages table, tree and ascending under internal. They know nothing of messages.
 //

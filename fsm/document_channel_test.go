@@ -411,7 +411,7 @@ func TestARejectedClaimNamesItsHolderSinceVersion27(t *testing.T) {
 	r.ok(settle)
 	for _, op := range []fsm.Op{fsm.OpClaim, fsm.OpClaimAndSend} {
 		got := r.want(fsm.CodeDuplicate, by(bob, op))
-		forwarded, err := fsm.DecodeResults(fsm.AppendResult(nil, &got), 1)
+		forwarded, err := decodeResults(fsm.AppendResult(nil, &got), 1)
 		if err != nil || forwarded[0].Holder != settle.SettledAs {
 			t.Errorf("command %d returns %+v, %v", op, forwarded, err)
 		}

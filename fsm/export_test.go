@@ -46,3 +46,14 @@ func FinishOverdue(m *Machine) int { return math.MaxInt - m.sweep(math.MaxInt) }
 func HasRaise(m *Machine) bool {
 	return slices.ContainsFunc(m.queues.Values(), func(q *queue) bool { return q.raise.pending() })
 }
+
+// NextWork is like [Machine.NextTasks], but returns only an [OpWork] command, and ignores the job's rate limit.
+func NextWork(m *Machine, after uint64) (work Command, number uint64, ok bool) {
+	number = m.nextWorking(after, func(q *queue) bool {
+		if ok = q.jobs.running > 0; ok {
+			work = Command{Op: OpWork, Spool: q.spool, Queue: q.name}
+		}
+		return ok
+	})
+	return work, number, ok
+}

@@ -26,7 +26,7 @@ func job(id string, action fsm.Action, state fsm.MessageState, to string) fsm.Co
 func (r *rig) work(n uint32) (pieces int) {
 	r.t.Helper()
 	for last := uint64(0); ; pieces++ {
-		c, queue, ok := r.m.NextWork(last)
+		c, queue, ok := fsm.NextWork(r.m, last)
 		if !ok {
 			return pieces
 		}
@@ -198,7 +198,7 @@ func TestJobsEnd(t *testing.T) {
 
 	r.ok(job("late", fsm.ActionDiscard, fsm.AnyState, ""))
 	r.ok(fsm.Command{Op: fsm.OpSetCaps, Suspended: true})
-	if c, _, ok := r.m.NextWork(0); ok {
+	if c, _, ok := fsm.NextWork(r.m, 0); ok {
 		t.Errorf("in a suspended spool there is %+v to do", c)
 	}
 	r.ok(fsm.Command{Op: fsm.OpSetCaps})
@@ -251,7 +251,7 @@ func TestQueuesTakeTurns(t *testing.T) {
 	short.Queue = "to"
 	r.ok(short)
 	order, last := "", uint64(0)
-	for c, queue, ok := r.m.NextWork(last); ok; c, queue, ok = r.m.NextWork(last) {
+	for c, queue, ok := fsm.NextWork(r.m, last); ok; c, queue, ok = fsm.NextWork(r.m, last) {
 		c.Count, last = 2, queue
 		r.ok(c)
 		order += c.Queue + " "

@@ -177,7 +177,7 @@ func BenchmarkMemory(b *testing.B) {
 		{"message", func(m *fsm.Machine) { repeat(m, send, n) }},
 		{"message whose payload is moved", func(m *fsm.Machine) {
 			repeat(m, send, n)
-			for run := range m.Image().Raw().Oldest() {
+			for run := range m.Image().Oldest() {
 				m.Move(run, brokenDisk{}, 0)
 			}
 		}},
@@ -256,7 +256,7 @@ func BenchmarkBatch(b *testing.B) {
 		entry := fsm.AppendBatch(make([]byte, 0, 300*len(commands)), fsm.Batch{NowMs: int64(n / size), Commands: commands})
 		text := string(entry)
 		b.StartTimer()
-		if err := batch.DecodeRaw(entry, text); err != nil {
+		if err := batch.Decode(entry, text); err != nil {
 			b.Fatal(err)
 		}
 		results = m.ApplyInto(results, n, batch)
@@ -323,7 +323,7 @@ func BenchmarkBundles(b *testing.B) {
 		text := string(data)
 		b.StartTimer()
 		defer b.StopTimer()
-		if err := entry.DecodeRaw(data, text); err != nil {
+		if err := entry.Decode(data, text); err != nil {
 			b.Fatal(err)
 		}
 		return m.Apply(index, entry)[0]

@@ -136,7 +136,7 @@ func (m *Machine) mostUsageOf(c *Command) (most usage) {
 	case OpSendInOrder:
 		add(c.Sends())
 	case OpSendMany:
-		for sends := range c.unbundleParts(true) {
+		for sends := range c.unbundleParts() {
 			add(sends)
 		}
 	default:

@@ -104,7 +104,7 @@ func (s *subject) apply(t *rapid.T, index uint64, b fsm.Batch) []fsm.Result {
 	for i := range results {
 		wire = fsm.AppendResult(wire, &results[i])
 	}
-	decoded, err := fsm.DecodeResults(wire, len(results))
+	decoded, err := decodeResults(wire, len(results))
 	if err != nil {
 		t.Fatalf("results that were encoded are %v", err)
 	}

@@ -110,6 +110,9 @@ func fill(t *testing.T, b *fsm.Builder, image *fsm.Image) {
 	for s := range image.Spools() {
 		check(b.AddSpool(s))
 	}
+	for topic, x := range image.SharedPayloads() {
+		check(b.AddSharedPayload(topic, x))
+	}
 	for q := range image.Queues() {
 		check(b.AddQueue(q.Record()))
 		for x := range q.Messages() {

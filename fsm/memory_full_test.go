@@ -90,7 +90,7 @@ func TestGrows(t *testing.T) {
 func TestAFullNodeIsNamedInForwardedResults(t *testing.T) {
 	want := fsm.FullNode{Name: "n2", On: fsm.OnDisk}
 	r := want.Refusal()
-	got, err := fsm.DecodeResults(fsm.AppendResult(nil, &r), 1)
+	got, err := decodeResults(fsm.AppendResult(nil, &r), 1)
 	if err != nil || got[0].FullNode() == nil || *got[0].FullNode() != want {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -63,7 +63,7 @@ func (l *load) fill(n, groups int) {
 
 // spill moves all payloads and envelopes out of memory.
 func (l *load) spill() {
-	for run := range l.m.Image().Raw().Oldest() {
+	for run := range l.m.Image().Oldest() {
 		l.m.Move(run, brokenDisk{}, 0)
 	}
 }

@@ -31,7 +31,7 @@ func (c *Command) Compressed() *Command {
 
 // Expanded reverses [Command.Compressed] for a command without a bundle. It leaves a malformed payload as it is.
 func (c *Command) Expanded() *Command {
-	if c.saved == 0 && c.logged == nil {
+	if c.saved == 0 {
 		return c.withSends((*Command).Expanded)
 	}
 	payload, ok := expand(c.Payload, c.saved)
@@ -39,7 +39,7 @@ func (c *Command) Expanded() *Command {
 		return c
 	}
 	plain := *c
-	plain.Payload, plain.saved, plain.logged = payload, 0, nil
+	plain.Payload, plain.saved = payload, 0
 	return &plain
 }
 
@@ -50,19 +50,6 @@ func expand(payload string, saved uint32) (string, bool) {
 	return compress.Expand(payload, len(payload)+int(saved))
 }
 
-// expand returns a stored text with its payload as it was sent.
-func (x payloadLayout) expand(text string) (string, error) {
-	if x.saved == 0 {
-		return text, nil
-	}
-	trace, envelope, payload := x.split(text)
-	payload, ok := expand(payload, x.saved)
-	if !ok {
-		return "", &UnreadError{ErrBadCopy}
-	}
-	return trace.binary + envelope.binary + payload, nil
-}
-
 // tryCompressed calls use if c has a message that is worth compressing. The payload that use gets is valid
 // only during the call.
 func (c *Command) tryCompressed(use func(Command)) {
@@ -71,7 +58,7 @@ func (c *Command) tryCompressed(use func(Command)) {
 	}
 	compress.Try(c.Payload, func(payload string) {
 		small := *c
-		small.Payload, small.saved, small.logged = payload, uint32(len(c.Payload)-len(payload)), nil
+		small.Payload, small.saved = payload, uint32(len(c.Payload)-len(payload))
 		use(small)
 	})
 }
@@ -116,7 +103,7 @@ func (c *Command) compressedBundle() *Command {
 	}
 	encodeUpTo(b.count)
 	result := *c
-	result.Bundle = &Bundle{count: b.count, bytes: len(data), data: data, raw: true}
+	result.Bundle = &Bundle{count: b.count, bytes: len(data), data: data}
 	return &result
 }
 

@@ -98,7 +98,7 @@ func TestCompressionWaitsForAdoption(t *testing.T) {
 const sendHead, snappyBlock, savedOption = "\x01\x86\x07default\x01q\x00\x00\x06", "\x41\x00x\xfe\x01\x00", "\x80\x80\x80\x01"
 
 func compressedCommands() []namedCommand {
-	commands, err := fsm.DecodeCommands([]byte(sendHead + snappyBlock + savedOption + "\x3b"))
+	commands, err := decodeCommands([]byte(sendHead + snappyBlock + savedOption + "\x3b"))
 	if err != nil {
 		panic(err)
 	}
@@ -111,15 +111,12 @@ func TestAPayloadThatDoesNotExpandIsNeverDelivered(t *testing.T) {
 		sendHead + snappyBlock + savedOption + "\x3c":                  "", // The length is wrong.
 		sendHead + snappyBlock[:4] + "\x02\x00" + savedOption + "\x3b": "", // The copy starts before the payload.
 	} {
-		if _, err := fsm.DecodeCommands([]byte(entry)); errors.Is(err, fsm.ErrMalformed) != (want == "") {
-			t.Errorf("decoding %q gives %v", entry, err)
-		}
-		var raw fsm.Batch
-		if err := raw.DecodeRawCommands([]byte(entry), ""); err != nil {
+		commands, err := decodeCommands([]byte(entry))
+		if err != nil {
 			t.Fatal(err)
 		}
 		r := compressingRig(t)
-		r.ok(raw.Commands[0])
+		r.ok(commands[0])
 		got := r.ok(recv("q"))
 		if err := got.Load(); got.Payload != want || errors.Is(err, fsm.ErrBadCopy) != (want == "") || got.Loaded() != (want != "") {
 			t.Errorf("%q delivers %q: %v", entry, got.Payload, err)
@@ -130,21 +127,14 @@ func TestAPayloadThatDoesNotExpandIsNeverDelivered(t *testing.T) {
 // No compressor here gives snappyBlock, so it stands for the output of another kind of processor.
 func TestAPayloadThatCannotBeCompressedAgain(t *testing.T) {
 	r, want := compressingRig(t), strings.Repeat("x", 65)
-	decoded, err := fsm.DecodeCommands([]byte(sendHead + snappyBlock + savedOption + "\x3b"))
-	if err != nil || decoded[0].Payload != want || decoded[0].Expanded().Payload != want {
+	decoded, err := decodeCommands([]byte(sendHead + snappyBlock + savedOption + "\x3b"))
+	if err != nil || decoded[0].Expanded().Payload != want {
 		t.Fatalf("the command is %+v: %v", decoded, err)
 	}
 	r.ok(decoded[0])
 	r.restore()
 	moveOut(r.m, 1000)
 	r.restore()
-	record := slices.Collect(slices.Collect(r.m.Image().Queues())[0].Messages())[0]
-	if !record.Placed.Matches([]byte(want)) {
-		t.Error("the payload does not match its location")
-	}
-	if record.Payload, record.Placed = want, nil; record.Compress() == nil {
-		t.Error("a record without its raw text was compressed")
-	}
 	if got := r.ok(recv("q")); got.Load() != nil || got.Payload != want {
 		t.Errorf("a receive gives %q", got.Payload)
 	}
@@ -163,7 +153,7 @@ func TestAnAckAndSendGrowsByItsStoredSize(t *testing.T) {
 	}
 }
 
-func TestExpandedRecordsRebuildTheSameState(t *testing.T) {
+func TestCompressedRecordsRebuildTheSameState(t *testing.T) {
 	for _, onDisk := range []bool{false, true} {
 		r := compressingRig(t)
 		r.ok(*new(send("q", repetitive)).Compressed())
@@ -177,7 +167,7 @@ func TestExpandedRecordsRebuildTheSameState(t *testing.T) {
 		if onDisk {
 			record.Payload, _ = new(fsm.PlaceReader).Read(record.Placed)
 		}
-		if record.Payload != repetitive {
+		if len(record.Payload)+int(record.Saved) != len(repetitive) || record.Saved == 0 {
 			t.Errorf("on disk %t: the payload is %.20q", onDisk, record.Payload)
 		}
 

@@ -56,15 +56,14 @@ func (l *Locator) index() {
 	})
 }
 
-// RawTexts yields each of [Batch.Texts] twice: as the log has it, and as the batch has it.
-func (b *Batch) RawTexts() iter.Seq2[string, string] {
-	return func(yield func(string, string) bool) {
+// Texts yields, for each message that the batch would add, the string that is stored for it: the trace
+// context, the [Envelope] and the payload together. Texts may also yield the payloads of commands that add
+// no message.
+func (b *Batch) Texts() iter.Seq[string] {
+	return func(yield func(string) bool) {
 		yieldText := func(c *Command) bool {
 			text := c.storedText()
-			if c.logged != nil {
-				return yield(c.asLogged().storedText(), text)
-			}
-			return text == "" || yield(text, text)
+			return text == "" || yield(text)
 		}
 		for i := range b.Commands {
 			c := &b.Commands[i]

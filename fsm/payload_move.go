@@ -7,7 +7,7 @@ import (
 	"github.com/spoolraft/spoolraft/fsm/internal/tree"
 )
 
-// Seal returns a raw [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
+// Seal returns a [Run] as it is now, and ends it, so that [Machine.Move] succeeds although more messages
 // arrive. It reports false if the run is no longer in memory. Seal needs the same lock as Apply.
 func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 	m.changePayloads(first.Queue, func(p *payloadStore) {
@@ -27,7 +27,6 @@ func (m *Machine) Seal(first MessageID) (sealed Run, ok bool) {
 
 // Oldest yields each [Run] of payloads that is in memory, roughly in the order in which they were sent.
 // After the caller has written a Run to a [Place], it reports the new location with [Machine.Move].
-// A run with a payload that cannot be expanded is left out, and so stays in memory.
 func (i *Image) Oldest() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		order := tree.NewSet(lessTimed) // queues, ordered by the creation time of their next sequence of in-memory payloads
@@ -44,7 +43,7 @@ func (i *Image) Oldest() iter.Seq[Run] {
 		})
 		for first, ok := order.PopMin(); ok; first, ok = order.PopMin() {
 			r := next[first.number]
-			if run, err := i.runAsSent(newRun(first.number, r)); err == nil && !yield(run) {
+			if !yield(newRun(first.number, r)) {
 				return
 			}
 			h, _ := i.m.holder(first.number)
@@ -59,7 +58,7 @@ func (i *Image) Oldest() iter.Seq[Run] {
 func (i *Image) Placed() iter.Seq[Run] {
 	return func(yield func(Run) bool) {
 		i.m.placedRuns(MessageID{}, func(r heldRun) bool {
-			return yield(Run{Bytes: int(r.bytes), Place: i.listedPlace(r.run), queue: r.number, first: r.first})
+			return yield(Run{Bytes: int(r.bytes), Place: r.place, queue: r.number, first: r.first})
 		})
 	}
 }
@@ -70,7 +69,7 @@ func (i *Image) Placed() iter.Seq[Run] {
 func (i *Image) Load(run *Run, from *PlaceReader) error {
 	h, _ := i.m.holder(run.queue)
 	r := h.held().run(run.first)
-	run.after, run.moved = r.after, nil
+	run.after = r.after
 	run.Texts, run.ends, run.Bytes = make([]string, len(r.after)), make([]uint32, len(r.after)), 0
 	for i, after := range r.after {
 		number := r.first + uint64(after)
@@ -85,11 +84,7 @@ func (i *Image) Load(run *Run, from *PlaceReader) error {
 		}
 		run.ends[i] = uint32(run.Bytes)
 	}
-	sent, err := i.runAsSent(*run)
-	if err == nil {
-		*run = sent
-	}
-	return err
+	return nil
 }
 
 // inMemory returns the first [run] (a sequence of consecutive payloads) that is in memory and starts at or
@@ -112,13 +107,12 @@ func (p *payloadStore) inMemory(from uint64) *run {
 // prevents. Move needs the same lock as Apply. It changes neither the result of any command
 // nor [Machine.Hash].
 func (m *Machine) Move(r Run, to Place, at int64) {
-	to, at = r.rawPlace(to, at)
 	m.changePayloads(r.queue, func(p *payloadStore) { p.move(&r, to, at) })
 }
 
 func (p *payloadStore) move(r *Run, to Place, at int64) bool {
 	was := p.run(r.first)
-	if was.left == 0 || was.first != r.first || callersPlace(was.place) != callersPlace(r.Place) {
+	if was.left == 0 || was.first != r.first || was.place != r.Place {
 		return false
 	}
 	ends, ok := r.endsOf(was.after)

@@ -48,9 +48,7 @@ func (e *UnreadError) Error() string {
 func (e *UnreadError) Unwrap() error { return e.Err }
 
 // Placed describes where a payload is stored outside memory, such as at an offset in a file.
-//
-// A compressed payload appears as it was sent, unless it is from a raw entry point: Bytes is the sent length,
-// and In expands it. Sum still covers the stored bytes, so verify a copy with [Placed.Matches].
+// Its length and checksum cover the stored bytes, which may be compressed.
 type Placed struct {
 	In    Place
 	At    int64
@@ -62,13 +60,6 @@ type Placed struct {
 
 // Matches reports whether b has the length and checksum of the payload.
 func (p *Placed) Matches(b []byte) bool {
-	if p.expands() {
-		return p.matchesSent(b)
-	}
-	return p.matchesRaw(b)
-}
-
-func (p *Placed) matchesRaw(b []byte) bool {
 	return len(b) == int(p.Bytes) && crc32.Checksum(b, castagnoli) == p.Sum
 }
 
@@ -215,11 +206,11 @@ func (a *Answer) Load() error { return load(&a.Trace, &a.Envelope, &a.Payload, &
 // Unread returns the payloads that [Result.Load] could not read.
 func (r *Result) Unread() (all []Stored) {
 	if r.placed != nil {
-		return []Stored{{r.ID, r.placed.asSent()}}
+		return []Stored{{r.ID, *r.placed}}
 	}
 	for i := range r.Deliveries {
 		if d := &r.Deliveries[i]; d.placed != nil {
-			all = append(all, Stored{d.ID, d.placed.asSent()})
+			all = append(all, Stored{d.ID, *d.placed})
 		}
 	}
 	return all
@@ -230,7 +221,7 @@ func (a *Answer) Unread() []Stored {
 	if a.placed == nil {
 		return nil
 	}
-	return []Stored{{a.Messages[0].ID, a.placed.asSent()}}
+	return []Stored{{a.Messages[0].ID, *a.placed}}
 }
 
 // Supply fills in the payloads that [Result.Load] could not read, using copies that the caller obtained
@@ -251,11 +242,8 @@ func (a *Answer) Supply(copies map[MessageID][]byte) {
 }
 
 func supply(trace *TraceContext, envelope *Envelope, payload *string, from **Placed, b []byte) {
-	if *from == nil {
-		return
-	}
-	if text, ok := (*from).RawCopy(b); ok {
-		_ = fill(trace, envelope, payload, from, text) // After an error, the payload stays unread.
+	if *from != nil && (*from).Matches(b) {
+		_ = fill(trace, envelope, payload, from, string(b)) // After an error, the payload stays unread.
 	}
 }
 
@@ -304,35 +292,12 @@ type PlaceReader struct {
 	data []byte // the buffered bytes, which were read from "in" starting at offset "at"
 }
 
-// Read returns a payload. The error is an [*UnreadError].
-func (r *PlaceReader) Read(p *Placed) (string, error) {
-	e, ok := p.In.(expanding)
-	if !ok {
-		return p.text(r.from(p))
-	}
-	text, err := e.raw.text(r.from(&e.raw))
-	if err != nil {
-		return "", err
-	}
-	return e.raw.layout.expand(text)
-}
+// Read returns a payload as it is stored. The error is an [*UnreadError].
+func (r *PlaceReader) Read(p *Placed) (string, error) { return p.text(r.from(p)) }
 
 // Check returns a payload's bytes, which are valid until the next call. Unlike [PlaceReader.Read], it does
 // not report a failed read to the [Place] that holds the payload.
 func (r *PlaceReader) Check(p *Placed) ([]byte, error) {
-	e, ok := p.In.(expanding)
-	if !ok {
-		return r.check(p)
-	}
-	b, err := r.check(&e.raw)
-	if err != nil {
-		return nil, err
-	}
-	text, err := e.raw.layout.expand(string(b))
-	return []byte(text), err
-}
-
-func (r *PlaceReader) check(p *Placed) ([]byte, error) {
 	b, err := r.from(p)
 	if err := p.check(b, err); err != nil {
 		return nil, err

@@ -65,8 +65,7 @@ func (r *run) placed(i int, x payloadLayout) Placed {
 }
 
 // Run is a sequence of payloads of one queue that can be moved together, either from memory to a [Place]
-// (a store outside memory, such as a file) or from one Place to another. A run of a topic has each
-// payload once for every message that shares it, unless it is raw (see [Image.Raw]).
+// (a store outside memory, such as a file) or from one Place to another.
 type Run struct {
 	Texts []string
 	Bytes int
@@ -74,9 +73,8 @@ type Run struct {
 
 	queue uint64
 	first uint64
-	after []uint16 // after[i] is the message number of the i-th raw text, minus first
+	after []uint16 // after[i] is the message number of the i-th text, minus first
 	ends  []uint32
-	moved []movedText // set if Texts do not contain the raw texts
 }
 
 // First identifies the run for [Machine.Seal].

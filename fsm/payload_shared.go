@@ -176,7 +176,7 @@ func (s *shared) multiplies(from *queue, number uint64, to *queue) bool {
 	return r[poolUsers] > 1
 }
 
-// SharedPayloads yields the payloads that [SavedQueue.Records] leaves out, in the order of their publish
+// SharedPayloads yields the payloads that [SavedQueue.Messages] leaves out, in the order of their publish
 // ids. Each is described as a message of its topic, whose number comes with it. Only Number, CreatedAtMs and
 // Payload or Placed are set.
 func (i *Image) SharedPayloads() iter.Seq2[uint64, MessageRecord] {

@@ -87,9 +87,9 @@ func TestSharedPayloadsAreListedOnceAndInOrder(t *testing.T) {
 	}
 	moveOut(r.m, 100)
 	var ids []string
-	for next := r.m.NextRaw(nil, fsm.MessageID{}); len(next) > 0; {
+	for next := r.m.NextStored(nil, fsm.MessageID{}); len(next) > 0; {
 		id := next[0].ID
-		ids, next = append(ids, id.String()), r.m.NextRaw(nil, fsm.MessageID{Queue: id.Queue, Message: id.Message + 1})
+		ids, next = append(ids, id.String()), r.m.NextStored(nil, fsm.MessageID{Queue: id.Queue, Message: id.Message + 1})
 	}
 	if !slices.Equal(ids, []string{"1-1", "3-2", "4-1"}) {
 		t.Errorf("the payloads are %v", ids)

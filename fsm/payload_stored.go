@@ -6,8 +6,8 @@ import "iter"
 // verify them, repair them and send them to peers.
 
 // Stored identifies a message and the location of its payload, which was moved out of memory to a [Place]
-// such as a file. [Image.Raw] lists a shared payload under its publish id. Lookups accept both that and the
-// id of any message that shares it.
+// such as a file. A shared payload is listed once, under its publish id (see [Machine.IsShared]). Lookups
+// accept both that and the id of any message that shares it.
 type Stored struct {
 	ID MessageID
 	Placed
@@ -27,16 +27,7 @@ func (i *Image) Extents() iter.Seq2[Place, Extent] {
 	return func(yield func(Place, Extent) bool) {
 		i.m.placedRuns(MessageID{}, func(r heldRun) bool {
 			e := Extent{MessageID{r.number, r.first}, int64(r.bytes), r.at + int64(r.ends[len(r.ends)-1])}
-			if c, ok := r.place.(*compressing); ok && !i.raw {
-				e.End = c.end
-			}
-			if i.byMessage() && i.m.IsShared(e.First) {
-				i.each(r, func(s Stored) bool {
-					e.First = s.ID
-					return i.m.IsShared(s.ID)
-				})
-			}
-			return yield(i.listedPlace(r.run), e)
+			return yield(r.place, e)
 		})
 	}
 }
@@ -47,32 +38,19 @@ func (i *Image) Stored() iter.Seq[Stored] { return i.storedIf(func(*run) bool { 
 
 // StoredIn is like [Image.Stored], but yields only the payloads that the given [Place] holds.
 func (i *Image) StoredIn(place Place) iter.Seq[Stored] {
-	if e, ok := place.(expanding); ok {
-		place = callersPlace(e.raw.In)
-	}
-	return i.storedIf(func(r *run) bool { return i.listedPlace(r) == place })
+	return i.storedIf(func(r *run) bool { return r.place == place })
 }
 
 func (i *Image) storedIf(wanted func(*run) bool) iter.Seq[Stored] {
 	return func(yield func(Stored) bool) {
-		if i.byMessage() {
-			i.m.placedMessages(MessageID{}, func(s Stored, r *run) bool { return !wanted(r) || yield(s) })
-		} else {
-			i.m.placedRuns(MessageID{}, func(r heldRun) bool { return !wanted(r.run) || i.each(r, yield) })
-		}
+		i.m.placedRuns(MessageID{}, func(r heldRun) bool { return !wanted(r.run) || r.each(yield) })
 	}
 }
 
 // StoredInEach returns, for each of the places, an iterator over the payloads stored there. It is like
-// calling [Image.StoredIn] for each place, but a raw image scans the queues only once.
+// calling [Image.StoredIn] for each place, but scans the queues only once.
 func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 	extents, all := make(map[Place][]heldRun), make([]iter.Seq[Stored], len(places))
-	if !i.raw {
-		for n, place := range places {
-			all[n] = i.StoredIn(place)
-		}
-		return all
-	}
 	for n, place := range places {
 		extents[place] = nil
 		all[n] = func(yield func(Stored) bool) {
@@ -97,14 +75,6 @@ func (i *Image) StoredInEach(places []Place) []iter.Seq[Stored] {
 // sent.
 func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 	return func(yield func(Stored, int64) bool) {
-		if i.byMessage() {
-			i.m.placedMessages(MessageID{}, func(s Stored, _ *run) bool {
-				q, _ := i.m.queues.Get(s.ID.Queue)
-				bornMs := q.birthAt(s.ID).AtMs
-				return bornMs < fromMs || bornMs > toMs || yield(s, bornMs)
-			})
-			return
-		}
 		i.m.placedRuns(MessageID{}, func(r heldRun) bool {
 			// r is a sequence of consecutive payloads. Skip r if its last message was created in this queue before
 			// fromMs, because its other messages were created no later. A message was first sent (its birth time) when
@@ -119,14 +89,15 @@ func (i *Image) StoredBetween(fromMs, toMs int64) iter.Seq2[Stored, int64] {
 				if !bornHere {
 					bornMs = r.birthAt(s.ID).AtMs
 				}
-				return bornMs < fromMs || bornMs > toMs || yield(i.Listed(s), bornMs)
+				return bornMs < fromMs || bornMs > toMs || yield(s, bornMs)
 			})
 		})
 	}
 }
 
-// NextRaw is like [Machine.NextStored], but lists payloads as [Image.Raw] does.
-func (m *Machine) NextRaw(dst []Stored, from MessageID) []Stored {
+// NextStored appends to dst the payloads of the first [Extent] that starts at or after the message id
+// from. It appends nothing if there is no such extent.
+func (m *Machine) NextStored(dst []Stored, from MessageID) []Stored {
 	m.placedRuns(from, func(r heldRun) bool {
 		r.each(func(s Stored) bool {
 			dst = append(dst, s)
@@ -168,22 +139,16 @@ func (r heldRun) stored(i int, x payloadLayout) Stored {
 
 // Payload returns the stored text of a message, which is its payload with any trace context and envelope.
 // If the text is not in memory, Payload returns its location instead. It reports false if the message does
-// not exist, or if the text's length or checksum differs from want.Bytes or want.Sum. A compressed text is
-// returned as it was sent or as it is stored, whichever want describes.
+// not exist, or if the text's length or checksum differs from want.Bytes or want.Sum.
 func (m *Machine) Payload(want *Stored) (text string, placed *Placed, ok bool) {
 	h, x, ok := m.findPayload(want.ID)
-	wantsRaw := want.Bytes == x.text() && want.Sum == x.sum
-	wantsSent := want.Bytes == x.sentText() && x.saved > 0
-	if !ok || !wantsRaw && !wantsSent {
+	if !ok || want.Bytes != x.text() || want.Sum != x.sum {
 		return "", nil, false
 	}
 	if q, ok := h.(*queue); ok {
 		text, placed = m.shared.get(q, want.ID.Message, x)
 	} else {
 		text, placed = h.held().get(want.ID.Message, x)
-	}
-	if wantsSent {
-		return sentPayload(want, x, text, placed)
 	}
 	return text, placed, true
 }
@@ -217,8 +182,3 @@ func (m *Machine) Drop(id MessageID) {
 		m.done(m.ownSpool(sp), q)
 	}
 }
-
-// Raw returns a view of the image that lists payloads as they are stored: compressed, and a shared one only
-// once, under its publish id (see [Machine.IsShared]). That is cheaper, and suits code that only moves or
-// checks them. It affects the methods that give a [Stored], an [Extent] or a [Run].
-func (i *Image) Raw() *Image { return &Image{m: i.m, dueMs: i.dueMs, raw: true} }

@@ -21,7 +21,6 @@ import (
 type Builder struct {
 	m          *Machine
 	hash       uint64
-	changed    error // names the first payload that is known to change the hash
 	lastSpool  string
 	lastShared MessageID
 	queue      *queue // the queue that is being built, or nil
@@ -113,9 +112,6 @@ func (b *Builder) AddMessage(r MessageRecord) error {
 	q := b.queue
 	if q == nil || q.topic != nil {
 		return errNoQueue
-	}
-	if err := r.Compress(); err != nil && b.changed == nil {
-		b.changed = fmt.Errorf("queue %d: %w", q.number, err)
 	}
 	if r.Shares {
 		if r.Placed = b.sharedBy(&r); r.Placed == nil {
@@ -261,7 +257,7 @@ func (b *Builder) Finish() (*Machine, error) {
 		return nil, errors.New("the default queue settings are invalid")
 	}
 	if got := b.m.Hash(); got != b.hash {
-		return nil, errors.Join(fmt.Errorf("the restored state has the hash %016x, but the saved hash is %016x", got, b.hash), b.changed)
+		return nil, fmt.Errorf("the restored state has the hash %016x, but the saved hash is %016x", got, b.hash)
 	}
 	return b.m, nil
 }

@@ -10,9 +10,6 @@ import (
 type Image struct {
 	m     *Machine
 	dueMs int64 // the time up to which queries apply expiries to this copy; if 0, they apply none
-	raw   bool  // see [Image.Raw]
-
-	sharers *map[MessageID][]MessageID // caches [Machine.sharers]; a pointer keeps Image comparable
 }
 
 // imageEpoch is the copy-on-write epoch of every [Image]. Data from an earlier epoch counts as shared. No
@@ -188,15 +185,10 @@ func (s SavedQueue) RetentionMs() int64 { return s.q.retentionMs }
 // Len returns the number of messages in the queue.
 func (s SavedQueue) Len() int { return s.q.messages.len() }
 
-// Messages yields the queue's messages in the order of their numbers, without the payloads
-// that are not in memory. [PlaceReader.Read] returns those.
-func (s SavedQueue) Messages() iter.Seq[MessageRecord] { return s.records(false) }
-
-// Records is like [SavedQueue.Messages], but sets [MessageRecord.Shares] in place of a payload that is among
-// [Image.SharedPayloads], and leaves payloads compressed.
-func (s SavedQueue) Records() iter.Seq[MessageRecord] { return s.records(true) }
-
-func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
+// Messages yields the queue's messages in the order of their numbers, with their payloads as they are stored.
+// [PlaceReader.Read] returns the payloads that are not in memory. [MessageRecord.Shares] is set in place
+// of a payload that is among [Image.SharedPayloads].
+func (s SavedQueue) Messages() iter.Seq[MessageRecord] {
 	return func(yield func(MessageRecord) bool) {
 		s.q.messages.ascend(0, func(number uint64, x message) bool {
 			r := MessageRecord{
@@ -217,14 +209,10 @@ func (s SavedQueue) records(asStored bool) iter.Seq[MessageRecord] {
 			if lease, ok := s.q.keyed.byNumber.Get(number); ok {
 				r.ReceiveKey, r.Position = lease.key, lease.position
 			}
-			if c, _ := s.q.copyOf(number); c.shares && asStored {
+			if c, _ := s.q.copyOf(number); c.shares {
 				r.Shares = true
 			} else {
 				r.Payload, r.Placed = s.shared.get(s.q, number, x.payload)
-			}
-			if !asStored && r.Expand() != nil { // Reading this location reports that the payload is malformed.
-				r.Payload, r.Placed = "", &Placed{In: &unexpanded{r.Payload}, Bytes: x.payload.text(), Sum: x.payload.sum}
-				_ = r.Expand() // It cannot fail for a location.
 			}
 			return yield(r)
 		})

@@ -100,8 +100,6 @@ type MessageRecord struct {
 	Shares bool
 	// Saved is how many bytes compression has taken off the payload, or 0 if it is not compressed.
 	Saved uint32
-	// RawForm is set if a compressed payload is given as it was sent. A [Builder] needs it to reach the same hash.
-	RawForm RawForm `json:",omitzero"`
 
 	// Tenant is a copy of the tenant in the message's envelope, because the envelope is stored with the
 	// payload and may not be in memory.
@@ -118,8 +116,6 @@ type MessageRecord struct {
 	Priority  uint8
 	Spared    bool  // see [SparedMessages]
 	Suspicion uint8 // 0, or one more than the postponements that remain; see [Suspects]
-
-	expanded forms // set if Payload was expanded
 }
 
 // ReceiptRecord is the saved form of a receipt, by which the machine recognizes the retry of a request

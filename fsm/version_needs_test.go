@@ -153,7 +153,7 @@ func TestEveryLaterFieldIsCargo(t *testing.T) {
 		"Op", "Drain", "Keyed", "Suspended", "CapFields", "Kind", "AtMs", "DelaySeconds", "Count", "MaxBytes", "WindowSeconds", "LapseMs",
 		"MaxKeys", "Version", "Name", "Owner", "Source", "Generation", "After", "Offset", "JobOrder", "Spool", "Queue", "Token", "Key", "Payload",
 		"UID", "Caps", "Secret", "ClusterID", "Action", "State", "To", "Expected", "LeaseSeconds", "Route", "TopicPatch",
-		"Bundle", "logged",
+		"Bundle",
 	}
 	all := fsm.Command{JobOrder: &fsm.JobOrder{}}
 	for _, x := range everyCargo() {

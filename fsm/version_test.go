@@ -44,7 +44,7 @@ func TestLaterBatch(t *testing.T) {
 		"rules to adopt":  {1, byte(fsm.OpAdoptRules), byte(fsm.LastVersion) + 1, 0},
 		"among the known": {2, byte(fsm.OpAdoptRules), byte(fsm.LastVersion), 0, 255},
 	} {
-		_, err := fsm.DecodeCommands(c)
+		_, err := decodeCommands(c)
 		var later fsm.LaterError
 		if !errors.As(err, &later) {
 			t.Errorf("%s: %v", name, err)

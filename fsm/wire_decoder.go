@@ -32,7 +32,6 @@ func (e LaterError) Error() string {
 // decoder reads the log format.
 type decoder struct {
 	decode.Reader
-	raw     bool     // whether payloads stay compressed
 	nested  bool     // whether the decoder is reading the items of an OpSendInOrder
 	omitted fieldSet // the fields that are not encoded with each command, because all commands of a [Bundle] share them
 	shared  string   // if not empty, a copy of the whole input, which decoded payloads point into; Rest holds the input's unread part
@@ -72,16 +71,4 @@ func (d *decoder) payload() string {
 func (d *decoder) justRead(n int) string {
 	end := len(d.shared) - len(d.Rest)
 	return d.shared[end-n : end]
-}
-
-// DecodeRaw is like [Batch.DecodeShared], but leaves payloads compressed. If text is empty, it copies them.
-func (b *Batch) DecodeRaw(data []byte, text string) error {
-	return b.decode(decoder{Reader: decode.From(data), shared: text, raw: true})
-}
-
-// DecodeRawCommands is like [Batch.DecodeSharedCommands], but leaves payloads compressed.
-func (b *Batch) DecodeRawCommands(data []byte, text string) error {
-	d := decoder{Reader: decode.From(data), shared: text, raw: true}
-	b.Commands = d.commands(b.Commands[:0])
-	return d.End()
 }

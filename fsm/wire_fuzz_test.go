@@ -46,7 +46,7 @@ func FuzzDecodeBatch(f *testing.F) {
 			t.Fatalf("%x decodes, and encodes as %x", data, again)
 		}
 		room := fsm.Batch{Commands: []fsm.Command{everyField()}}
-		if err := room.Decode(data); err != nil || !bytes.Equal(fsm.AppendBatch(nil, room), data) || !slices.EqualFunc(room.Commands, b.Commands, func(x, y fsm.Command) bool { return reflect.DeepEqual(x, y) }) {
+		if err := room.Decode(data, ""); err != nil || !bytes.Equal(fsm.AppendBatch(nil, room), data) || !slices.EqualFunc(room.Commands, b.Commands, func(x, y fsm.Command) bool { return reflect.DeepEqual(x, y) }) {
 			t.Fatalf("%x decodes into used room as %+v, %v", data, room, err)
 		}
 		// Applying a batch that decodes must not panic, and must give one result per command.
@@ -61,12 +61,31 @@ func FuzzDecodeBatch(f *testing.F) {
 	})
 }
 
+func decodeCommands(data []byte) ([]fsm.Command, error) {
+	var b fsm.Batch
+	err := b.DecodeCommands(data, "")
+	return b.Commands, err
+}
+
+// decodeResults reads exactly n results.
+func decodeResults(data []byte, n int) ([]fsm.Result, error) {
+	all := make([]fsm.Result, n)
+	err := fsm.DecodeResults(data, "", func(yield func(*fsm.Result) bool) {
+		for i := range all {
+			if !yield(&all[i]) {
+				return
+			}
+		}
+	})
+	return all, err
+}
+
 func FuzzDecodeCommands(f *testing.F) {
 	for _, named := range everyCommand() {
 		f.Add(fsm.AppendCommands(nil, []fsm.Command{named.c, named.c}))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		cs, err := fsm.DecodeCommands(data)
+		cs, err := decodeCommands(data)
 		if err != nil {
 			wantDecodeError(t, err)
 			return
@@ -81,17 +100,14 @@ func FuzzDecodeResults(f *testing.F) {
 	for _, named := range everyResult() {
 		f.Add(fsm.AppendResult(nil, &named.r), 1)
 	}
-	f.Add([]byte{}, -1)
 	f.Fuzz(func(t *testing.T, data []byte, n int) {
-		rs, err := fsm.DecodeResults(data, n)
-		if err != nil {
-			if !errors.Is(err, fsm.ErrMalformed) {
-				t.Fatalf("error %v, want ErrMalformed", err)
-			}
-			return
+		if n < 0 || n > len(data) {
+			return // Each result takes at least one byte.
 		}
-		if len(rs) != n {
-			t.Fatalf("%d results, want %d", len(rs), n)
+		rs, err := decodeResults(data, n)
+		if err != nil {
+			wantDecodeError(t, err)
+			return
 		}
 		var again []byte
 		for i := range rs {
@@ -145,8 +161,8 @@ func checkAllocations(t *testing.T, name string, data []byte) {
 	bound := uint64(200*len(data) + 16<<10)
 	for decoder, decode := range map[string]func() error{
 		"DecodeBatch":    func() error { _, err := fsm.DecodeBatch(data); return err },
-		"DecodeCommands": func() error { _, err := fsm.DecodeCommands(data); return err },
-		"DecodeResults":  func() error { _, err := fsm.DecodeResults(data, len(data)/2+1); return err },
+		"DecodeCommands": func() error { _, err := decodeCommands(data); return err },
+		"DecodeResults":  func() error { _, err := decodeResults(data, len(data)/2+1); return err },
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)

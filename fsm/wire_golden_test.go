@@ -231,7 +231,7 @@ func checkDecoded(t *testing.T, batch fsm.Batch) {
 // This test fails if a new command or field is missing from the golden files.
 func TestGoldenCommandsAreComplete(t *testing.T) {
 	ops := map[fsm.Op]bool{}
-	set := map[string]bool{"Since": true, "saved": true} // Since is not written to the log, and decoding turns saved into logged.
+	set := map[string]bool{"Since": true} // Since is not written to the log.
 	for _, named := range everyCommand() {
 		ops[named.c.Op] = true
 		v := reflect.ValueOf(named.c)
@@ -246,7 +246,7 @@ func TestGoldenCommandsAreComplete(t *testing.T) {
 			t.Errorf("no golden line for command %d", op)
 		}
 	}
-	if _, err := fsm.DecodeCommands([]byte{1, byte(fsm.LastOp) + 1}); err == nil || err == fsm.ErrMalformed {
+	if _, err := decodeCommands([]byte{1, byte(fsm.LastOp) + 1}); err == nil || err == fsm.ErrMalformed {
 		t.Errorf("command %d is known, and has no golden line", fsm.LastOp+1)
 	}
 	for i := range reflect.TypeFor[fsm.Command]().NumField() {
@@ -318,7 +318,7 @@ func TestGoldenResults(t *testing.T) {
 	}
 	golden(t, "results.golden", lines)
 
-	got, err := fsm.DecodeResults(wire, len(lines))
+	got, err := decodeResults(wire, len(lines))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -134,10 +134,10 @@ func appendDeliveries(dst []byte, all []Delivery) []byte {
 	return dst
 }
 
-// DecodeSharedResults is like [DecodeResults], but decodes into the Results that the iterator yields. Each
+// DecodeResults reads what [AppendResult] wrote into the Results that the iterator yields. Each
 // of those Results must be zero. The text argument must be empty or have the same content as data. If it
 // is not empty, the decoded payloads may be substrings of text instead of copies.
-func DecodeSharedResults(data []byte, text string, into iter.Seq[*Result]) error {
+func DecodeResults(data []byte, text string, into iter.Seq[*Result]) error {
 	d := decoder{Reader: decode.From(data), shared: text}
 	for r := range into {
 		d.result(r)

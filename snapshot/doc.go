@@ -13,6 +13,4 @@
 //     read, plus one block.
 //
 // DESIGN.md gives the reasons and the rejected alternatives.
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package snapshot

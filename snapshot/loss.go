@@ -55,7 +55,7 @@ func (all Losses) sharedBy(m *fsm.MessageRecord) *Loss {
 	return &all[i]
 }
 
-// OfMessages takes a list of ids from [fsm.Image.Raw], and returns it with each shared payload replaced
+// OfMessages takes a list of ids from [fsm.Image.Stored], and returns it with each shared payload replaced
 // by all the messages that have lost it.
 func (all Losses) OfMessages(m *fsm.Machine) Losses {
 	messages := slices.DeleteFunc(slices.Clone(all), func(l Loss) bool { return m.IsShared(l.First) })
@@ -64,7 +64,7 @@ func (all Losses) OfMessages(m *fsm.Machine) Losses {
 	}
 	for q := range m.Image().Queues() {
 		queue := q.Summary()
-		for r := range q.Records() {
+		for r := range q.Messages() {
 			if l := all.sharedBy(&r); l != nil {
 				messages.Add(queue.Spool, queue.Name, fsm.MessageID{Queue: queue.Number, Message: r.Number}, l.File)
 			}
@@ -94,7 +94,7 @@ func (all Losses) Drop(m *fsm.Machine) {
 
 // LeftOut returns the messages whose payloads were missing from the snapshot that m was read from.
 func LeftOut(m *fsm.Machine) (all Losses) {
-	for s := range m.Image().Raw().StoredIn(fsm.Nowhere) {
+	for s := range m.Image().StoredIn(fsm.Nowhere) {
 		spool, queue := m.QueueOf(s.ID)
 		all.Add(spool, queue, s.ID, "")
 	}

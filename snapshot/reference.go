@@ -107,8 +107,7 @@ func Inline(w io.Writer, r io.Reader, places Places) error {
 }
 
 // Outline copies a snapshot, and replaces each reference into a payload file with just the payload's
-// length and checksum. The node that receives the copy must obtain the payloads separately. The cluster
-// must be at log version [fsm.PayloadRepair] or later.
+// length and checksum. The node that receives the copy must obtain the payloads separately.
 func Outline(w io.Writer, r io.Reader, places Places) error {
 	return rewrite(w, r, places, nil, &rewriter{change: func(uint64, *fsm.MessageRecord) error { return nil }})
 }
@@ -118,6 +117,15 @@ func OutlineBytes(r io.Reader, places Places) (int64, error) {
 	var n countingWriter
 	err := Outline(&n, r, places)
 	return int64(n), err
+}
+
+// Relocate copies a snapshot from another node, and makes the copy refer to this node's payload files. For
+// each message it calls the place callback, which may change the location of the message's payload. For a
+// shared payload, it calls place once, as if that were a message of its topic. If the location is
+// [fsm.Nowhere], the snapshot left the payload out, and the callback must set a location. If the snapshot is
+// still at log version [fsm.BaseVersion], the copy includes all payloads and the callback is not called.
+func Relocate(w io.Writer, r io.Reader, to Places, place func(queue uint64, m *fsm.MessageRecord) error) error {
+	return rewrite(w, r, nil, to, &rewriter{change: place})
 }
 
 // ReadHeader returns the header of a snapshot.
@@ -163,8 +171,6 @@ type rewriter struct {
 	out    *blockWriter
 	files  *numbered // the files that the copy refers to, or nil
 	change func(queue uint64, m *fsm.MessageRecord) error
-	// unshared, if not nil, collects the shared texts by publish id, so that each message gets its own copy.
-	unshared map[fsm.MessageID]sharedText
 
 	queue   uint64
 	message fsm.MessageRecord
@@ -216,9 +222,7 @@ func (c *rewriter) record(d *decoder) error {
 	record := d.Rest
 	switch kind := d.Byte(); kind {
 	case recordMessage:
-		if c.message = d.message(); c.message.Shares && c.unshared != nil {
-			c.unshare(d)
-		}
+		c.message = d.message()
 		if err := c.place(d); err != nil {
 			return err
 		}
@@ -226,10 +230,6 @@ func (c *rewriter) record(d *decoder) error {
 		return nil
 	case recordShared:
 		c.queue, c.message = d.shared()
-		if c.unshared != nil {
-			c.unshared[fsm.MessageID{Queue: c.queue, Message: c.message.Number}] = sharedText{c.message.Payload, c.message.Placed}.clone()
-			return d.failure()
-		}
 		if err := c.place(d); err != nil {
 			return err
 		}

@@ -31,8 +31,7 @@ func WriteSalvaging(w io.Writer, img *fsm.Image, salvage Salvage) error {
 }
 
 // WriteReferring is like [Write], but writes references for the payloads that are already in files. The
-// first release of spoolraft cannot read the result. Call WriteReferring only once the cluster uses a log
-// version after [fsm.BaseVersion], because no node can then return to that release.
+// state must be at a log version after [fsm.BaseVersion], whose snapshots contain all payloads.
 func WriteReferring(w io.Writer, img *fsm.Image, places Places) error {
 	return write(w, img, &numbered{places: places, numbers: make(map[fsm.Place]uint64)}, nil)
 }
@@ -54,7 +53,7 @@ func write(w io.Writer, img *fsm.Image, files *numbered, salvage Salvage) error 
 		out.buf = appendSpool(out.buf, s)
 		n.spools++
 	}
-	texts := &textSource{files: files, image: img, salvage: salvage}
+	texts := &textSource{files: files, salvage: salvage}
 	for topic, m := range img.SharedPayloads() {
 		if !texts.prepare(out, topic, &m, version) {
 			break
@@ -91,7 +90,7 @@ func writeQueue(out *blockWriter, q fsm.SavedQueue, texts *textSource, version u
 	out.room(len(record.Jobs)*maxJobBytes + len(record.Gaps)*maxGapBytes + (len(record.Trail.Rows)+len(record.LostCopies))*maxTrailRowBytes + len(record.Metadata.Text))
 	out.buf = appendQueue(out.buf, record, version)
 	n.queues++
-	for m := range q.Records() {
+	for m := range q.Messages() {
 		if !texts.prepare(out, record.Number, &m, version) {
 			return
 		}

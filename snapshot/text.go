@@ -2,7 +2,6 @@ package snapshot
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spoolraft/spoolraft/fsm"
 )
@@ -75,7 +74,6 @@ func (d *decoder) shared() (topic uint64, m fsm.MessageRecord) {
 // textSource supplies the texts of a snapshot that is being written.
 type textSource struct {
 	files   *numbered // nil if the snapshot must contain the texts that are in files
-	image   *fsm.Image
 	salvage Salvage
 	from    fsm.PlaceReader
 }
@@ -83,10 +81,10 @@ type textSource struct {
 // prepare reads m's text from its file if the snapshot must contain it, and makes room for m in out. It
 // reports false if the snapshot has failed.
 func (s *textSource) prepare(out *blockWriter, holder uint64, m *fsm.MessageRecord, version uint32) bool {
-	if m.Placed != nil && (s.files == nil || !m.Placed.Referable()) && out.err == nil {
+	if m.Placed != nil && s.files == nil && out.err == nil {
 		text, err := s.from.Read(m.Placed)
 		if err != nil && s.salvage != nil {
-			text, err = s.otherCopy(fsm.Stored{ID: fsm.MessageID{Queue: holder, Message: m.Number}, Placed: *m.Placed}, err)
+			text, err = s.salvage(fsm.Stored{ID: fsm.MessageID{Queue: holder, Message: m.Number}, Placed: *m.Placed}, err)
 		}
 		if err == nil {
 			m.Payload, m.Placed = text, nil
@@ -96,17 +94,4 @@ func (s *textSource) prepare(out *blockWriter, holder uint64, m *fsm.MessageReco
 	}
 	out.room(len(m.Payload))
 	return out.err == nil
-}
-
-// otherCopy asks the salvage callback for a text, and returns it as it is stored.
-func (s *textSource) otherCopy(raw fsm.Stored, unread error) (string, error) {
-	listed := s.image.Listed(raw)
-	text, err := s.salvage(listed, unread)
-	if err != nil || listed.Bytes == raw.Bytes {
-		return text, err
-	}
-	if text, ok := listed.RawCopy([]byte(text)); ok {
-		return text, nil
-	}
-	return "", fmt.Errorf("the copy of message %s does not compress to its stored bytes: supply those, with an image from Image.Raw", listed.ID)
 }

@@ -55,8 +55,8 @@ func TestCompressedPayloadsStayCompressed(t *testing.T) {
 		}
 		found := 0
 		for q := range m.Image().Queues() {
-			for message := range q.Messages() {
-				if message.Payload == payload {
+			for message := range q.Contents(m.NowMs()) {
+				if message.Load() == nil && message.Payload == payload {
 					found++
 				}
 			}

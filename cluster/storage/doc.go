@@ -19,6 +19,4 @@
 //	inspect*.go, salvage.go                reading the directory of a stopped node
 //	restore.go, recover.go, reset.go       the operator's commands, with succession.go and bootstrap.go
 //	swap.go, site.go, olddata.go           replacing a directory's data so that a crash loses neither version
-//
-// This package is a part of the server. It stays compatible, but applications should use package client.
 package storage

@@ -21,10 +21,6 @@ type Inspection struct {
 	NodeID, InstanceID, ClusterID string
 	Progress                      Progress // optional; the caller sets it to receive progress reports while snapshots, the log and payloads are read
 
-	// KeepCompressed leaves compressed payloads to [fsm.Command.Expanded] and [fsm.Result.Load]. The caller
-	// sets it to save memory, because the receives of one entry can expand to gigabytes.
-	KeepCompressed bool
-
 	dir       string
 	lock      *os.File // nil if the directory has no lock file
 	log       logReader

@@ -46,7 +46,7 @@ type LogEntry struct {
 // EntryDamaged, and is added to [Inspection.Damages]. The last entries of a log may be uncommitted.
 func (i *Inspection) Entries(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
-		for e := range i.entries(from, to, i.KeepCompressed) {
+		for e := range i.entries(from, to) {
 			if !yield(e.unbundled()) {
 				return
 			}
@@ -74,7 +74,7 @@ func (e LogEntry) unbundled() LogEntry {
 }
 
 // entries yields the entries with their bundles.
-func (i *Inspection) entries(from, to uint64, raw bool) iter.Seq[LogEntry] {
+func (i *Inspection) entries(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		if i.log == nil {
 			return
@@ -90,7 +90,7 @@ func (i *Inspection) entries(from, to uint64, raw bool) iter.Seq[LogEntry] {
 			if err != nil {
 				return yield(i.damagedEntry(index, err))
 			}
-			e, err := decodeLog(i.dir, l, raw)
+			e, err := decodeLog(i.dir, l)
 			if err != nil {
 				return yield(i.damagedEntry(index, err))
 			}
@@ -108,17 +108,12 @@ func (i *Inspection) damagedEntry(index uint64, err error) LogEntry {
 	return e
 }
 
-func decodeLog(path string, l *raft.Log, raw bool) (e LogEntry, err error) {
+func decodeLog(path string, l *raft.Log) (e LogEntry, err error) {
 	e = LogEntry{Index: l.Index, Term: l.Term, Kind: EntryOther, AppendedAt: l.AppendedAt}
 	switch l.Type {
 	case raft.LogCommand:
 		e.Kind = EntryBatch
-		if raw {
-			err = e.Batch.DecodeRaw(l.Data, "")
-		} else {
-			err = e.Batch.Decode(l.Data)
-		}
-		if err != nil {
+		if err = e.Batch.Decode(l.Data, ""); err != nil {
 			err = fmt.Errorf("entry %d is not a batch that this version can read: %w", l.Index, err)
 		}
 	case raft.LogConfiguration:
@@ -143,14 +138,16 @@ func decodeLog(path string, l *raft.Log, raw bool) (e LogEntry, err error) {
 // Replay also checks that each snapshot equals the state that the log produces from the previous snapshot.
 // A replay to the end of the log checks the payload files too.
 //
-// To save memory, Replay discards the payloads of old messages, so [fsm.Result.Load] may fail for them.
+// Compressed payloads are left to [fsm.Command.Expanded] and [fsm.Result.Load], because the receives of one
+// entry can expand to gigabytes. To save memory, Replay also discards the payloads of old messages, so
+// [fsm.Result.Load] may fail for them.
 func (i *Inspection) Replay(from, to uint64) iter.Seq[LogEntry] {
 	return func(yield func(LogEntry) bool) {
 		first, last := i.Bounds()
 		from := max(from, first)
-		s := &state{relieve: forget, expands: !i.KeepCompressed}
+		s := &state{relieve: forget}
 		s.begin(i, from)
-		for e := range i.entries(min(from, s.index+1), to, i.KeepCompressed) {
+		for e := range i.entries(min(from, s.index+1), to) {
 			s.apply(i, &e)
 			if e.Index >= from && !yield(e.unbundled()) {
 				return
@@ -175,8 +172,6 @@ func forget(m *fsm.Machine) error {
 type state struct {
 	m     *fsm.Machine // nil if there is no starting state, or if the replay of the log found damage
 	index uint64
-
-	expands bool // results get their compressed payloads without [fsm.Result.Load]
 
 	relieve func(*fsm.Machine) error // takes payloads out of memory
 	err     error                    // the error from relieve, which ends the replay
@@ -261,9 +256,7 @@ func (s *state) apply(i *Inspection, e *LogEntry) {
 		s.m = nil
 		return
 	case e.Kind == EntryBatch:
-		if !s.expands {
-			s.m.DeferExpansion()
-		}
+		s.m.DeferExpansion()
 		e.Results = s.m.Apply(e.Index, e.Batch)
 		if s.err = s.relieve(s.m); s.err != nil {
 			s.m = nil

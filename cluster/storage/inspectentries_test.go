@@ -21,19 +21,17 @@ func TestAReplayRefusesTheBundlesThatTheNodesRefused(t *testing.T) {
 	node := fsm.New()
 	node.Apply(1, batch)
 
-	for _, raw := range []bool{false, true} {
-		e, err := decodeLog("", &raft.Log{Index: 1, Data: fsm.AppendBatch(nil, batch)}, raw)
-		if err != nil {
-			t.Fatal(err)
-		}
-		replay := state{m: fsm.New(), relieve: forget}
-		replay.apply(new(Inspection), &e)
-		var numbers []uint64
-		for _, r := range e.unbundled().Results[3:] {
-			numbers = append(numbers, r.ID.Message)
-		}
-		if !slices.Equal(numbers, []uint64{0, 0, 1, 2}) || e.Hash != node.Hash() {
-			t.Errorf("the replay stored the messages %v and has the hash %x, but the node has %x", numbers, e.Hash, node.Hash())
-		}
+	e, err := decodeLog("", &raft.Log{Index: 1, Data: fsm.AppendBatch(nil, batch)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	replay := state{m: fsm.New(), relieve: forget}
+	replay.apply(new(Inspection), &e)
+	var numbers []uint64
+	for _, r := range e.unbundled().Results[3:] {
+		numbers = append(numbers, r.ID.Message)
+	}
+	if !slices.Equal(numbers, []uint64{0, 0, 1, 2}) || e.Hash != node.Hash() {
+		t.Errorf("the replay stored the messages %v and has the hash %x, but the node has %x", numbers, e.Hash, node.Hash())
 	}
 }

@@ -26,7 +26,7 @@ func (i *Inspection) checkPayloads(m *fsm.Machine) (lost snapshot.Losses) {
 	var from fsm.PlaceReader
 	unreadable := make(map[string]bool)
 	done, total := int64(0), int64(m.PayloadSizes().Placed)
-	for s := range m.Image().Raw().Stored() {
+	for s := range m.Image().Stored() {
 		done += int64(s.Bytes)
 		path := backlog.PathOf(s.In)
 		if path == "" || unreadable[path] { // A payload that is in no payload file came from the log, and was checked with its entry.

@@ -47,7 +47,7 @@ func (s *Directory) FindLastWrite() {
 func (s *Directory) writeAt(index uint64) (atMs int64, ok bool) {
 	var entry raft.Log
 	var batch fsm.Batch
-	if s.Log.Read(index, &entry) != nil || entry.Type != raft.LogCommand || batch.DecodeRaw(entry.Data, "") != nil {
+	if s.Log.Read(index, &entry) != nil || entry.Type != raft.LogCommand || batch.Decode(entry.Data, "") != nil {
 		return 0, false
 	}
 	return batch.NowMs, slices.ContainsFunc(batch.Commands, isFromAClient)

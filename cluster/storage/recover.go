@@ -138,7 +138,7 @@ func (r *Remains) replay(relieve func(*fsm.Machine) error) (*fsm.Machine, error)
 	}
 	s := &state{relieve: relieve}
 	s.begin(r.i, from)
-	for e := range r.i.entries(from, math.MaxUint64, true) {
+	for e := range r.i.entries(from, math.MaxUint64) {
 		if s.apply(r.i, &e); s.err != nil {
 			break
 		}

@@ -75,7 +75,7 @@ func (i *Inspection) salvageableSnapshots() []raft.SnapshotMeta {
 func (s *state) applyIntact(i *Inspection) {
 	first, last := i.Bounds()
 	s.m.DeferExpansion()
-	for e := range i.entries(s.index+1, math.MaxUint64, true) {
+	for e := range i.entries(s.index+1, math.MaxUint64) {
 		switch {
 		case e.Kind == EntryDamaged || e.Kind == EntryLater:
 			return

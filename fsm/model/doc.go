@@ -10,5 +10,5 @@
 //   - The model calls none of the logic of package fsm. It has its own copy of the bounds, settings and
 //     defaults.
 //
-// This package serves the server's tests. It stays compatible, but is not meant for applications.
+// This package serves the server's tests.
 package model

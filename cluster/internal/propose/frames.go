@@ -70,7 +70,7 @@ func decodeProposal(b *fsm.Batch, data []byte) (runs []callRun, err error) {
 		total += commands
 		runs = append(runs, callRun{commands, call})
 	}
-	err = b.DecodeRawCommands(data, asString(data))
+	err = b.DecodeCommands(data, asString(data))
 	if err == nil && (uint64(len(b.Commands)) != total || total == 0) {
 		err = peer.ErrBadFrame
 	}
@@ -110,7 +110,7 @@ func decodeResults(data []byte) (first int, outs []fsm.Outcome, err error) {
 	for i, c := range codes {
 		outs[i].Err = outcomeCode(c).err()
 	}
-	err = fsm.DecodeSharedResults(data, asString(data), func(yield func(*fsm.Result) bool) {
+	err = fsm.DecodeResults(data, asString(data), func(yield func(*fsm.Result) bool) {
 		for i := range outs {
 			if outs[i].Err == nil && !yield(&outs[i].Result) {
 				return

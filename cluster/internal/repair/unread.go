@@ -45,7 +45,7 @@ const (
 func (r *Repairer) completeReceive(result *fsm.Result) {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
-	want := raw(result.Unread())
+	want := result.Unread()
 	copies, outcomes := r.fetchNow(ctx, want)
 	result.Supply(copies)
 	unread, behind := result.Withhold()
@@ -93,19 +93,11 @@ var ErrUnread error = fsm.NotAppliedError("no reachable node has a good copy of 
 func (r *Repairer) completeAnswer(a *fsm.Answer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), urgentTimeout)
 	defer cancel()
-	s := raw(a.Unread())[0]
+	s := a.Unread()[0]
 	text, outcome := r.Read(ctx, s)
 	if outcome != backlog.Found {
 		return ErrUnread
 	}
 	a.Supply(map[fsm.MessageID][]byte{s.ID: []byte(text)})
 	return nil
-}
-
-// raw describes payloads as they are stored, which is how peers exchange them.
-func raw(all []fsm.Stored) []fsm.Stored {
-	for i := range all {
-		all[i].Placed = all[i].Raw()
-	}
-	return all
 }

@@ -131,11 +131,11 @@ func (r *Replica) ImageNow() *fsm.Image {
 	return r.m.ImageAt(r.NowMs())
 }
 
-// NextStored calls [fsm.Machine.NextRaw].
+// NextStored calls [fsm.Machine.NextStored].
 func (r *Replica) NextStored(dst []fsm.Stored, from fsm.MessageID) []fsm.Stored {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return r.m.NextRaw(dst, from)
+	return r.m.NextStored(dst, from)
 }
 
 // QueueOf calls [fsm.Machine.QueueOf].

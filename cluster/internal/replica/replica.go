@@ -183,7 +183,7 @@ func (r *Replica) Image() (*fsm.Image, error) {
 	if r.failed != nil {
 		return nil, r.failed
 	}
-	return r.m.Image().Raw(), nil
+	return r.m.Image(), nil
 }
 
 // Restore implements raft.FSM. It keeps the old state until the whole snapshot has been read, unless the

@@ -29,11 +29,11 @@ type sharedEntries struct {
 func (s *sharedEntries) decode(b *fsm.Batch, entry []byte) error {
 	size := int64(cap(entry))
 	if size < minSharedEntryBytes || s.bytes.Load()+size > s.limit {
-		return b.DecodeRaw(entry, "")
+		return b.Decode(entry, "")
 	}
 	s.bytes.Add(size)
 	runtime.AddCleanup(&entry[0], func(size int64) { s.bytes.Add(-size) }, size)
-	return b.DecodeRaw(entry, asString(entry))
+	return b.Decode(entry, asString(entry))
 }
 
 // asString returns b without a copy. Nothing may change b while any part of the string is in use.

@@ -39,7 +39,7 @@ func (s Shared) PayloadSizes() fsm.PayloadSizes {
 func (s Shared) Image() *fsm.Image {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
-	return s.m.Image().Raw()
+	return s.m.Image()
 }
 
 // Move implements backlog.Machine.

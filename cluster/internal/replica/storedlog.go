@@ -35,7 +35,7 @@ func BatchesBetween(log StoredLog, first, last uint64) backlog.Log {
 		switch err := log.Read(index, &l); {
 		case errors.As(err, new(storage.DiskError)) && !rawdisk.Unreadable(err):
 			return nil, err
-		case err != nil || l.Type != raft.LogCommand || batch.DecodeRaw(l.Data, asString(l.Data)) != nil:
+		case err != nil || l.Type != raft.LogCommand || batch.Decode(l.Data, asString(l.Data)) != nil:
 			return nil, nil
 		}
 		return &batch, nil

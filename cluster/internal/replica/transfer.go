@@ -106,7 +106,7 @@ func (s *receivingSink) relocate(r io.Reader) error {
 	if s.to.sink != nil {
 		files = s.to.sink.Files
 	}
-	return snapshot.RelocateRaw(&s.to, r, files, func(queue uint64, m *fsm.MessageRecord) error {
+	return snapshot.Relocate(&s.to, r, files, func(queue uint64, m *fsm.MessageRecord) error {
 		_ = s.intake.Place(queue, m) // Ignore the error here, because intake.Finish returns it again.
 		return nil
 	})

@@ -210,8 +210,10 @@ func readBackup(p *process) (payloads map[string]bool, leftOut int, err error) {
 	}
 	payloads = map[string]bool{}
 	for q := range state.Image().Queues() {
-		for message := range q.Messages() {
-			payloads[message.Payload] = true
+		for message := range q.Contents(state.NowMs()) {
+			if message.Load() == nil { // The backup may have left the payload out.
+				payloads[message.Payload] = true
+			}
 		}
 	}
 	return payloads, len(snapshot.LeftOut(state)), nil

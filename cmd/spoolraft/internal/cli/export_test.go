@@ -136,7 +136,7 @@ func TestExportExplainsBadInput(t *testing.T) {
 func TestExportNamesThePayloadsThatABackupLacks(t *testing.T) {
 	t.Parallel()
 	m := stateWith(3)
-	for run := range m.Image().Raw().Oldest() {
+	for run := range m.Image().Oldest() {
 		m.Move(run, fsm.Nowhere, 0)
 		break
 	}

@@ -90,7 +90,6 @@ func (f *debugLogFlags) run(c *cobra.Command, dir string) error {
 	if to == 0 {
 		to = math.MaxUint64
 	}
-	i.KeepCompressed = true
 	entries := i.Entries(f.from, to)
 	if f.replay {
 		limitMemory()

@@ -38,7 +38,7 @@ func (s *spillFile) take(m *fsm.Machine) (err error) {
 		os.Remove(s.file.Name()) // A killed process then leaves nothing. Windows refuses, so close tries again.
 	}
 	w := bufio.NewWriterSize(s.file, exportBufferBytes)
-	for run := range m.Image().Raw().Oldest() {
+	for run := range m.Image().Oldest() {
 		for _, text := range run.Texts {
 			_, _ = w.WriteString(text) // Flush returns the error.
 		}
